@@ -231,15 +231,15 @@ mod tests {
             first.cut_off.insert(port, "timed out".to_owned());
         });
         expect![[r#"
-            warning: 2 (10.0.1.12): unit etcd-k8s-2.service is stopped
+            warning: node 2 (10.0.1.12): unit etcd-k8s-2.service is stopped
               Some(PlanAndApply)
-            warning: 2 (10.0.1.12): etcd-k8s-2.service logged: wal: max entry size limit exceeded
+            warning: node 2 (10.0.1.12): etcd-k8s-2.service logged: wal: max entry size limit exceeded
               Some(Inspect { host: "10.0.1.12", command: "journalctl -u etcd-k8s-2.service -n 50 --no-pager" })
-            warning: 10.0.1.13:2380 cannot be reached from 10.0.1.11 (timed out): open TCP port 2380 between all hosts of the cluster, in their own firewalls and between them.
+            warning: 10.0.1.13:2380 cannot be reached from 10.0.1.11 (timed out): open TCP port 2380 between all hosts of the cluster, in both host and network firewalls.
               None
-            warning: 1 (10.0.1.11): WAL fsync takes up to 64 ms; etcd recommends less than 10 ms
+            warning: node 1 (10.0.1.11): WAL fsync takes up to 64 ms; etcd recommends less than 10 ms
               Some(Inspect { host: "10.0.1.11", command: "iostat -x 5 2" })
-            warning: 1 (10.0.1.11) cannot renew its certificates: connection refused
+            warning: node 1 (10.0.1.11) cannot renew its certificates: connection refused
               Some(OpenCaPort(9000))
             warning: the clock skew between the hosts is 1 min; 1 (10.0.1.11) is ahead
               Some(Inspect { host: "10.0.1.11", command: "timedatectl timesync-status" })"#]].assert_eq(&findings);
@@ -255,12 +255,12 @@ mod tests {
         expect![[r#"
             critical: quorum is lost and the cluster rejects writes: 0 of 3 members healthy
               Some(RecoverQuorum)
-            warning: 1 (10.0.1.11): unit etcd-k8s-1.service is stopped
-              Some(PlanAndApply)
-            warning: 2 (10.0.1.12): unit etcd-k8s-2.service is stopped
-              Some(PlanAndApply)
             warning: 3 (10.0.1.13) is unreachable: connection timed out
-              Some(CheckSsh("10.0.1.13"))"#]]
+              Some(CheckSsh("10.0.1.13"))
+            warning: node 1 (10.0.1.11): unit etcd-k8s-1.service is stopped
+              Some(PlanAndApply)
+            warning: node 2 (10.0.1.12): unit etcd-k8s-2.service is stopped
+              Some(PlanAndApply)"#]]
         .assert_eq(&findings);
     }
 

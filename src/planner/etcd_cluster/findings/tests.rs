@@ -94,7 +94,7 @@ fn reports_a_failing_renewal_within_hours() {
         sentences(&desired, &facts)
     };
     assert_eq!(reported(1), Vec::<String>::new());
-    expect!["2 (10.0.1.12): the peer certificate could not be renewed since 2026-09-21T15:13:20Z: https://10.0.1.10:9000: connection refused"].assert_eq(&reported(2).join("\n"));
+    expect!["node 2 (10.0.1.12): the peer certificate could not be renewed since 2026-09-21T15:13:20Z: https://10.0.1.10:9000: connection refused"].assert_eq(&reported(2).join("\n"));
 }
 
 #[test]
@@ -114,16 +114,16 @@ fn reissues_all_expired_certificates_in_one_apply() {
         silence(&mut facts, node);
     }
     expect![[r#"
-        issue the peer certificate of 1
-        issue the server certificate of 1
-        issue the client certificate of 1
-        issue the peer certificate of 2
-        issue the server certificate of 2
-        issue the client certificate of 2
-        issue the peer certificate of 3
-        issue the server certificate of 3
-        issue the client certificate of 3
-        wait until 1, 2, 3 are healthy
+        issue the peer certificate of node 1
+        issue the server certificate of node 1
+        issue the client certificate of node 1
+        issue the peer certificate of node 2
+        issue the server certificate of node 2
+        issue the client certificate of node 2
+        issue the peer certificate of node 3
+        issue the server certificate of node 3
+        issue the client certificate of node 3
+        wait until nodes 1, 2, 3 are healthy
     "#]]
     .assert_eq(&planned(&desired, &facts));
 }
@@ -153,17 +153,17 @@ fn finds_the_root_of_another_ca_of_the_same_name() {
     }
     let drift = sentences(&desired, &facts);
     expect![[r#"
-        1 (10.0.1.11): /etc/etcd/ssl/main-root_ca.crt is the root ffffffffffffffff, and that of the CA main is 4813494d137e1631
-        1 (10.0.1.11): etcd-k8s-1 does not answer
-        2 (10.0.1.12): /etc/etcd/ssl/main-root_ca.crt is the root ffffffffffffffff, and that of the CA main is 4813494d137e1631
-        2 (10.0.1.12): etcd-k8s-2 does not answer
-        3 (10.0.1.13): /etc/etcd/ssl/main-root_ca.crt is the root ffffffffffffffff, and that of the CA main is 4813494d137e1631
-        3 (10.0.1.13): etcd-k8s-3 does not answer"#]].assert_eq(&drift.join("\n"));
+        node 1 (10.0.1.11): /etc/etcd/ssl/main-root_ca.crt has fingerprint ffffffffffffffff, but the root of CA main is 4813494d137e1631
+        node 1 (10.0.1.11): etcd-k8s-1 does not answer
+        node 2 (10.0.1.12): /etc/etcd/ssl/main-root_ca.crt has fingerprint ffffffffffffffff, but the root of CA main is 4813494d137e1631
+        node 2 (10.0.1.12): etcd-k8s-2 does not answer
+        node 3 (10.0.1.13): /etc/etcd/ssl/main-root_ca.crt has fingerprint ffffffffffffffff, but the root of CA main is 4813494d137e1631
+        node 3 (10.0.1.13): etcd-k8s-3 does not answer"#]].assert_eq(&drift.join("\n"));
     expect![[r#"
-        prepare the host of 1
-        prepare the host of 2
-        prepare the host of 3
-        wait until 1, 2, 3 are healthy
+        prepare the host of node 1
+        prepare the host of node 2
+        prepare the host of node 3
+        wait until nodes 1, 2, 3 are healthy
     "#]]
     .assert_eq(&planned(&desired, &facts));
     // A root that is not known yet does not count as different.
@@ -249,22 +249,22 @@ fn records_each_cluster_that_uses_a_binary() {
 fn finds_missing_host_prerequisites() {
     check(
         |observed| host_mut(observed, "2").users.clear(),
-        &expect!["2 (10.0.1.12): user etcd is missing"],
+        &expect!["node 2 (10.0.1.12): user etcd is missing"],
     );
     check(
         remove("/etc/etcd/ssl/main-root_ca.crt"),
-        &expect!["2 (10.0.1.12): /etc/etcd/ssl/main-root_ca.crt is missing"],
+        &expect!["node 2 (10.0.1.12): /etc/etcd/ssl/main-root_ca.crt is missing"],
     );
     check(
         remove("/etc/etcd/issuers/main.json"),
-        &expect!["2 (10.0.1.12): /etc/etcd/issuers/main.json is missing"],
+        &expect!["node 2 (10.0.1.12): /etc/etcd/issuers/main.json is missing"],
     );
     let edited = |observed: &mut Observed| {
         "other".clone_into(&mut file_mut(observed, "2", "/etc/etcd/issuers/main.json").sha256);
     };
     check(
         edited,
-        &expect!["2 (10.0.1.12): /etc/etcd/issuers/main.json was edited"],
+        &expect!["node 2 (10.0.1.12): /etc/etcd/issuers/main.json was edited"],
     );
     let opened = |observed: &mut Observed| {
         file_mut(observed, "2", "/var/lib/etcd/etcd-k8s-2").mode = 0o755;
@@ -309,25 +309,25 @@ fn finds_missing_host_prerequisites() {
 fn finds_missing_or_modified_binaries() {
     check(
         remove("/opt/etcd/3.5.35/etcdctl"),
-        &expect!["2 (10.0.1.12): /opt/etcd/3.5.35/etcdctl is missing"],
+        &expect!["node 2 (10.0.1.12): /opt/etcd/3.5.35/etcdctl is missing"],
     );
     check(
         remove("/opt/step/0.30.2/step"),
-        &expect!["2 (10.0.1.12): /opt/step/0.30.2/step is missing"],
+        &expect!["node 2 (10.0.1.12): /opt/step/0.30.2/step is missing"],
     );
     let changed = |observed: &mut Observed| {
         "other".clone_into(&mut file_mut(observed, "2", "/opt/etcd/3.5.35/etcd").sha256);
     };
     check(
         changed,
-        &expect!["2 (10.0.1.12): /opt/etcd/3.5.35/etcd is another program than the one installed"],
+        &expect!["node 2 (10.0.1.12): /opt/etcd/3.5.35/etcd differs from the binary that was installed"],
     );
     let other = |observed: &mut Observed| {
         "other".clone_into(&mut unit_mut(observed, "2").executable_sha256);
     };
     check(
         other,
-        &expect!["2 (10.0.1.12): etcd-k8s-2.service runs another program than the one installed"],
+        &expect!["node 2 (10.0.1.12): etcd-k8s-2.service is not running the installed binary"],
     );
 }
 
@@ -341,8 +341,8 @@ fn finds_binaries_from_a_different_archive() {
     }
     let text = sentences(&desired, &facts).join("\n");
     expect![[r#"
-        2 (10.0.1.12): /opt/etcd/3.5.35 came out of an archive with the SHA-256 0000000000000000000000000000000000000000000000000000000000000000, wanted ca9f94cdc80be66923ef571d82b128819d0f5f3aa9f01522bafd991618ee29d1
-        2 (10.0.1.12): /opt/step/0.30.2 came out of an archive with the SHA-256 0000000000000000000000000000000000000000000000000000000000000000, wanted abf5ffe9a39c01c7b4e777d50a96f30f33f5bd8eeafa2dfeef22b8a4abeee14a"#]].assert_eq(&text);
+        node 2 (10.0.1.12): /opt/etcd/3.5.35 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected ca9f94cdc80be66923ef571d82b128819d0f5f3aa9f01522bafd991618ee29d1
+        node 2 (10.0.1.12): /opt/step/0.30.2 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected abf5ffe9a39c01c7b4e777d50a96f30f33f5bd8eeafa2dfeef22b8a4abeee14a"#]].assert_eq(&text);
 }
 
 #[test]
@@ -359,14 +359,14 @@ fn finds_certificates() {
     };
     check(
         certificate(|fact| fact.present = false),
-        &expect!["2 (10.0.1.12): peer certificate is missing"],
+        &expect!["node 2 (10.0.1.12): peer certificate is missing"],
     );
     let torn = |fact: &mut crate::observation::facts::CertificateFact| {
         "not PEM".clone_into(&mut fact.error);
     };
     check(
         certificate(torn),
-        &expect!["2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt is not a certificate"],
+        &expect!["node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt is not a certificate"],
     );
     check(
         certificate(|fact| fact.key_matches = false),
@@ -529,14 +529,14 @@ fn finds_edits_and_names_the_options() {
 fn finds_units() {
     check(
         |observed| stop(observed, "2"),
-        &expect!["2 (10.0.1.12): unit etcd-k8s-2.service is stopped"],
+        &expect!["node 2 (10.0.1.12): unit etcd-k8s-2.service is stopped"],
     );
     let disabled = |observed: &mut Observed| {
         "disabled".clone_into(&mut unit_mut(observed, "2").unit_file_state);
     };
     check(
         disabled,
-        &expect!["2 (10.0.1.12): unit etcd-k8s-2.service is disabled"],
+        &expect!["node 2 (10.0.1.12): unit etcd-k8s-2.service is disabled"],
     );
     let timer = |observed: &mut Observed| {
         let units = &mut host_mut(observed, "2").units;
@@ -547,8 +547,8 @@ fn finds_units() {
     check(
         timer,
         &expect![[r#"
-        2 (10.0.1.12): timer step-renew-k8s-peer.timer is stopped
-        2 (10.0.1.12): unit step-renew-k8s-peer.timer is not enabled"#]],
+            node 2 (10.0.1.12): timer step-renew-k8s-peer.timer is stopped
+            node 2 (10.0.1.12): unit step-renew-k8s-peer.timer is not enabled"#]],
     );
 }
 
@@ -556,7 +556,7 @@ fn finds_units() {
 fn finds_members_that_do_not_participate() {
     check(
         |observed| silence(observed, "2"),
-        &expect!["2 (10.0.1.12): etcd-k8s-2 does not answer"],
+        &expect!["node 2 (10.0.1.12): etcd-k8s-2 does not answer"],
     );
     let absent = |observed: &mut Observed| {
         stop(observed, "2");
@@ -564,14 +564,14 @@ fn finds_members_that_do_not_participate() {
     };
     check(
         absent,
-        &expect!["2 (10.0.1.12): etcd-k8s-2 is not in the member list"],
+        &expect!["node 2 (10.0.1.12): etcd-k8s-2 is not in the member list"],
     );
     let learner = |observed: &mut Observed| {
         relist(observed, |members| members[1].is_learner = true);
     };
     check(
         learner,
-        &expect!["2 (10.0.1.12): etcd-k8s-2 is a learner and does not vote"],
+        &expect!["node 2 (10.0.1.12): etcd-k8s-2 is a learner and does not vote"],
     );
     check(
         |observed| lose_data(&desired(3), observed, "2"),
@@ -603,9 +603,9 @@ fn without_quorum_reports_members_only_if_enough_hosts_were_observed() {
     check(
         all,
         &expect![[r#"
-            1 (10.0.1.11): etcd-k8s-1 sees no quorum
-            2 (10.0.1.12): etcd-k8s-2 does not answer
-            3 (10.0.1.13): etcd-k8s-3 does not answer"#]],
+            node 1 (10.0.1.11): etcd-k8s-1 sees no quorum
+            node 2 (10.0.1.12): etcd-k8s-2 does not answer
+            node 3 (10.0.1.13): etcd-k8s-3 does not answer"#]],
     );
     let enough = |observed: &mut Observed| {
         silence(observed, "2");
@@ -615,8 +615,8 @@ fn without_quorum_reports_members_only_if_enough_hosts_were_observed() {
     check(
         enough,
         &expect![[r#"
-            1 (10.0.1.11): etcd-k8s-1 sees no quorum
-            2 (10.0.1.12): etcd-k8s-2 does not answer"#]],
+            node 1 (10.0.1.11): etcd-k8s-1 sees no quorum
+            node 2 (10.0.1.12): etcd-k8s-2 does not answer"#]],
     );
 }
 
@@ -681,7 +681,7 @@ fn the_shared_data_directory_must_be_owned_by_root() {
     };
     check(
         older,
-        &expect!["2 (10.0.1.12): /var/lib/etcd has mode 0700 and owner etcd, wanted 0711 and root"],
+        &expect!["node 2 (10.0.1.12): /var/lib/etcd has mode 0700 and owner etcd, expected 0711 and root"],
     );
 }
 
@@ -734,9 +734,9 @@ fn reissues_a_peer_certificate_that_lacks_a_source_address() {
     let desired = desired(3);
     let mut facts = observed(&desired);
     host_mut(&mut facts, "2").sources = vec!["10.0.1.12".to_owned(), "10.9.9.2".to_owned()];
-    expect!["2 (10.0.1.12): it calls the other members from 10.9.9.2, and they refuse that: its peer certificate is for 10.0.1.12"].assert_eq(&sentences(&desired, &facts).join("\n"));
+    expect!["node 2 (10.0.1.12): the host connects to other members from 10.9.9.2, which they reject: its peer certificate is for 10.0.1.12"].assert_eq(&sentences(&desired, &facts).join("\n"));
     expect![[r#"
-        issue the peer certificate of 2
+        issue the peer certificate of node 2
     "#]]
     .assert_eq(&planned(&desired, &facts));
     let addresses = |facts: &mut Observed, list: &[&str]| {

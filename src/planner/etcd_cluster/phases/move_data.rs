@@ -122,28 +122,28 @@ mod tests {
     #[test]
     fn members_rejoin_one_at_a_time_and_the_leader_last() {
         expect![[r#"
-            prepare the host of 1
-            prepare the host of 2
-            prepare the host of 3
-            take 2 out of the cluster to move its data; 0 further failures tolerated meanwhile
-            stop 2, which is not in the member list
-            move the data of 2 aside, and give it empty directories in /srv/data (write-ahead log in /srv/wal)
-            add 2 as a learner
-            start 2
-            promote 2 when it has caught up
-            take 3 out of the cluster to move its data; 0 further failures tolerated meanwhile
-            stop 3, which is not in the member list
-            move the data of 3 aside, and give it empty directories in /srv/data (write-ahead log in /srv/wal)
-            add 3 as a learner
-            start 3
-            promote 3 when it has caught up
-            move leadership from 1 to 2
-            take 1 out of the cluster to move its data; 0 further failures tolerated meanwhile
-            stop 1, which is not in the member list
-            move the data of 1 aside, and give it empty directories in /srv/data (write-ahead log in /srv/wal)
-            add 1 as a learner
-            start 1
-            promote 1 when it has caught up
+            prepare the host of node 1
+            prepare the host of node 2
+            prepare the host of node 3
+            remove node 2 from the cluster to move its data; 0 further failures tolerated meanwhile
+            stop node 2, which is not in the member list
+            move the data of node 2 aside, and create empty directories in /srv/data (write-ahead log in /srv/wal)
+            add node 2 as a learner
+            start node 2
+            promote node 2 when it has caught up
+            remove node 3 from the cluster to move its data; 0 further failures tolerated meanwhile
+            stop node 3, which is not in the member list
+            move the data of node 3 aside, and create empty directories in /srv/data (write-ahead log in /srv/wal)
+            add node 3 as a learner
+            start node 3
+            promote node 3 when it has caught up
+            move leadership from node 1 to node 2
+            remove node 1 from the cluster to move its data; 0 further failures tolerated meanwhile
+            stop node 1, which is not in the member list
+            move the data of node 1 aside, and create empty directories in /srv/data (write-ahead log in /srv/wal)
+            add node 1 as a learner
+            start node 1
+            promote node 1 when it has caught up
         "#]].assert_eq(&planned(&moved(3), &observed(&desired(3))));
         assert_eq!(planned(&moved(3), &observed(&moved(3))), "");
     }

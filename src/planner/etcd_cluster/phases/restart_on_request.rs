@@ -55,11 +55,11 @@ mod tests {
             .manifest(&configured, &key("2"), Note::Started)
             .to_json();
         expect![[r#"
-            restart 3; 0 further failures tolerated meanwhile
-            wait until 3 is healthy
-            move leadership from 1 to 2
-            restart 1; 0 further failures tolerated meanwhile
-            wait until 1 is healthy
+            restart node 3; 0 further failures tolerated meanwhile
+            wait until node 3 is healthy
+            move leadership from node 1 to node 2
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
         "#]]
         .assert_eq(&planned(&configured, &facts));
     }

@@ -56,9 +56,9 @@ mod tests {
         };
         map(&mut facts, "127.0.1.1");
         expect![[r#"
-            DB1.example is 127.0.1.1 on 10.0.1.11 itself
-            Its /etc/hosts says so, and the member does not listen there: clients on this host are refused at https://DB1.example:2379.
-            Hint: In /etc/hosts on 10.0.1.11, give DB1.example the address 10.0.1.11."#]].assert_eq(&warned(&desired, &facts));
+            DB1.example resolves to 127.0.1.1 on 10.0.1.11
+            The host's /etc/hosts maps the name to an address that the member does not listen on, so local clients cannot connect to https://DB1.example:2379.
+            Hint: In /etc/hosts on 10.0.1.11, map DB1.example to 10.0.1.11."#]].assert_eq(&warned(&desired, &facts));
         let mut before = observed(&desired);
         *host_mut(&mut before, "1") = bare(&desired, &key("1"));
         map(&mut before, "127.0.1.1");

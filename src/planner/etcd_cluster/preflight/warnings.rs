@@ -217,10 +217,10 @@ mod tests {
         };
         check(
             full,
-            &expect![[r"
-            Cluster k8s: the database on 10.0.1.12 has 1700 MiB of 2048 MiB
-            At the quota etcd refuses every write, and raises an alarm that stays.
-            Hint: Compact and defragment it, or set a larger quota."]],
+            &expect![[r#"
+                Cluster k8s: the database on 10.0.1.12 uses 1700 MiB of its 2048 MiB quota
+                When the database reaches the quota, etcd rejects writes and raises a NOSPACE alarm.
+                Hint: Compact and defragment the database, or increase quota_backend_bytes."#]],
         );
         let alarm = |observed: &mut Observed| {
             let id = etcd_mut(observed, "2").member_id;
@@ -230,10 +230,10 @@ mod tests {
         };
         check(
             alarm,
-            &expect![[r"
-                Cluster k8s: 2 (10.0.1.12) raises the alarm NOSPACE
-                The database has reached its quota: the cluster refuses every write but deletions.
-                Hint: Raise quota_backend_bytes, or make room by `etcdctl compact REVISION`, and apply: that gives free space back and takes the alarm back."]],
+            &expect![[r#"
+                Cluster k8s: 2 (10.0.1.12) raised the alarm NOSPACE
+                The database has reached its quota, and the cluster rejects all writes except deletions.
+                Hint: Apply. The apply compacts the history if necessary, defragments the members and disarms the alarm. If the alarm remains, raise quota_backend_bytes or delete keys, and apply again."#]],
         );
         let stranger = |observed: &mut Observed| {
             let other = MemberFact {
@@ -247,10 +247,10 @@ mod tests {
         };
         check(
             stranger,
-            &expect![[r"
-            Cluster k8s: the member list has member abc (), which is no node
-            It counts for the quorum. No apply removes what it did not add.
-            Hint: If you do not need it, run `etcdctl member remove abc`."]],
+            &expect![[r#"
+                Cluster k8s: member abc () is in the member list but not in nodes
+                It counts toward quorum. The provider does not remove members that it did not add.
+                Hint: If you do not need it, run `etcdctl member remove abc`."#]],
         );
     }
 
@@ -266,10 +266,10 @@ mod tests {
         };
         check(
             failed,
-            &expect![[r"
+            &expect![[r#"
                 Cluster k8s: the last renewal of the peer certificate on 10.0.1.12 failed
-                The timer tries again every 15 minutes.
-                Hint: If this stays, look with `journalctl -u step-renew-k8s-peer` on 10.0.1.12."]],
+                The timer retries every 15 minutes.
+                Hint: If the failure persists, run `journalctl -u step-renew-k8s-peer` on 10.0.1.12."#]],
         );
     }
 
@@ -283,10 +283,10 @@ mod tests {
         };
         check(
             closed,
-            &expect![[r"
-            Cluster k8s: 2 (10.0.1.12), 3 (10.0.1.13) cannot reach the CA main
-            Certificates there cannot renew themselves: https://10.0.1.10:9000: connection refused.
-            Hint: See that step-ca runs, and that its port is open to these hosts."]],
+            &expect![[r#"
+                Cluster k8s: 2 (10.0.1.12), 3 (10.0.1.13) cannot reach the CA main
+                Certificates on these hosts cannot be renewed automatically: https://10.0.1.10:9000: connection refused.
+                Hint: Check that step-ca is running and that its port is open to these hosts."#]],
         );
     }
 }

@@ -123,14 +123,14 @@ mod tests {
     #[test]
     fn the_member_that_differs_from_a_quorum_rejoins() {
         expect![[r#"
-            move leadership from 1 to 2
-            remove member 8e9e0031 of 1, whose data is corrupt
-            take back the alarm CORRUPT: all members have the same data
-            stop 1, which is not in the member list
-            move the data directory of 1 aside
-            add 1 as a learner
-            start 1
-            promote 1 when it has caught up
+            move leadership from node 1 to node 2
+            remove member 8e9e0031 of node 1, whose data is corrupt
+            disarm the CORRUPT alarm: all members have the same data
+            stop node 1, which is not in the member list
+            move the data directory of node 1 aside
+            add node 1 as a learner
+            start node 1
+            promote node 1 when it has caught up
         "#]]
         .assert_eq(&with(&["b", "a", "a"]));
     }
@@ -138,7 +138,7 @@ mod tests {
     #[test]
     fn disarms_the_alarm_if_all_hashes_match() {
         expect![[r#"
-            take back the alarm CORRUPT: all members have the same data
+            disarm the CORRUPT alarm: all members have the same data
         "#]]
         .assert_eq(&with(&["a", "a", "a"]));
     }

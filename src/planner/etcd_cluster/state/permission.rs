@@ -85,13 +85,13 @@ mod tests {
         };
         assert_eq!(reported(""), "");
         expect![[r#"
-            Cluster k8s: etcd lets this provider change no members
-            Authentication is on, and etcd has no user k8s.client.etcd.internal, as which this provider calls it. Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.
-            Hint: As a user of etcd with the role root, run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&reported("etcdserver: user name not found"));
+            Cluster k8s: the provider lacks permission to change members
+            Authentication is enabled, and etcd has no user k8s.client.etcd.internal, which the provider authenticates as. Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot can be taken.
+            Hint: As an etcd user with the root role, run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&reported("etcdserver: user name not found"));
         expect![[r#"
-            Cluster k8s: etcd lets this provider change no members
-            Authentication is on, and etcd's user k8s.client.etcd.internal, as which this provider calls it, lacks the role root (etcdserver: permission denied). Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.
-            Hint: As a user of etcd with the role root, run `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&reported("etcdserver: permission denied"));
+            Cluster k8s: the provider lacks permission to change members
+            Authentication is enabled, and the etcd user k8s.client.etcd.internal, which the provider authenticates as, lacks the root role (etcdserver: permission denied). Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot can be taken.
+            Hint: As an etcd user with the root role, run `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&reported("etcdserver: permission denied"));
     }
 
     #[test]
@@ -101,14 +101,14 @@ mod tests {
         deny(&mut facts, "etcdserver: user name not found");
         lose_data(&desired, &mut facts, "3");
         expect![[r#"
-            blocked: 3 (10.0.1.13) cannot join: authentication is on, and etcd has no user k8s.client.etcd.internal, as which this provider calls it; run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`
+            blocked: node 3 (10.0.1.13) cannot join: authentication is enabled, and etcd has no user k8s.client.etcd.internal, which the provider authenticates as; run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`
         "#]].assert_eq(&planned(&desired, &facts));
         let mut learner = observed(&desired);
         deny(&mut learner, "etcdserver: user name not found");
         relist(&mut learner, |members| members[2].is_learner = true);
         etcd_mut(&mut learner, "3").is_learner = true;
         expect![[r#"
-            blocked: 3 (10.0.1.13) cannot join: authentication is on, and etcd has no user k8s.client.etcd.internal, as which this provider calls it; run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`
+            blocked: node 3 (10.0.1.13) cannot join: authentication is enabled, and etcd has no user k8s.client.etcd.internal, which the provider authenticates as; run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`
         "#]].assert_eq(&planned(&desired, &learner));
     }
 
@@ -120,15 +120,15 @@ mod tests {
         let mut configured = desired.clone();
         configured.options.set("snapshot-count", "20000");
         expect![[r#"
-            write configuration and units on 2
-            restart 2; 0 further failures tolerated meanwhile
-            wait until 2 is healthy
-            write configuration and units on 3
-            restart 3; 0 further failures tolerated meanwhile
-            wait until 3 is healthy
-            write configuration and units on 1
-            restart 1; 0 further failures tolerated meanwhile
-            wait until 1 is healthy
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+            write configuration and units on node 3
+            restart node 3; 0 further failures tolerated meanwhile
+            wait until node 3 is healthy
+            write configuration and units on node 1
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
         "#]]
         .assert_eq(&planned(&configured, &facts));
     }
@@ -145,7 +145,7 @@ mod tests {
         let mut configured = desired.clone();
         configured.options.set("snapshot-count", "20000");
         expect![[r#"
-            blocked: 1 (10.0.1.11) needs a restart, but no member that sees a quorum returned the member list and the alarms (etcdserver: user name not found)
+            blocked: node 1 (10.0.1.11) needs a restart, but no member with quorum returned the member list and the alarms (etcdserver: user name not found)
         "#]].assert_eq(&planned(&configured, &facts));
     }
 }

@@ -173,8 +173,8 @@ mod tests {
         let reported = problems.0.pop().expect("a warning");
         assert!(problems.0.is_empty() && !reported.is_error);
         expect![[r#"
-            10.0.1.12:2380 cannot be reached from 10.0.1.13 (no answer); 10.0.1.13:2380 cannot be reached from 10.0.1.11, 10.0.1.12 (no answer). Without this no member starts.
-            Hint: Open TCP port 2380 between all hosts of the cluster, in their own firewalls and between them."#]].assert_eq(&reported.detail);
+            10.0.1.12:2380 cannot be reached from 10.0.1.13 (no answer); 10.0.1.13:2380 cannot be reached from 10.0.1.11, 10.0.1.12 (no answer). No member will be started until this is fixed.
+            Hint: Open TCP port 2380 between all hosts of the cluster, in both host and network firewalls."#]].assert_eq(&reported.detail);
         let about = |node: &str| cut_off(&desired, &facts, &[&key(node)]);
         assert_eq!(
             about("1"),
@@ -213,7 +213,7 @@ mod tests {
         assert_eq!(rejected_move(&desired, &facts), None);
         host_mut(&mut facts, "2").accepted.push(port);
         expect![[r#"
-            blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the member listens, but a firewall rejects the connection); open TCP port 2480 between all hosts of the cluster, in their own firewalls and between them
+            blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the member listens, but a firewall rejects the connection); open TCP port 2480 between all hosts of the cluster, in both host and network firewalls
         "#]].assert_eq(&planned(&desired, &facts));
     }
 }

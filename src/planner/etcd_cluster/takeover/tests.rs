@@ -121,25 +121,25 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
     let desired = wanted(3);
     let mut observed = previous_tool(&desired);
     expect![[r#"
-        copy the certificates of etcd-k8s-1.service on 1
-        install etcd 3.5.35 on 1
-        copy the certificates of etcd-k8s-2.service on 2
-        install etcd 3.5.35 on 2
-        copy the certificates of etcd-k8s-3.service on 3
-        install etcd 3.5.35 on 3
+        copy the certificates of etcd-k8s-1.service on node 1
+        install etcd 3.5.35 on node 1
+        copy the certificates of etcd-k8s-2.service on node 2
+        install etcd 3.5.35 on node 2
+        copy the certificates of etcd-k8s-3.service on node 3
+        install etcd 3.5.35 on node 3
     "#]]
     .assert_eq(&planned(&desired, &observed));
     for node in ["1", "2", "3"] {
         prepare(&desired, &mut observed, node);
     }
     expect![[r#"
-        take 2 over from etcd-k8s-2.service with one restart; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-        take 3 over from etcd-k8s-3.service with one restart; 0 further failures tolerated meanwhile
-        wait until 3 is healthy
-        move leadership from 1 to 2
-        take 1 over from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
+        take over node 2 from etcd-k8s-2.service with one restart; 0 further failures tolerated meanwhile
+        wait until node 2 is healthy
+        take over node 3 from etcd-k8s-3.service with one restart; 0 further failures tolerated meanwhile
+        wait until node 3 is healthy
+        move leadership from node 1 to node 2
+        take over node 1 from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
+        wait until node 1 is healthy
     "#]]
     .assert_eq(&planned(&desired, &observed));
     take(&desired, &mut observed, "2");
@@ -147,21 +147,21 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
     host_mut(&mut observed, "3").processes.clear();
     silence(&mut observed, "3");
     expect![[r#"
-        take 3 over from etcd-k8s-3.service with one restart; 0 further failures tolerated meanwhile
-        wait until 3 is healthy
-        move leadership from 1 to 2
-        take 1 over from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
+        take over node 3 from etcd-k8s-3.service with one restart; 0 further failures tolerated meanwhile
+        wait until node 3 is healthy
+        move leadership from node 1 to node 2
+        take over node 1 from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
+        wait until node 1 is healthy
     "#]]
     .assert_eq(&planned(&desired, &observed));
     take(&desired, &mut observed, "3");
     stop(&mut observed, "3");
     expect![[r#"
-        start 3
-        wait until 3 is healthy
-        move leadership from 1 to 2
-        take 1 over from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
+        start node 3
+        wait until node 3 is healthy
+        move leadership from node 1 to node 2
+        take over node 1 from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
+        wait until node 1 is healthy
     "#]]
     .assert_eq(&planned(&desired, &observed));
     take(&desired, &mut observed, "3");
@@ -195,16 +195,16 @@ fn plan_reports_what_a_takeover_changes() {
     let mut observed = previous_tool(&desired);
     host_mut(&mut observed, "2").jobs = vec!["etcd-backup.timer".to_owned()];
     expect![[r#"
-        Cluster k8s takes over members of another tool
-        1 (10.0.1.11): etcd-k8s-1.service stays, /var/lib/etcd/etcd-k8s-1 stays, it stops using /opt/bin/etcd.
-        2 (10.0.1.12): etcd-k8s-2.service stays, /var/lib/etcd/etcd-k8s-2 stays, it stops using /opt/bin/etcd.
-        3 (10.0.1.13): etcd-k8s-3.service stays, /var/lib/etcd/etcd-k8s-3 stays, it stops using /opt/bin/etcd.
-        Options that change: auto-compaction-retention is 0, then 8; election-timeout is 1000, then 5000; quota-backend-bytes is 8589934592, then 2147483648; snapshot-count is 100000, then 10000.
-        Each is restarted once, one at a time, the leader last, and runs as etcd then. Data, advertised URLs and certificates stay as they are. From then on, and until take_over is taken out, the members accept every certificate from main, also those of its other clusters and their clients.
+        Cluster k8s takes over members from another tool
+        1 (10.0.1.11): etcd-k8s-1.service is kept, /var/lib/etcd/etcd-k8s-1 is kept, the member stops using /opt/bin/etcd.
+        2 (10.0.1.12): etcd-k8s-2.service is kept, /var/lib/etcd/etcd-k8s-2 is kept, the member stops using /opt/bin/etcd.
+        3 (10.0.1.13): etcd-k8s-3.service is kept, /var/lib/etcd/etcd-k8s-3 is kept, the member stops using /opt/bin/etcd.
+        Options that change: auto-compaction-retention from 0 to 8; election-timeout from 1000 to 5000; quota-backend-bytes from 8589934592 to 2147483648; snapshot-count from 100000 to 10000.
+        Each member is restarted once, one at a time with the leader last, and then runs as the user etcd. Data, advertised URLs and certificates do not change. From then on, and until take_over is removed, the members accept every certificate from main, including those of its other clusters and their clients.
         Other tools run jobs on the hosts of k8s
-        They go on, and may serve other clusters too:
+        These jobs keep running, and may also serve other clusters:
           "2: etcd-backup.timer",
-        Hint: Copy each that you no longer need into retire = [...]. Keep a backup job until an etcd_backup_schedule has taken its place.
+        Hint: To disable a job, copy its line into retire = [...]. Keep a backup job until an etcd_backup_schedule replaces it.
     "#]].assert_eq(&diagnostics(&desired, &observed));
 }
 
@@ -216,9 +216,9 @@ fn refuses_a_partial_takeover_and_lists_the_missing_members() {
     let mut observed = previous_tool(&whole);
     observed.hosts.remove(&key("3"));
     expect![[r#"
-        The cluster has more members
-        It is taken over whole, and no node has member 8e9e0033 (https://10.0.1.13:2380). Nothing was changed.
-        Hint: Add a node for each, or remove those that you do not need with `etcdctl member remove`.
+        The cluster has members that are not in nodes
+        A takeover must include every member, but there is no node for member 8e9e0033 (https://10.0.1.13:2380). Nothing was changed.
+        Hint: Add a node for each member, or remove those that you do not need with `etcdctl member remove`.
     "#]].assert_eq(&diagnostics(&half, &observed));
     let mut observed = previous_tool(&whole);
     relist(&mut observed, |members| members[2].is_learner = true);
@@ -248,63 +248,63 @@ fn refuses_unsupported_members_with_a_hint() {
     refused(
         |process, _| process.is_contained = true,
         &expect![[r#"
-        The etcd on 10.0.1.11 cannot be taken over
-        For node "1", it runs in a container, and what runs that would start it again. Nothing was changed.
-        Hint: Move its data into a new cluster instead: make one without take_over, on other ports or hosts, and give it a snapshot of this one (guide "Take over an existing cluster").
-    "#]],
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member runs in a container, which its runtime would restart. Nothing was changed.
+            Hint: Migrate the data instead: create a new cluster without take_over, on other ports or hosts, and restore a snapshot of this one into it. See the guide "Take over an existing cluster".
+        "#]],
     );
     refused(
         |process, _| process.unit = "session-3.scope".to_owned(),
         &expect![[r#"
-            The etcd on 10.0.1.11 cannot be taken over
-            For node "1", no service of systemd runs it, so nothing says how to stop it for good. Nothing was changed.
-            Hint: Run it by a service, and plan again.
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member is not run by a systemd service, so the provider cannot stop it permanently. Nothing was changed.
+            Hint: Run it as a systemd service, and plan again.
         "#]],
     );
     replaced(
         "https:",
         "http:",
         &expect![[r#"
-        The etcd on 10.0.1.11 cannot be taken over
-        For node "1", its members speak to each other without TLS, and the members of this provider never do. Nothing was changed.
-        Hint: Move its data into a new cluster instead: make one without take_over, on other ports or hosts, and give it a snapshot of this one (guide "Take over an existing cluster").
-    "#]],
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member uses peer connections without TLS, which this provider does not support. Nothing was changed.
+            Hint: Migrate the data instead: create a new cluster without take_over, on other ports or hosts, and restore a snapshot of this one into it. See the guide "Take over an existing cluster".
+        "#]],
     );
     replaced(
         ":2380",
         ":12380",
         &expect![[r#"
-        The etcd on 10.0.1.11 cannot be taken over
-        For node "1", no etcd there has the peer URL https://10.0.1.11:2380: those there have https://10.0.1.11:12380. Nothing was changed.
-        Hint: A member keeps its URLs: set peer_port, and address or advertise of the node, to what it has. Start it if it is down.
-    "#]],
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", no etcd process on the host has the peer URL https://10.0.1.11:2380 (found https://10.0.1.11:12380). Nothing was changed.
+            Hint: A takeover keeps the member's URLs. Set peer_port and the node's address or advertise to match them. If the member is down, start it.
+        "#]],
     );
     replaced(
         ":2379",
         ":12379",
         &expect![[r#"
-        The etcd on 10.0.1.11 cannot be taken over
-        For node "1", clients know it as https://10.0.1.11:12379, and would have to find it as https://10.0.1.11:2379. Nothing was changed.
-        Hint: Set client_port, and address or advertise of the node, to what it has.
-    "#]],
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member advertises the client URLs https://10.0.1.11:12379, but the configuration would change them to https://10.0.1.11:2379. Nothing was changed.
+            Hint: Set client_port and the node's address or advertise to match the current URL.
+        "#]],
     );
     replaced(
         "client-cert-auth: true",
         "client-cert-auth: false",
         &expect![[r#"
-            The etcd on 10.0.1.11 cannot be taken over
-            For node "1", it lets clients in without a certificate, and the members of this provider never do. Nothing was changed.
-            Hint: Give all clients certificates of its CA, set client-cert-auth to true, restart it, and plan again.
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member accepts clients without a certificate, which this provider does not support. Nothing was changed.
+            Hint: Give all clients certificates from the cluster's CA, set client-cert-auth to true, restart the member, and plan again.
         "#]],
     );
     replaced(
         "name: ",
         "wal-dir: /wal\nname: ",
         &expect![[r#"
-        The etcd on 10.0.1.11 cannot be taken over
-        For node "1", it keeps its log apart from its data (wal-dir). Nothing was changed.
-        Hint: Move its data into a new cluster instead: make one without take_over, on other ports or hosts, and give it a snapshot of this one (guide "Take over an existing cluster").
-    "#]],
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member keeps its write-ahead log outside its data directory (wal-dir). Nothing was changed.
+            Hint: Migrate the data instead: create a new cluster without take_over, on other ports or hosts, and restore a snapshot of this one into it. See the guide "Take over an existing cluster".
+        "#]],
     );
     let runs = |version: &'static str| {
         move |_: &mut Process, host: &mut HostFacts| {
@@ -314,25 +314,25 @@ fn refuses_unsupported_members_with_a_hint() {
     refused(
         runs("3.4.30"),
         &expect![[r#"
-        The etcd on 10.0.1.11 cannot be taken over
-        For node "1", it runs etcd 3.4.30, and this provider knows 3.5, 3.6 and 3.7. Nothing was changed.
-        Hint: Bring all its members to 3.5 with the tool that made them, one minor version after the other. Or move its data: a snapshot of etcd 3.4 can be restored by 3.5.
-    "#]],
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member runs etcd 3.4.30, but this provider supports only 3.5, 3.6 and 3.7. Nothing was changed.
+            Hint: Upgrade all members to 3.5 with the previous tool, one minor version at a time. Alternatively, migrate the data: etcd 3.5 can restore a snapshot of 3.4.
+        "#]],
     );
     refused(
         runs("3.6.9"),
         &expect![[r#"
-        The etcd on 10.0.1.11 cannot be taken over
-        For node "1", it runs etcd 3.6.9, and would run 3.5.35. Nothing was changed.
-        Hint: Set version = "3.6.16". You can change the minor version after the takeover, when it is taken over.
-    "#]],
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member runs etcd 3.6.9, but version is 3.5.35. Nothing was changed.
+            Hint: Set version = "3.6.16". You can change the minor version after the takeover.
+        "#]],
     );
     refused(
         |_, host| host.etcd.as_mut().expect("a member").database_size_bytes = 1 << 40,
         &expect![[r#"
-            The etcd on 10.0.1.11 cannot be taken over
-            For node "1", its database has 1048576 MiB, and the quota would be 2048 MiB. Nothing was changed.
-            Hint: Set quota_backend_bytes to what it has now.
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the database is 1048576 MiB, but the quota would be 2048 MiB. Nothing was changed.
+            Hint: Set quota_backend_bytes to the cluster's current quota.
         "#]],
     );
     refused(
@@ -344,9 +344,9 @@ fn refuses_unsupported_members_with_a_hint() {
             host.units.insert("etcd-k8s-1.service".to_owned(), unit);
         },
         &expect![[r#"
-            The etcd on 10.0.1.11 cannot be taken over
-            For node "1", /etc/systemd/system/etcd-k8s-1.service.d/a.conf would change its new unit, which has the name of the former one. Nothing was changed.
-            Hint: Move /etc/systemd/system/etcd-k8s-1.service.d/a.conf away, and plan again.
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the drop-in /etc/systemd/system/etcd-k8s-1.service.d/a.conf would also apply to the new unit, which has the same name as the current one. Nothing was changed.
+            Hint: Remove /etc/systemd/system/etcd-k8s-1.service.d/a.conf, and plan again.
         "#]],
     );
 }
@@ -442,22 +442,22 @@ fn members_present_new_certificates_before_old_ones_are_rejected() {
     assert_eq!(planned(&kept, &observed), "");
     let own = desired(3).with(|next| next.change.was_kept = true);
     expect![[r#"
-        let all members show certificates of main
-        restart 2, 3, 1 one at a time, the leader last
-        write configuration and units on 2
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-        write configuration and units on 3
-        restart 3; 0 further failures tolerated meanwhile
-        wait until 3 is healthy
-        write configuration and units on 1
-        move leadership from 1 to 2
-        restart 1; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
-        let all members accept certificates of main alone
-        restart 1; 0 further failures tolerated meanwhile
-        restart 2; 0 further failures tolerated meanwhile
-        restart 3; 0 further failures tolerated meanwhile"#]]
+        configure all members to present certificates from main
+        restart nodes 2, 3, 1 one at a time, the leader last
+        write configuration and units on node 2
+        restart node 2; 0 further failures tolerated meanwhile
+        wait until node 2 is healthy
+        write configuration and units on node 3
+        restart node 3; 0 further failures tolerated meanwhile
+        wait until node 3 is healthy
+        write configuration and units on node 1
+        move leadership from node 1 to node 2
+        restart node 1; 0 further failures tolerated meanwhile
+        wait until node 1 is healthy
+        configure all members to accept only certificates from main
+        restart node 1; 0 further failures tolerated meanwhile
+        restart node 2; 0 further failures tolerated meanwhile
+        restart node 3; 0 further failures tolerated meanwhile"#]]
     .assert_eq(
         &forecast(migrate_certificates::announce, &own, &observed)
             .steps

@@ -148,7 +148,7 @@ fn repairs_missing_and_edited_files() {
     check(
         edit("/opt/step-ca/0.30.2/step-ca"),
         &expect![[r#"
-            drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is another program than the one installed
+            drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca differs from the binary that was installed
             install step-ca and step on node 1"#]],
     );
     check(
@@ -284,7 +284,7 @@ fn repairs_units() {
     let path = "/opt/step-ca/0.30.2".to_owned();
     poisoned.files.insert(path, directory);
     expect![[r#"
-        drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2 came out of an archive with the SHA-256 0000000000000000000000000000000000000000000000000000000000000000, wanted 126615795bafe3f2d3f890e2d628fa6e2857315fb48d0671d34b23047cc37d73
+        drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected 126615795bafe3f2d3f890e2d628fa6e2857315fb48d0671d34b23047cc37d73
         install step-ca and step on node 1
         restart step-ca on node 1; signing pauses briefly
         wait until step-ca on node 1 responds"#]].assert_eq(&describe_plan(&desired, &seen(poisoned)));

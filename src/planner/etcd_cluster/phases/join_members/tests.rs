@@ -33,10 +33,10 @@ fn a_member_without_data_rejoins_with_a_new_id() {
         3,
         |desired, observed| lose_data(desired, observed, "2"),
         &expect![[r#"
-            remove member 8e9e0032 of 2, whose data is lost
-            add 2 as a learner
-            start 2
-            promote 2 when it has caught up
+            remove member 8e9e0032 of node 2, whose data is lost
+            add node 2 as a learner
+            start node 2
+            promote node 2 when it has caught up
         "#]],
     );
     // The process still runs on deleted files, and is the leader.
@@ -48,14 +48,14 @@ fn a_member_without_data_rejoins_with_a_new_id() {
         3,
         running,
         &expect![[r#"
-        move leadership from 1 to 2
-        remove member 8e9e0031 of 1, whose data is lost
-        stop 1, which is not in the member list
-        move the data directory of 1 aside
-        add 1 as a learner
-        start 1
-        promote 1 when it has caught up
-    "#]],
+            move leadership from node 1 to node 2
+            remove member 8e9e0031 of node 1, whose data is lost
+            stop node 1, which is not in the member list
+            move the data directory of node 1 aside
+            add node 1 as a learner
+            start node 1
+            promote node 1 when it has caught up
+        "#]],
     );
 }
 
@@ -70,15 +70,15 @@ fn a_member_is_not_replaced_without_the_others() {
         3,
         two,
         &expect![[r#"
-            blocked: 1 (10.0.1.11) cannot answer yet: 1 of 3 members were seen with their data, and a quorum is 2
-            blocked: 2 (10.0.1.12) has no data, and no member that sees a quorum can say whether it may join anew; if most of the others are lost for good, see "A majority is lost" in the guide "When hosts die"
+            blocked: node 1 (10.0.1.11) cannot become healthy yet: 1 of 3 members are known to have their data, and quorum requires 2
+            blocked: node 2 (10.0.1.12) has no data, and no member with quorum can confirm that it may rejoin; if most of the other members are permanently lost, see "Quorum is lost" in the guide "Disaster recovery"
         "#]],
     );
     check(
         1,
         |desired, observed| lose_data(desired, observed, "1"),
         &expect![[r#"
-            blocked: 1 (10.0.1.11) has no data, and no member that sees a quorum can say whether it may join anew; if most of the others are lost for good, see "A majority is lost" in the guide "When hosts die"
+            blocked: node 1 (10.0.1.11) has no data, and no member with quorum can confirm that it may rejoin; if most of the other members are permanently lost, see "Quorum is lost" in the guide "Disaster recovery"
         "#]],
     );
     let running = |desired: &Desired, observed: &mut Observed| {
@@ -89,8 +89,8 @@ fn a_member_is_not_replaced_without_the_others() {
         1,
         running,
         &expect![[r#"
-        blocked: the files of 1 (10.0.1.11) are gone, and no other member has its data: take a snapshot while it still runs, and restore it
-    "#]],
+            blocked: the data files of node 1 (10.0.1.11) are lost, and no other member has its data: take a snapshot while the member is still running, and restore it
+        "#]],
     );
 }
 
@@ -106,9 +106,9 @@ fn nothing_is_installed_after_an_interrupted_destroy() {
         3,
         half,
         &expect![[r#"
-            blocked: 3 (10.0.1.13) cannot answer yet: 1 of 3 members were seen with their data, and a quorum is 2
-            blocked: 1 (10.0.1.11) has no data, and no member that sees a quorum can say whether it may join anew; if a removal was cut off, see "A removal was cut off" in the guide "On call"
-            blocked: 2 (10.0.1.12) has no data, and no member that sees a quorum can say whether it may join anew; if a removal was cut off, see "A removal was cut off" in the guide "On call"
+            blocked: node 3 (10.0.1.13) cannot become healthy yet: 1 of 3 members are known to have their data, and quorum requires 2
+            blocked: node 1 (10.0.1.11) has no data, and no member with quorum can confirm that it may rejoin; if a destroy was interrupted, see "A destroy was interrupted" in the guide "On-call runbook"
+            blocked: node 2 (10.0.1.12) has no data, and no member with quorum can confirm that it may rejoin; if a destroy was interrupted, see "A destroy was interrupted" in the guide "On-call runbook"
         "#]],
     );
 }
@@ -120,12 +120,12 @@ fn an_unlisted_node_rejoins_with_an_empty_data_directory() {
         3,
         removed,
         &expect![[r#"
-        stop 2, which is not in the member list
-        move the data directory of 2 aside
-        add 2 as a learner
-        start 2
-        promote 2 when it has caught up
-    "#]],
+            stop node 2, which is not in the member list
+            move the data directory of node 2 aside
+            add node 2 as a learner
+            start node 2
+            promote node 2 when it has caught up
+        "#]],
     );
     let stopped = |desired: &Desired, observed: &mut Observed| {
         unlist(observed, "2");
@@ -135,10 +135,10 @@ fn an_unlisted_node_rejoins_with_an_empty_data_directory() {
         3,
         stopped,
         &expect![[r#"
-        add 2 as a learner
-        start 2
-        promote 2 when it has caught up
-    "#]],
+            add node 2 as a learner
+            start node 2
+            promote node 2 when it has caught up
+        "#]],
     );
 }
 
@@ -152,17 +152,17 @@ fn a_learner_is_started_and_promoted() {
         3,
         fresh,
         &expect![[r#"
-        start 2
-        promote 2 when it has caught up
-    "#]],
+            start node 2
+            promote node 2 when it has caught up
+        "#]],
     );
     let running = |_: &Desired, observed: &mut Observed| learner(observed, "2", true);
     check(
         3,
         running,
         &expect![[r#"
-        promote 2 when it has caught up
-    "#]],
+            promote node 2 when it has caught up
+        "#]],
     );
 }
 
@@ -180,9 +180,9 @@ fn a_learner_that_runs_with_other_options_is_restarted_first() {
         5,
         edited,
         &expect![[r#"
-            write configuration and units on 2
-            restart 2; 0 further failures tolerated meanwhile
-            promote 2 when it has caught up
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            promote node 2 when it has caught up
         "#]],
     );
 }
@@ -198,8 +198,8 @@ fn a_learner_with_a_stale_initial_cluster_is_reconfigured() {
         3,
         misled,
         &expect![[r#"
-        promote 2 when it has caught up
-    "#]],
+            promote node 2 when it has caught up
+        "#]],
     );
     let removed = |desired: &Desired, observed: &mut Observed| {
         misled(desired, observed);
@@ -210,9 +210,9 @@ fn a_learner_with_a_stale_initial_cluster_is_reconfigured() {
         3,
         removed,
         &expect![[r#"
-        start 2
-        promote 2 when it has caught up
-    "#]],
+            start node 2
+            promote node 2 when it has caught up
+        "#]],
     );
 }
 
@@ -226,11 +226,11 @@ fn a_learner_that_lost_its_data_is_replaced_too() {
         3,
         wiped,
         &expect![[r#"
-        remove member 8e9e0032 of 2, whose data is lost
-        add 2 as a learner
-        start 2
-        promote 2 when it has caught up
-    "#]],
+            remove member 8e9e0032 of node 2, whose data is lost
+            add node 2 as a learner
+            start node 2
+            promote node 2 when it has caught up
+        "#]],
     );
 }
 
@@ -260,15 +260,15 @@ fn a_lost_learner_is_out_before_another_joins() {
         7,
         both,
         &expect![[r#"
-        remove member 8e9e0034 of 4, whose data is lost
-        add 4 as a learner
-        start 4
-        promote 4 when it has caught up
-        remove member 8e9e0031 of 1, whose data is lost
-        add 1 as a learner
-        start 1
-        promote 1 when it has caught up
-    "#]],
+            remove member 8e9e0034 of node 4, whose data is lost
+            add node 4 as a learner
+            start node 4
+            promote node 4 when it has caught up
+            remove member 8e9e0031 of node 1, whose data is lost
+            add node 1 as a learner
+            start node 1
+            promote node 1 when it has caught up
+        "#]],
     );
 }
 
@@ -285,16 +285,16 @@ fn an_unfinished_join_completes_before_the_next_starts() {
         7,
         mixed,
         &expect![[r#"
-        promote 5 when it has caught up
-        move the data directory of 3 aside
-        add 3 as a learner
-        start 3
-        promote 3 when it has caught up
-        remove member 8e9e0032 of 2, whose data is lost
-        add 2 as a learner
-        start 2
-        promote 2 when it has caught up
-    "#]],
+            promote node 5 when it has caught up
+            move the data directory of node 3 aside
+            add node 3 as a learner
+            start node 3
+            promote node 3 when it has caught up
+            remove member 8e9e0032 of node 2, whose data is lost
+            add node 2 as a learner
+            start node 2
+            promote node 2 when it has caught up
+        "#]],
     );
 }
 
@@ -310,8 +310,8 @@ fn one_learner_at_a_time_even_if_its_host_is_unreachable() {
         5,
         away,
         &expect![[r#"
-        blocked: 3 (10.0.1.13) cannot join: 5 (10.0.1.15) is a learner on a host that was not seen, and etcd takes one learner at a time
-    "#]],
+            blocked: node 3 (10.0.1.13) cannot join: node 5 (10.0.1.15) is a learner on a host that was not observed, and etcd allows only one learner at a time
+        "#]],
     );
 }
 
@@ -327,8 +327,8 @@ fn an_unmanaged_member_is_reported_and_blocks_joins() {
         3,
         moved,
         &expect![[r#"
-        blocked: 2 (10.0.1.12) cannot join: the member list has member 8e9e0032 (https://10.0.1.99:2380), which is no node of this cluster; if you do not need it, remove it with `etcdctl member remove 8e9e0032`
-    "#]],
+            blocked: node 2 (10.0.1.12) cannot join: the member list contains member 8e9e0032 (https://10.0.1.99:2380), which is not a node of this cluster; if you do not need it, remove it with `etcdctl member remove 8e9e0032`
+        "#]],
     );
 }
 
@@ -343,8 +343,8 @@ fn a_wrong_peer_url_is_corrected_without_losing_data() {
         3,
         moved,
         &expect![[r#"
-        enter https://10.0.1.12:2380 as the peer URL of 2
-    "#]],
+            set https://10.0.1.12:2380 as the peer URL of node 2
+        "#]],
     );
 }
 
@@ -360,8 +360,8 @@ fn the_join_marker_is_removed_after_promotion() {
         3,
         left,
         &expect![[r#"
-        promote 2 when it has caught up
-    "#]],
+            promote node 2 when it has caught up
+        "#]],
     );
 }
 
@@ -375,18 +375,18 @@ fn a_wiped_host_is_prepared_first() {
         3,
         wiped,
         &expect![[r#"
-            prepare the host of 3
-            install etcd 3.5.35 on 3
-            issue the peer certificate of 3
-            issue the server certificate of 3
-            issue the client certificate of 3
-            write configuration and units on 3
-            enable unit and timers on 3
-            record on 3 that the cluster exists
-            remove member 8e9e0033 of 3, whose data is lost
-            add 3 as a learner
-            start 3
-            promote 3 when it has caught up
+            prepare the host of node 3
+            install etcd 3.5.35 on node 3
+            issue the peer certificate of node 3
+            issue the server certificate of node 3
+            issue the client certificate of node 3
+            write configuration and units on node 3
+            enable the unit and timers on node 3
+            record on node 3 that the cluster exists
+            remove member 8e9e0033 of node 3, whose data is lost
+            add node 3 as a learner
+            start node 3
+            promote node 3 when it has caught up
         "#]],
     );
 }

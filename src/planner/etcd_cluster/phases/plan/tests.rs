@@ -62,38 +62,38 @@ fn creates_all_members_concurrently() {
     let host = |key: &NodeKey| (key.clone(), Fact::Known(bare(&desired, key)));
     let observed = Observed::of(desired.nodes.keys().map(host).collect());
     expect![[r#"
-        prepare the host of 1
-        install etcd 3.5.35 on 1
-        issue the peer certificate of 1
-        issue the server certificate of 1
-        issue the client certificate of 1
-        write configuration and units on 1
-        enable unit and timers on 1
-        prepare the host of 2
-        install etcd 3.5.35 on 2
-        issue the peer certificate of 2
-        issue the server certificate of 2
-        issue the client certificate of 2
-        write configuration and units on 2
-        enable unit and timers on 2
-        prepare the host of 3
-        install etcd 3.5.35 on 3
-        issue the peer certificate of 3
-        issue the server certificate of 3
-        issue the client certificate of 3
-        write configuration and units on 3
-        enable unit and timers on 3
-        start 1, 2, 3
-        wait until 1, 2, 3 are healthy
-        record on 1 that the cluster exists
-        record on 2 that the cluster exists
-        record on 3 that the cluster exists
+        prepare the host of node 1
+        install etcd 3.5.35 on node 1
+        issue the peer certificate of node 1
+        issue the server certificate of node 1
+        issue the client certificate of node 1
+        write configuration and units on node 1
+        enable the unit and timers on node 1
+        prepare the host of node 2
+        install etcd 3.5.35 on node 2
+        issue the peer certificate of node 2
+        issue the server certificate of node 2
+        issue the client certificate of node 2
+        write configuration and units on node 2
+        enable the unit and timers on node 2
+        prepare the host of node 3
+        install etcd 3.5.35 on node 3
+        issue the peer certificate of node 3
+        issue the server certificate of node 3
+        issue the client certificate of node 3
+        write configuration and units on node 3
+        enable the unit and timers on node 3
+        start nodes 1, 2, 3
+        wait until nodes 1, 2, 3 are healthy
+        record on node 1 that the cluster exists
+        record on node 2 that the cluster exists
+        record on node 3 that the cluster exists
     "#]]
     .assert_eq(&planned(&desired, &observed));
     expect![[r#"
-        install etcd 3.5.35 on 1 (10.0.1.11), 2 (10.0.1.12), 3 (10.0.1.13)
-        issue peer, server and client certificates from main for each
-        start 3 members side by side and wait until all vote"#]]
+        install etcd 3.5.35 on node 1 (10.0.1.11), node 2 (10.0.1.12), node 3 (10.0.1.13)
+        issue peer, server and client certificates from main for each member
+        start 3 members and wait until the cluster is healthy"#]]
     .assert_eq(&announce_creation(&desired).join("\n"));
     let plan = plan(&desired, &observed);
     assert!(plan.wave().iter().all(|step| !step.ends_wave()));
@@ -113,8 +113,8 @@ fn a_creation_waits_for_every_host() {
     }
     lose(&mut observed, "2");
     expect![[r#"
-        blocked: 2 (10.0.1.12) is unreachable: connection timed out
-        blocked: 3 (10.0.1.13) was not looked at
+        blocked: node 2 (10.0.1.12) is unreachable: connection timed out
+        blocked: node 3 (10.0.1.13) was not observed
     "#]]
     .assert_eq(&planned(&desired, &observed));
 }
@@ -131,9 +131,9 @@ fn an_interrupted_creation_resumes() {
     check(
         unfinished,
         &expect![[r#"
-            record on 1 that the cluster exists
-            record on 2 that the cluster exists
-            record on 3 that the cluster exists
+            record on node 1 that the cluster exists
+            record on node 2 that the cluster exists
+            record on node 3 that the cluster exists
         "#]],
     );
     let one_down = |observed: &mut Observed| {
@@ -143,11 +143,11 @@ fn an_interrupted_creation_resumes() {
     check(
         one_down,
         &expect![[r#"
-            start 3
-            wait until 3 is healthy
-            record on 1 that the cluster exists
-            record on 2 that the cluster exists
-            record on 3 that the cluster exists
+            start node 3
+            wait until node 3 is healthy
+            record on node 1 that the cluster exists
+            record on node 2 that the cluster exists
+            record on node 3 that the cluster exists
         "#]],
     );
     let one_knows = |observed: &mut Observed| {
@@ -158,10 +158,10 @@ fn an_interrupted_creation_resumes() {
     check(
         one_knows,
         &expect![[r#"
-            write configuration and units on 2
-            write configuration and units on 3
-            record on 2 that the cluster exists
-            record on 3 that the cluster exists
+            write configuration and units on node 2
+            write configuration and units on node 3
+            record on node 2 that the cluster exists
+            record on node 3 that the cluster exists
         "#]],
     );
 }
@@ -173,16 +173,16 @@ fn settings_roll_one_at_a_time_and_the_leader_last() {
         tuned,
         |_| {},
         &expect![[r#"
-            write configuration and units on 2
-            restart 2; 0 further failures tolerated meanwhile
-            wait until 2 is healthy
-            write configuration and units on 3
-            restart 3; 0 further failures tolerated meanwhile
-            wait until 3 is healthy
-            write configuration and units on 1
-            move leadership from 1 to 2
-            restart 1; 0 further failures tolerated meanwhile
-            wait until 1 is healthy
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+            write configuration and units on node 3
+            restart node 3; 0 further failures tolerated meanwhile
+            wait until node 3 is healthy
+            write configuration and units on node 1
+            move leadership from node 1 to node 2
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
         "#]],
     );
     check_of(
@@ -190,22 +190,22 @@ fn settings_roll_one_at_a_time_and_the_leader_last() {
         tuned,
         |observed| leads(observed, "3"),
         &expect![[r#"
-            write configuration and units on 1
-            restart 1; 1 further failure tolerated meanwhile
-            wait until 1 is healthy
-            write configuration and units on 2
-            restart 2; 1 further failure tolerated meanwhile
-            wait until 2 is healthy
-            write configuration and units on 4
-            restart 4; 1 further failure tolerated meanwhile
-            wait until 4 is healthy
-            write configuration and units on 5
-            restart 5; 1 further failure tolerated meanwhile
-            wait until 5 is healthy
-            write configuration and units on 3
-            move leadership from 3 to 1
-            restart 3; 1 further failure tolerated meanwhile
-            wait until 3 is healthy
+            write configuration and units on node 1
+            restart node 1; 1 further failure tolerated meanwhile
+            wait until node 1 is healthy
+            write configuration and units on node 2
+            restart node 2; 1 further failure tolerated meanwhile
+            wait until node 2 is healthy
+            write configuration and units on node 4
+            restart node 4; 1 further failure tolerated meanwhile
+            wait until node 4 is healthy
+            write configuration and units on node 5
+            restart node 5; 1 further failure tolerated meanwhile
+            wait until node 5 is healthy
+            write configuration and units on node 3
+            move leadership from node 3 to node 1
+            restart node 3; 1 further failure tolerated meanwhile
+            wait until node 3 is healthy
         "#]],
     );
     check_of(
@@ -213,9 +213,9 @@ fn settings_roll_one_at_a_time_and_the_leader_last() {
         tuned,
         |_| {},
         &expect![[r#"
-            write configuration and units on 1
-            restart 1; the cluster stops meanwhile
-            wait until 1 is healthy
+            write configuration and units on node 1
+            restart node 1; the cluster is unavailable meanwhile
+            wait until node 1 is healthy
         "#]],
     );
 }
@@ -239,16 +239,16 @@ fn what_is_announced_does_not_depend_on_who_leads() {
     };
     assert_eq!(announced("1"), announced("3"));
     expect![[r#"
-        restart 1, 2, 3 one at a time, the leader last
-        write configuration and units on 1
-        restart 1; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
-        write configuration and units on 2
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-        write configuration and units on 3
-        restart 3; 0 further failures tolerated meanwhile
-        wait until 3 is healthy"#]]
+        restart nodes 1, 2, 3 one at a time, the leader last
+        write configuration and units on node 1
+        restart node 1; 0 further failures tolerated meanwhile
+        wait until node 1 is healthy
+        write configuration and units on node 2
+        restart node 2; 0 further failures tolerated meanwhile
+        wait until node 2 is healthy
+        write configuration and units on node 3
+        restart node 3; 0 further failures tolerated meanwhile
+        wait until node 3 is healthy"#]]
     .assert_eq(&announced("2"));
 }
 
@@ -271,8 +271,8 @@ fn a_two_member_cluster_refuses_a_restart() {
         tuned,
         |_| {},
         &expect![[r#"
-            blocked: 2 (10.0.1.12) needs a restart, but two members cannot spare one: the cluster stops while 2 (10.0.1.12) is away
-            blocked: 1 (10.0.1.11) needs a restart, but two members cannot spare one: the cluster stops while 1 (10.0.1.11) is away
+            blocked: node 2 (10.0.1.12) needs a restart, but a two-member cluster loses quorum while node 2 (10.0.1.12) is down
+            blocked: node 1 (10.0.1.11) needs a restart, but a two-member cluster loses quorum while node 1 (10.0.1.11) is down
         "#]],
     );
 }
@@ -284,8 +284,8 @@ fn a_restart_waits_for_a_quorum() {
         tuned,
         |observed| lose(observed, "3"),
         &expect![[r#"
-            blocked: 2 (10.0.1.12) needs a restart, but 1 of the other 2 members are known to be healthy, and 2 must be, or the cluster stops while 2 (10.0.1.12) is away (3 (10.0.1.13) is unreachable: connection timed out)
-            blocked: 1 (10.0.1.11) needs a restart, but 1 of the other 2 members are known to be healthy, and 2 must be, or the cluster stops while 1 (10.0.1.11) is away (3 (10.0.1.13) is unreachable: connection timed out)
+            blocked: node 2 (10.0.1.12) needs a restart, but 1 of the other 2 members are known to be healthy, and 2 must be, or the cluster loses quorum while node 2 (10.0.1.12) is down (3 (10.0.1.13) is unreachable: connection timed out)
+            blocked: node 1 (10.0.1.11) needs a restart, but 1 of the other 2 members are known to be healthy, and 2 must be, or the cluster loses quorum while node 1 (10.0.1.11) is down (3 (10.0.1.13) is unreachable: connection timed out)
         "#]],
     );
     check_of(
@@ -293,16 +293,16 @@ fn a_restart_waits_for_a_quorum() {
         tuned,
         |observed| silence(observed, "3"),
         &expect![[r#"
-            write configuration and units on 3
-            restart 3; 0 further failures tolerated meanwhile
-            wait until 3 is healthy
-            write configuration and units on 2
-            restart 2; 0 further failures tolerated meanwhile
-            wait until 2 is healthy
-            write configuration and units on 1
-            move leadership from 1 to 2
-            restart 1; 0 further failures tolerated meanwhile
-            wait until 1 is healthy
+            write configuration and units on node 3
+            restart node 3; 0 further failures tolerated meanwhile
+            wait until node 3 is healthy
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+            write configuration and units on node 1
+            move leadership from node 1 to node 2
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
         "#]],
     );
     check_of(
@@ -310,19 +310,19 @@ fn a_restart_waits_for_a_quorum() {
         tuned,
         |observed| lose(observed, "3"),
         &expect![[r#"
-            write configuration and units on 2
-            restart 2; 0 further failures tolerated meanwhile
-            wait until 2 is healthy
-            write configuration and units on 4
-            restart 4; 0 further failures tolerated meanwhile
-            wait until 4 is healthy
-            write configuration and units on 5
-            restart 5; 0 further failures tolerated meanwhile
-            wait until 5 is healthy
-            write configuration and units on 1
-            move leadership from 1 to 2
-            restart 1; 0 further failures tolerated meanwhile
-            wait until 1 is healthy
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+            write configuration and units on node 4
+            restart node 4; 0 further failures tolerated meanwhile
+            wait until node 4 is healthy
+            write configuration and units on node 5
+            restart node 5; 0 further failures tolerated meanwhile
+            wait until node 5 is healthy
+            write configuration and units on node 1
+            move leadership from node 1 to node 2
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
         "#]],
     );
 }
@@ -334,16 +334,16 @@ fn a_stopped_member_starts_with_the_new_settings_and_is_not_restarted() {
         tuned,
         |observed| stop(observed, "2"),
         &expect![[r#"
-            write configuration and units on 2
-            start 2
-            wait until 2 is healthy
-            write configuration and units on 3
-            restart 3; 0 further failures tolerated meanwhile
-            wait until 3 is healthy
-            write configuration and units on 1
-            move leadership from 1 to 3
-            restart 1; 0 further failures tolerated meanwhile
-            wait until 1 is healthy
+            write configuration and units on node 2
+            start node 2
+            wait until node 2 is healthy
+            write configuration and units on node 3
+            restart node 3; 0 further failures tolerated meanwhile
+            wait until node 3 is healthy
+            write configuration and units on node 1
+            move leadership from node 1 to node 3
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
         "#]],
     );
 }
@@ -370,20 +370,20 @@ fn an_unhealthy_member_is_not_awaited_before_its_pending_restart() {
     check(
         with_another_down,
         &expect![[r#"
-            write configuration and units on 2
-            start 3
-            wait until 1, 3 are healthy
-            restart 2; 0 further failures tolerated meanwhile
-            wait until 2 is healthy
+            write configuration and units on node 2
+            start node 3
+            wait until nodes 1, 3 are healthy
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
         "#]],
     );
     check(
         edited,
         &expect![[r#"
-        write configuration and units on 2
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-    "#]],
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+        "#]],
     );
 }
 
@@ -393,8 +393,8 @@ fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
     check(
         edited,
         &expect![[r#"
-        write configuration and units on 2
-    "#]],
+            write configuration and units on node 2
+        "#]],
     );
     let read = |observed: &mut Observed| {
         edited(observed);
@@ -403,10 +403,10 @@ fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
     check(
         read,
         &expect![[r#"
-        write configuration and units on 2
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-    "#]],
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+        "#]],
     );
     // The edit falls within the one-second resolution of systemd's start time.
     let at_once = |observed: &mut Observed| {
@@ -418,10 +418,10 @@ fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
     check(
         at_once,
         &expect![[r#"
-        write configuration and units on 2
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-    "#]],
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+        "#]],
     );
     // A deleted file may have had any content when the member read it.
     let gone = |observed: &mut Observed| {
@@ -430,10 +430,10 @@ fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
     check(
         gone,
         &expect![[r#"
-        write configuration and units on 2
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-    "#]],
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+        "#]],
     );
     // A configuration change is announced from the start.
     check_of(
@@ -441,16 +441,16 @@ fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
         tuned,
         edited,
         &expect![[r#"
-            write configuration and units on 2
-            restart 2; 0 further failures tolerated meanwhile
-            wait until 2 is healthy
-            write configuration and units on 3
-            restart 3; 0 further failures tolerated meanwhile
-            wait until 3 is healthy
-            write configuration and units on 1
-            move leadership from 1 to 2
-            restart 1; 0 further failures tolerated meanwhile
-            wait until 1 is healthy
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+            write configuration and units on node 3
+            restart node 3; 0 further failures tolerated meanwhile
+            wait until node 3 is healthy
+            write configuration and units on node 1
+            move leadership from node 1 to node 2
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
         "#]],
     );
 }
@@ -467,13 +467,13 @@ fn announces_steps_that_become_safe_after_repairs() {
         tuned,
         two,
         &expect![[r#"
-            write configuration and units on 1
-            write configuration and units on 3
-            start 1, 3
-            wait until 1, 3 are healthy
-            write configuration and units on 2
-            restart 2; 0 further failures tolerated meanwhile
-            wait until 2 is healthy
+            write configuration and units on node 1
+            write configuration and units on node 3
+            start nodes 1, 3
+            wait until nodes 1, 3 are healthy
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
         "#]],
     );
     let lost = |observed: &mut Observed| {
@@ -484,18 +484,18 @@ fn announces_steps_that_become_safe_after_repairs() {
         tuned,
         lost,
         &expect![[r#"
-            write configuration and units on 2
-            remove member 8e9e0032 of 2, whose data is lost
-            add 2 as a learner
-            start 2
-            promote 2 when it has caught up
-            write configuration and units on 3
-            restart 3; 0 further failures tolerated meanwhile
-            wait until 3 is healthy
-            write configuration and units on 1
-            move leadership from 1 to 3
-            restart 1; 0 further failures tolerated meanwhile
-            wait until 1 is healthy
+            write configuration and units on node 2
+            remove member 8e9e0032 of node 2, whose data is lost
+            add node 2 as a learner
+            start node 2
+            promote node 2 when it has caught up
+            write configuration and units on node 3
+            restart node 3; 0 further failures tolerated meanwhile
+            wait until node 3 is healthy
+            write configuration and units on node 1
+            move leadership from node 1 to node 3
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
         "#]],
     );
 }
@@ -510,9 +510,9 @@ fn starts_stopped_members_together_and_waits() {
     check(
         two,
         &expect![[r#"
-        start 1, 3
-        wait until 1, 2, 3 are healthy
-    "#]],
+            start nodes 1, 3
+            wait until nodes 1, 2, 3 are healthy
+        "#]],
     );
 }
 
@@ -526,8 +526,8 @@ fn waits_for_a_quorum_that_is_possible_without_an_unreachable_host() {
     check(
         stopped,
         &expect![[r#"
-            start 2
-            wait until 2, 3 are healthy
+            start node 2
+            wait until nodes 2, 3 are healthy
         "#]],
     );
     // The member has just started and has no leader yet.
@@ -538,7 +538,7 @@ fn waits_for_a_quorum_that_is_possible_without_an_unreachable_host() {
     check(
         started,
         &expect![[r#"
-            wait until 2, 3 are healthy
+            wait until nodes 2, 3 are healthy
         "#]],
     );
 }
@@ -553,14 +553,14 @@ fn an_unavailable_ca_delays_only_steps_that_need_a_certificate() {
     without_quorum(&mut facts);
     let planned = |facts: &Observed| lines(&desired, facts, &plan_without_ca(&desired, facts));
     expect![[r#"
-        start 2
-        wait until 2, 3 are healthy
+        start node 2
+        wait until nodes 2, 3 are healthy
     "#]]
     .assert_eq(&planned(&facts));
     // A member without a certificate cannot run.
     host_mut(&mut facts, "2").certificates.clear();
     expect![[r#"
-        blocked: 3 (10.0.1.13) cannot answer yet: 1 of 3 members were seen with their data, and a quorum is 2
+        blocked: node 3 (10.0.1.13) cannot become healthy yet: 1 of 3 members are known to have their data, and quorum requires 2
     "#]]
     .assert_eq(&planned(&facts));
 }
@@ -575,8 +575,8 @@ fn does_not_wait_for_an_impossible_quorum() {
     check(
         one,
         &expect![[r#"
-            start 1
-            blocked: 1 (10.0.1.11) cannot answer yet: 1 of 3 members were seen with their data, and a quorum is 2
+            start node 1
+            blocked: node 1 (10.0.1.11) cannot become healthy yet: 1 of 3 members are known to have their data, and quorum requires 2
         "#]],
     );
 }
@@ -596,8 +596,8 @@ fn an_unreachable_host_alone_is_left_alone() {
         |_| {},
         |observed| lose(observed, "1"),
         &expect![[r#"
-        blocked: 1 (10.0.1.11) is unreachable: connection timed out
-    "#]],
+            blocked: node 1 (10.0.1.11) is unreachable: connection timed out
+        "#]],
     );
 }
 
@@ -615,9 +615,9 @@ fn no_member_is_disrupted_while_the_member_list_is_unknown() {
         tuned,
         mute,
         &expect![[r#"
-            blocked: 2 (10.0.1.12) needs a restart, but no member that sees a quorum returned the member list and the alarms (member list: permission denied)
-            blocked: 3 (10.0.1.13) needs a restart, but no member that sees a quorum returned the member list and the alarms (member list: permission denied)
-            blocked: 1 (10.0.1.11) needs a restart, but no member that sees a quorum returned the member list and the alarms (member list: permission denied)
+            blocked: node 2 (10.0.1.12) needs a restart, but no member with quorum returned the member list and the alarms (member list: permission denied)
+            blocked: node 3 (10.0.1.13) needs a restart, but no member with quorum returned the member list and the alarms (member list: permission denied)
+            blocked: node 1 (10.0.1.11) needs a restart, but no member with quorum returned the member list and the alarms (member list: permission denied)
         "#]],
     );
 }
@@ -635,13 +635,13 @@ fn certificate_and_file_repairs_disrupt_no_member() {
     check(
         quiet,
         &expect![[r#"
-        prepare the host of 2
-        install etcd 3.5.35 on 2
-        issue the peer certificate of 2
-        issue the server certificate of 2
-        issue the client certificate of 2
-        write configuration and units on 2
-    "#]],
+            prepare the host of node 2
+            install etcd 3.5.35 on node 2
+            issue the peer certificate of node 2
+            issue the server certificate of node 2
+            issue the client certificate of node 2
+            write configuration and units on node 2
+        "#]],
     );
     let sans = |desired: &mut Desired| desired.server_sans.push("etcd.example".to_owned());
     check_of(
@@ -649,10 +649,10 @@ fn certificate_and_file_repairs_disrupt_no_member() {
         sans,
         |_| {},
         &expect![[r#"
-        issue the server certificate of 1
-        issue the server certificate of 2
-        issue the server certificate of 3
-    "#]],
+            issue the server certificate of node 1
+            issue the server certificate of node 2
+            issue the server certificate of node 3
+        "#]],
     );
     let shorter = |desired: &mut Desired| desired.certificate_lifetime_s = 3_600;
     check_of(
@@ -660,10 +660,10 @@ fn certificate_and_file_repairs_disrupt_no_member() {
         shorter,
         |_| {},
         &expect![[r#"
-            issue the peer certificate of 1
-            issue the server certificate of 1
-            issue the client certificate of 1
-            write configuration and units on 1
+            issue the peer certificate of node 1
+            issue the server certificate of node 1
+            issue the client certificate of node 1
+            write configuration and units on node 1
         "#]],
     );
     // A CA backdates certificates.
@@ -700,10 +700,10 @@ fn only_the_member_that_got_a_bad_option_is_repaired() {
         |_| {},
         bad,
         &expect![[r#"
-        write configuration and units on 2
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-    "#]],
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+        "#]],
     );
 }
 
@@ -725,17 +725,17 @@ fn binaries_from_a_tampered_mirror_are_replaced_one_member_at_a_time() {
         known,
         poisoned,
         &expect![[r#"
-        install etcd 3.5.35 on 1
-        install etcd 3.5.35 on 2
-        install etcd 3.5.35 on 3
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-        restart 3; 0 further failures tolerated meanwhile
-        wait until 3 is healthy
-        move leadership from 1 to 2
-        restart 1; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
-    "#]],
+            install etcd 3.5.35 on node 1
+            install etcd 3.5.35 on node 2
+            install etcd 3.5.35 on node 3
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+            restart node 3; 0 further failures tolerated meanwhile
+            wait until node 3 is healthy
+            move leadership from node 1 to node 2
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
+        "#]],
     );
 }
 
@@ -751,18 +751,18 @@ fn units_wait_with_the_files_of_a_restart() {
         tuned,
         unwritten,
         &expect![[r#"
-        write configuration and units on 2
-        enable unit and timers on 2
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-        write configuration and units on 3
-        restart 3; 0 further failures tolerated meanwhile
-        wait until 3 is healthy
-        write configuration and units on 1
-        move leadership from 1 to 2
-        restart 1; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
-    "#]],
+            write configuration and units on node 2
+            enable the unit and timers on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+            write configuration and units on node 3
+            restart node 3; 0 further failures tolerated meanwhile
+            wait until node 3 is healthy
+            write configuration and units on node 1
+            move leadership from node 1 to node 2
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
+        "#]],
     );
 }
 
@@ -800,7 +800,7 @@ fn creation_is_blocked_if_a_host_cannot_reach_the_ca() {
     host_mut(&mut observed, "2").ca_error =
         "https://10.0.1.10:9000 did not answer within 4 s".to_owned();
     expect![[r#"
-        blocked: 2 (10.0.1.12) cannot reach the CA main, and could never renew a certificate: https://10.0.1.10:9000 did not answer within 4 s. Open that port to it, and apply again
+        blocked: node 2 (10.0.1.12) cannot reach the CA main, so it could not renew its certificates: https://10.0.1.10:9000 did not answer within 4 s. Allow it to connect to that port, and apply again
     "#]].assert_eq(&planned(&desired, &observed));
     // An existing cluster is not blocked, and can still be changed.
     check(

@@ -68,23 +68,23 @@ fn members_change_ports_one_at_a_time() {
         &desired,
         &observed,
         &expect![[r#"
-        prepare the host of 1
-        prepare the host of 2
-        prepare the host of 3
-        enter https://10.0.1.12:2480 as the peer URL of 2
-        write configuration and units on 2
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-        enter https://10.0.1.13:2480 as the peer URL of 3
-        write configuration and units on 3
-        restart 3; 0 further failures tolerated meanwhile
-        wait until 3 is healthy
-        enter https://10.0.1.11:2480 as the peer URL of 1
-        write configuration and units on 1
-        move leadership from 1 to 2
-        restart 1; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
-    "#]],
+            prepare the host of node 1
+            prepare the host of node 2
+            prepare the host of node 3
+            set https://10.0.1.12:2480 as the peer URL of node 2
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+            set https://10.0.1.13:2480 as the peer URL of node 3
+            write configuration and units on node 3
+            restart node 3; 0 further failures tolerated meanwhile
+            wait until node 3 is healthy
+            set https://10.0.1.11:2480 as the peer URL of node 1
+            write configuration and units on node 1
+            move leadership from node 1 to node 2
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
+        "#]],
     );
     for node in ["1", "2", "3"] {
         arrive(&desired, &mut observed, node);
@@ -99,26 +99,26 @@ fn certificates_get_new_names_right_before_their_member_is_restarted() {
         &desired,
         &observed,
         &expect![[r#"
-        issue the peer certificate of 2
-        issue the server certificate of 2
-        enter https://db2.example:2380 as the peer URL of 2
-        write configuration and units on 2
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-        issue the peer certificate of 3
-        issue the server certificate of 3
-        enter https://db3.example:2380 as the peer URL of 3
-        write configuration and units on 3
-        restart 3; 0 further failures tolerated meanwhile
-        wait until 3 is healthy
-        issue the peer certificate of 1
-        issue the server certificate of 1
-        enter https://db1.example:2380 as the peer URL of 1
-        write configuration and units on 1
-        move leadership from 1 to 2
-        restart 1; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
-    "#]],
+            issue the peer certificate of node 2
+            issue the server certificate of node 2
+            set https://db2.example:2380 as the peer URL of node 2
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+            issue the peer certificate of node 3
+            issue the server certificate of node 3
+            set https://db3.example:2380 as the peer URL of node 3
+            write configuration and units on node 3
+            restart node 3; 0 further failures tolerated meanwhile
+            wait until node 3 is healthy
+            issue the peer certificate of node 1
+            issue the server certificate of node 1
+            set https://db1.example:2380 as the peer URL of node 1
+            write configuration and units on node 1
+            move leadership from node 1 to node 2
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
+        "#]],
     );
 }
 
@@ -159,31 +159,31 @@ fn interrupted_change_is_resumed_or_rolled_back() {
         &configured,
         &observed,
         &expect![[r#"
-        prepare the host of 1
-        prepare the host of 2
-        prepare the host of 3
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-        enter https://10.0.1.13:2480 as the peer URL of 3
-        write configuration and units on 3
-        restart 3; 0 further failures tolerated meanwhile
-        wait until 3 is healthy
-        enter https://10.0.1.11:2480 as the peer URL of 1
-        write configuration and units on 1
-        move leadership from 1 to 2
-        restart 1; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
-    "#]],
+            prepare the host of node 1
+            prepare the host of node 2
+            prepare the host of node 3
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+            set https://10.0.1.13:2480 as the peer URL of node 3
+            write configuration and units on node 3
+            restart node 3; 0 further failures tolerated meanwhile
+            wait until node 3 is healthy
+            set https://10.0.1.11:2480 as the peer URL of node 1
+            write configuration and units on node 1
+            move leadership from node 1 to node 2
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
+        "#]],
     );
     check(
         &desired(3),
         &observed,
         &expect![[r#"
-        enter https://10.0.1.12:2380 as the peer URL of 2
-        write configuration and units on 2
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-    "#]],
+            set https://10.0.1.12:2380 as the peer URL of node 2
+            write configuration and units on node 2
+            restart node 2; 0 further failures tolerated meanwhile
+            wait until node 2 is healthy
+        "#]],
     );
 }
 
@@ -289,13 +289,13 @@ fn leader_transfers_leadership_before_it_is_readdressed() {
         &desired,
         &observed,
         &expect![[r#"
-        prepare the host of 1
-        enter https://10.0.1.11:2480 as the peer URL of 1
-        write configuration and units on 1
-        move leadership from 1 to 2
-        restart 1; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
-    "#]],
+            prepare the host of node 1
+            set https://10.0.1.11:2480 as the peer URL of node 1
+            write configuration and units on node 1
+            move leadership from node 1 to node 2
+            restart node 1; 0 further failures tolerated meanwhile
+            wait until node 1 is healthy
+        "#]],
     );
 }
 

@@ -27,30 +27,30 @@ fn moved() -> (Desired, Observed) {
 fn members_move_to_another_user_one_at_a_time() {
     let (wanted, mut observed) = moved();
     expect![[r#"
-        restart 2 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-        restart 3 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
-        wait until 3 is healthy
-        move leadership from 1 to 2
-        restart 1 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
+        restart node 2 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        wait until node 2 is healthy
+        restart node 3 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        wait until node 3 is healthy
+        move leadership from node 1 to node 2
+        restart node 1 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        wait until node 1 is healthy
     "#]]
     .assert_eq(&planned(&wanted, &observed));
     // The next member changes user only while all are healthy.
     stop(&mut observed, "2");
     expect![[r#"
-        prepare the host of 2
-        issue the peer certificate of 2
-        issue the server certificate of 2
-        issue the client certificate of 2
-        write configuration and units on 2
-        start 2
-        wait until 2 is healthy
-        restart 3 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
-        wait until 3 is healthy
-        move leadership from 1 to 3
-        restart 1 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
+        prepare the host of node 2
+        issue the peer certificate of node 2
+        issue the server certificate of node 2
+        issue the client certificate of node 2
+        write configuration and units on node 2
+        start node 2
+        wait until node 2 is healthy
+        restart node 3 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        wait until node 3 is healthy
+        move leadership from node 1 to node 3
+        restart node 1 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        wait until node 1 is healthy
     "#]]
     .assert_eq(&planned(&wanted, &observed));
 }
@@ -60,14 +60,14 @@ fn repairs_before_the_restart_keep_the_previous_user() {
     let (wanted, mut observed) = moved();
     data_mut(&mut observed, "2").mode = 0o755;
     expect![[r#"
-        prepare the host of 2
-        restart 2 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-        restart 3 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
-        wait until 3 is healthy
-        move leadership from 1 to 2
-        restart 1 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
+        prepare the host of node 2
+        restart node 2 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        wait until node 2 is healthy
+        restart node 3 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        wait until node 3 is healthy
+        move leadership from node 1 to node 2
+        restart node 1 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        wait until node 1 is healthy
     "#]]
     .assert_eq(&planned(&wanted, &observed));
     let user = |node: &str| as_it_runs(&wanted, &observed, &key(node)).user.clone();
@@ -88,15 +88,15 @@ fn reports_and_completes_an_interrupted_user_change() {
     stop(&mut observed, "2");
     data_mut(&mut observed, "2").user = "etcd-k8s".to_owned();
     expect![[r#"
-        prepare the host of 2
-        issue the peer certificate of 2
-        issue the server certificate of 2
-        issue the client certificate of 2
-        write configuration and units on 2
-        start 2
-        wait until 2 is healthy
-        restart 3 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
-        wait until 3 is healthy
+        prepare the host of node 2
+        issue the peer certificate of node 2
+        issue the server certificate of node 2
+        issue the client certificate of node 2
+        write configuration and units on node 2
+        start node 2
+        wait until node 2 is healthy
+        restart node 3 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
+        wait until node 3 is healthy
     "#]]
     .assert_eq(&planned(&wanted, &observed));
     // The state has the former user until an apply succeeds.

@@ -51,14 +51,14 @@ fn rejects_swapped_hosts() {
     swap(&desired, &mut facts);
     assert_eq!(plan(&desired, &facts).steps, []);
     expect_test::expect![[r#"
-        blocked: 2 (10.0.1.12): not the machine of this node: it has the member of node "3"
-        blocked: 3 (10.0.1.13): not the machine of this node: it has the member of node "2"
+        blocked: node 2 (10.0.1.12) is on the wrong machine: it has the member of node "3"
+        blocked: node 3 (10.0.1.13) is on the wrong machine: it has the member of node "2"
     "#]]
     .assert_eq(&planned(&desired, &facts));
     // Drift reports only this, and not the files that the wrong machine lacks.
     expect_test::expect![[r#"
-        2 (10.0.1.12): not the machine of this node: it has the member of node "3"
-        3 (10.0.1.13): not the machine of this node: it has the member of node "2""#]]
+        node 2 (10.0.1.12) is on the wrong machine: it has the member of node "3"
+        node 3 (10.0.1.13) is on the wrong machine: it has the member of node "2""#]]
     .assert_eq(&drift(&desired, &facts).join("\n"));
 }
 
@@ -96,11 +96,11 @@ fn rejects_clones_with_the_command_to_regenerate_the_id() {
     let reported = problems.0.pop().expect("a problem");
     expect_test::expect![[r#"
         Hosts 10.0.1.12 and 10.0.1.13 have the same machine id
-        They are clones of one disk: /etc/machine-id says machine-2 on both. systemd, DHCP and this provider tell machines apart by it. Nothing was changed.
-        Hint: Run `rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup && reboot` as root on 10.0.1.13, and on every other clone but one."#]].assert_eq(&format!("{}\n{}", reported.summary, reported.detail));
+        The hosts are clones of one disk: /etc/machine-id is machine-2 on both. systemd, DHCP and this provider identify machines by this ID. Nothing was changed.
+        Hint: Run `rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup && reboot` as root on 10.0.1.13. Only one clone may keep the ID."#]].assert_eq(&format!("{}\n{}", reported.summary, reported.detail));
     assert_eq!(problems.0, []);
     expect_test::expect![[r#"
-        blocked: 3 (10.0.1.13): not the machine of this node: it is a clone of the machine of node "2", with the same /etc/machine-id
+        blocked: node 3 (10.0.1.13) is on the wrong machine: it is a clone of the machine of node "2", with the same /etc/machine-id
     "#]].assert_eq(&planned(&desired, &facts));
 }
 

@@ -33,23 +33,23 @@ fn members_trust_both_before_the_first_certificate_changes() {
     let configured = moving();
     let facts = observed(&desired(3));
     expect![[r#"
-        let all members trust next beside main
-        restart 2, 3, 1 one at a time, the leader last
-        write configuration and units on 2
-        restart 2; 0 further failures tolerated meanwhile
-        wait until 2 is healthy
-        write configuration and units on 3
-        restart 3; 0 further failures tolerated meanwhile
-        wait until 3 is healthy
-        write configuration and units on 1
-        move leadership from 1 to 2
-        restart 1; 0 further failures tolerated meanwhile
-        wait until 1 is healthy
-        issue all certificates anew from next, without a restart
-        let all members trust next alone
-        restart 1; 0 further failures tolerated meanwhile
-        restart 2; 0 further failures tolerated meanwhile
-        restart 3; 0 further failures tolerated meanwhile"#]]
+        configure all members to trust both next and main
+        restart nodes 2, 3, 1 one at a time, the leader last
+        write configuration and units on node 2
+        restart node 2; 0 further failures tolerated meanwhile
+        wait until node 2 is healthy
+        write configuration and units on node 3
+        restart node 3; 0 further failures tolerated meanwhile
+        wait until node 3 is healthy
+        write configuration and units on node 1
+        move leadership from node 1 to node 2
+        restart node 1; 0 further failures tolerated meanwhile
+        wait until node 1 is healthy
+        reissue all certificates from next, without a restart
+        configure all members to trust only next
+        restart node 1; 0 further failures tolerated meanwhile
+        restart node 2; 0 further failures tolerated meanwhile
+        restart node 3; 0 further failures tolerated meanwhile"#]]
     .assert_eq(&announced(&configured, &facts));
     let roots = "/etc/etcd/ssl/main-next-roots.crt";
     let [prepared, issued, last] = &configurations(&configured, &facts)[..] else {
@@ -125,20 +125,20 @@ fn a_rotation_skips_a_lost_host() {
     let (configured, mut facts) = (moving(), observed(&desired(3)));
     lose(&mut facts, "3");
     expect![[r#"
-        go on without 3 (10.0.1.13), which does not answer: it gets certificates from next when it is back
-        let all members trust next beside main
-        restart 2, 1 one at a time, the leader last
-        write configuration and units on 2
-        restart 2; the cluster stops meanwhile
-        wait until 2 is healthy
-        write configuration and units on 1
-        move leadership from 1 to 2
-        restart 1; the cluster stops meanwhile
-        wait until 1 is healthy
-        issue all certificates anew from next, without a restart
-        let all members trust next alone
-        restart 1; the cluster stops meanwhile
-        restart 2; the cluster stops meanwhile"#]]
+        skip node 3 (10.0.1.13), which is unreachable: it gets certificates from next when it is back
+        configure all members to trust both next and main
+        restart nodes 2, 1 one at a time, the leader last
+        write configuration and units on node 2
+        restart node 2; the cluster is unavailable meanwhile
+        wait until node 2 is healthy
+        write configuration and units on node 1
+        move leadership from node 1 to node 2
+        restart node 1; the cluster is unavailable meanwhile
+        wait until node 1 is healthy
+        reissue all certificates from next, without a restart
+        configure all members to trust only next
+        restart node 1; the cluster is unavailable meanwhile
+        restart node 2; the cluster is unavailable meanwhile"#]]
     .assert_eq(&announced(&configured, &facts));
     assert_eq!(
         warned(&configured, &facts),
@@ -162,19 +162,19 @@ fn a_rotation_skips_a_lost_host() {
 fn a_two_member_cluster_rotates_with_brief_outages() {
     let (configured, facts) = (moving_with(2), observed(&desired(2)));
     expect![[r#"
-        let all members trust next beside main
-        restart 2, 1 one at a time, the leader last
-        write configuration and units on 2
-        restart 2; the cluster stops meanwhile
-        wait until 2 is healthy
-        write configuration and units on 1
-        move leadership from 1 to 2
-        restart 1; the cluster stops meanwhile
-        wait until 1 is healthy
-        issue all certificates anew from next, without a restart
-        let all members trust next alone
-        restart 1; the cluster stops meanwhile
-        restart 2; the cluster stops meanwhile"#]]
+        configure all members to trust both next and main
+        restart nodes 2, 1 one at a time, the leader last
+        write configuration and units on node 2
+        restart node 2; the cluster is unavailable meanwhile
+        wait until node 2 is healthy
+        write configuration and units on node 1
+        move leadership from node 1 to node 2
+        restart node 1; the cluster is unavailable meanwhile
+        wait until node 1 is healthy
+        reissue all certificates from next, without a restart
+        configure all members to trust only next
+        restart node 1; the cluster is unavailable meanwhile
+        restart node 2; the cluster is unavailable meanwhile"#]]
     .assert_eq(&announced(&configured, &facts));
     assert_eq!(warned(&configured, &facts).len(), 1);
     // A member restarts only while the other one is serving.
@@ -194,36 +194,36 @@ fn members_with_expired_certificates_restart_together() {
     }
     lose(&mut facts, "3");
     expect![[r#"
-        go on without 3 (10.0.1.13), which does not answer: it gets certificates from next when it is back
-        prepare the host of 1
-        issue the peer certificate of 1
-        issue the server certificate of 1
-        issue the client certificate of 1
-        write configuration and units on 1
-        prepare the host of 2
-        issue the peer certificate of 2
-        issue the server certificate of 2
-        issue the client certificate of 2
-        write configuration and units on 2
-        restart all members together with new certificates: no quorum lets each other in with the former ones
-        wait until 1, 2 are healthy"#]]
+        skip node 3 (10.0.1.13), which is unreachable: it gets certificates from next when it is back
+        prepare the host of node 1
+        issue the peer certificate of node 1
+        issue the server certificate of node 1
+        issue the client certificate of node 1
+        write configuration and units on node 1
+        prepare the host of node 2
+        issue the peer certificate of node 2
+        issue the server certificate of node 2
+        issue the client certificate of node 2
+        write configuration and units on node 2
+        restart all members together with new certificates (outage): peers reject the old certificates
+        wait until nodes 1, 2 are healthy"#]]
     .assert_eq(&announced(&configured, &facts));
     let [stage] = &configurations(&configured, &facts)[..] else {
         panic!("there is nothing to keep up");
     };
     expect![[r#"
-        prepare the host of 1
-        issue the peer certificate of 1
-        issue the server certificate of 1
-        issue the client certificate of 1
-        write configuration and units on 1
-        prepare the host of 2
-        issue the peer certificate of 2
-        issue the server certificate of 2
-        issue the client certificate of 2
-        write configuration and units on 2
-        restart all members together with new certificates: no quorum lets each other in with the former ones
-        wait until 1, 2 are healthy
+        prepare the host of node 1
+        issue the peer certificate of node 1
+        issue the server certificate of node 1
+        issue the client certificate of node 1
+        write configuration and units on node 1
+        prepare the host of node 2
+        issue the peer certificate of node 2
+        issue the server certificate of node 2
+        issue the client certificate of node 2
+        write configuration and units on node 2
+        restart all members together with new certificates (outage): peers reject the old certificates
+        wait until nodes 1, 2 are healthy
     "#]]
     .assert_eq(&lines(stage, &facts, &plan(stage, &facts)));
     // The apply was interrupted after the first member got its new certificates.
