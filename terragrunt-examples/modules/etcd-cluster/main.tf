@@ -33,6 +33,7 @@ resource "etcd_cluster" "this" {
   certificate_lifetime      = var.certificate_lifetime
   renewal_timers            = var.renewal_timers
   renew_trigger             = var.renew_trigger
+  restart_trigger           = var.restart_trigger
   trusted_roots             = var.trusted_roots
   user                      = var.user
   release_sha256            = var.release_sha256

@@ -127,8 +127,14 @@ variable "renewal_timers" {
   default     = null
 }
 
+variable "restart_trigger" {
+  description = "Arbitrary string. Changing it triggers a rolling restart."
+  type        = string
+  default     = null
+}
+
 variable "renew_trigger" {
-  description = "Any text: another one has all certificates issued anew."
+  description = "Arbitrary string. Changing it reissues all certificates."
   type        = string
   default     = null
 }

@@ -51,6 +51,7 @@ module "cluster" {
   certificate_lifetime      = lookup(each.value, "certificate_lifetime", null)
   renewal_timers            = lookup(each.value, "renewal_timers", null)
   renew_trigger             = lookup(each.value, "renew_trigger", null)
+  restart_trigger           = lookup(each.value, "restart_trigger", null)
   user                      = lookup(each.value, "user", null)
   release_sha256            = lookup(each.value, "release_sha256", null)
   heartbeat_interval_ms     = lookup(each.value, "heartbeat_interval_ms", null)
