@@ -67,13 +67,13 @@ pub(crate) fn classify_exception(message: &str, subject: Subject<'_>) -> Option<
         }
         let off = ["is disabled", "is not available on node", "is not online"];
         if off.iter().any(|words| message.contains(words)) {
-            return Some(off_kind(message, subject));
+            return Some(storage_unavailable(message, subject));
         }
     }
     if message.starts_with("can't activate storage")
         || message.starts_with("unable to activate storage")
     {
-        return Some(off_kind(message, subject));
+        return Some(storage_unavailable(message, subject));
     }
     let content = subject.content?;
     let wrong = [
@@ -130,7 +130,7 @@ fn checksum(message: &str) -> Option<(String, String)> {
     Some((got.to_owned(), expected.to_owned()))
 }
 
-fn off_kind(message: &str, subject: Subject<'_>) -> Kind {
+fn storage_unavailable(message: &str, subject: Subject<'_>) -> Kind {
     Kind::StorageUnavailable {
         storage: subject.storage.to_owned(),
         node: subject.node.to_owned(),
@@ -189,9 +189,12 @@ mod tests {
     fn classifies_exception_messages() {
         for (message, expected) in [
             ("storage 'x' does not exist", "NotFound"),
-            ("storage 'x' is disabled", "StorageOff"),
-            ("storage 'x' is not available on node 'pve01'", "StorageOff"),
-            ("storage 'x' is not online", "StorageOff"),
+            ("storage 'x' is disabled", "StorageUnavailable"),
+            (
+                "storage 'x' is not available on node 'pve01'",
+                "StorageUnavailable",
+            ),
+            ("storage 'x' is not online", "StorageUnavailable"),
             ("can't upload to storage type 'rbd'", "ContentType"),
             ("storage 'x' does not support 'iso' content", "ContentType"),
             (

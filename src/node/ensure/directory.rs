@@ -81,7 +81,7 @@ pub(super) fn create(root: &Root, ledger: &Ledger, desired: &Directory) -> Resul
         return Ok(Outcome::Added);
     };
     // The service cannot write to files that an operator restored as root.
-    let content_was_chowned = desired.data && Tree::open(&path)?.chown(ids)?;
+    let content_was_chowned = desired.data && Tree::open(&path)?.change_owner(ids)?;
     let is_preexisting = ledger
         .shared
         .get(&desired.path)

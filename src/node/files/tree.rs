@@ -272,7 +272,7 @@ impl Tree {
 
     /// Changes the ownership of all descendants that `ids.uid` does not own. Returns whether there
     /// were any.
-    pub(crate) fn chown(&self, ids: Ids) -> Result<bool, Failed> {
+    pub(crate) fn change_owner(&self, ids: Ids) -> Result<bool, Failed> {
         let mut changed = false;
         self.walk_skipping_hard_links(&mut |entry| {
             if entry.found.st_uid == ids.uid {
@@ -486,9 +486,9 @@ mod tests {
             uid,
             gid: own.gid(),
         };
-        assert!(!tree.chown(ids(own.uid())).expect("nothing to do"));
+        assert!(!tree.change_owner(ids(own.uid())).expect("nothing to do"));
         // Only root can chown, and the lab runs this test as root.
-        assert!(tree.chown(ids(12345)).expect("given"));
+        assert!(tree.change_owner(ids(12345)).expect("given"));
         assert_eq!(owner(&wal.join("0.wal")), 12345);
         assert_eq!(owner(&wal.join("twice")), own.uid());
         assert_eq!(tree.first_foreign_path(), Some(PathBuf::from("member")));

@@ -38,7 +38,7 @@ pub(crate) fn set_aside(
         let new_name = kept.unused(&base_name);
         match above.move_entry(name.as_ref(), &kept, new_name.as_ref()) {
             Ok(()) => {
-                kept.private(&new_name)?.chown(record::root_ids())?;
+                kept.private(&new_name)?.change_owner(record::root_ids())?;
                 return Ok(Some(format!("{parent}/{KEPT}/{new_name}")));
             }
             // It is a mount point.
@@ -62,7 +62,7 @@ pub(crate) fn set_aside(
         data.move_entry(&name, &aside, &name)
             .map_err(|error| failed(&error))?;
     }
-    aside.chown(record::root_ids())?;
+    aside.change_owner(record::root_ids())?;
     Ok(Some(format!("{path}/{KEPT}/{new_name}")))
 }
 

@@ -181,9 +181,9 @@ fn finds_inaccessible_binaries_and_directories() {
     let program = format!("{}/etcd", names::programs(&desired(3).spec.version));
     check(
         |observed| file_mut(observed, "2", &program).mode = 0,
-        &expect![
-            "2 (10.0.1.12): /opt/etcd/3.5.35/etcd has mode 0000 and owner root, wanted 0755 and root"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /opt/etcd/3.5.35/etcd has mode 0000 and owner root, wanted 0755 and root"#
+        ]],
     );
     check(
         |observed| file_mut(observed, "2", "/opt/etcd").mode = 0o700,
@@ -271,9 +271,9 @@ fn finds_missing_host_prerequisites() {
     };
     check(
         opened,
-        &expect![
-            "2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2 has mode 0755 and owner etcd, wanted 0700 and etcd"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2 has mode 0755 and owner etcd, wanted 0700 and etcd"#
+        ]],
     );
     let closed = |observed: &mut Observed| {
         let root = file_mut(observed, "2", "/etc/etcd/ssl/main-root_ca.crt");
@@ -288,9 +288,9 @@ fn finds_missing_host_prerequisites() {
     );
     check(
         |observed| host_mut(observed, "2").timer_helper = Some(false),
-        &expect![
-            "2 (10.0.1.12): /opt/etcd-node/current/etcd-node, which renews certificates, is missing or does not start"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /opt/etcd-node/current/etcd-node, which renews certificates, is missing or does not start"#
+        ]],
     );
     let directory = |observed: &mut Observed| {
         remove("/var/lib/etcd/etcd-k8s-2")(observed);
@@ -320,7 +320,9 @@ fn finds_missing_or_modified_binaries() {
     };
     check(
         changed,
-        &expect!["node 2 (10.0.1.12): /opt/etcd/3.5.35/etcd differs from the binary that was installed"],
+        &expect![
+            "node 2 (10.0.1.12): /opt/etcd/3.5.35/etcd differs from the binary that was installed"
+        ],
     );
     let other = |observed: &mut Observed| {
         "other".clone_into(&mut unit_mut(observed, "2").executable_sha256);
@@ -370,30 +372,30 @@ fn finds_certificates() {
     );
     check(
         certificate(|fact| fact.key_matches = false),
-        &expect![
-            "2 (10.0.1.12): peer certificate and /etc/etcd/ssl/etcd-k8s-2-peer.key do not belong together"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): peer certificate and /etc/etcd/ssl/etcd-k8s-2-peer.key do not belong together"#
+        ]],
     );
     check(
         certificate(|fact| fact.key_mode = 0o640),
-        &expect![
-            "2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0640 and owner etcd, wanted 0400 and etcd"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0640 and owner etcd, wanted 0400 and etcd"#
+        ]],
     );
     let root = |fact: &mut crate::observation::facts::CertificateFact| {
         "root".clone_into(&mut fact.key_user);
     };
     check(
         certificate(root),
-        &expect![
-            "2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0400 and owner root, wanted 0400 and etcd"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0400 and owner root, wanted 0400 and etcd"#
+        ]],
     );
     check(
         certificate(|fact| fact.key_mode = 0),
-        &expect![
-            "2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0000 and owner etcd, wanted 0400 and etcd"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0000 and owner etcd, wanted 0400 and etcd"#
+        ]],
     );
     let foreign = |fact: &mut crate::observation::facts::CertificateFact| {
         "CN=x is not signed by CN=main Root CA".clone_into(&mut fact.chain_error);
@@ -404,17 +406,17 @@ fn finds_certificates() {
     );
     check(
         certificate(|fact| fact.mode = 0),
-        &expect![
-            "2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0000 and owner etcd, wanted 0644 and etcd"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0000 and owner etcd, wanted 0644 and etcd"#
+        ]],
     );
     let owned =
         |fact: &mut crate::observation::facts::CertificateFact| "root".clone_into(&mut fact.user);
     check(
         certificate(owned),
-        &expect![
-            "2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0644 and owner root, wanted 0644 and etcd"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0644 and owner root, wanted 0644 and etcd"#
+        ]],
     );
     // One day after two thirds of the two-year lifetime. A minute earlier, it is not drift yet.
     let late = |fact: &mut crate::observation::facts::CertificateFact| {
@@ -463,9 +465,9 @@ fn finds_edits_and_names_the_options() {
     };
     check(
         options,
-        &expect![
-            "2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: debug is true, wanted nothing, heartbeat-interval is 500, wanted 250, pre-vote is missing, wanted true"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: debug is true, wanted nothing, heartbeat-interval is 500, wanted 250, pre-vote is missing, wanted true"#
+        ]],
     );
     let block = |observed: &mut Observed| {
         edit(
@@ -478,9 +480,9 @@ fn finds_edits_and_names_the_options() {
     };
     check(
         block,
-        &expect![
-            "2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: client-transport-security.client-cert-auth is false, wanted true, peer-transport-security.client-cert-auth is false, wanted true"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: client-transport-security.client-cert-auth is false, wanted true, peer-transport-security.client-cert-auth is false, wanted true"#
+        ]],
     );
     let comment = |observed: &mut Observed| {
         edit(observed, "2", CONFIGURATION, "# Written", "# Rewritten");
@@ -497,9 +499,9 @@ fn finds_edits_and_names_the_options() {
     };
     check(
         binary,
-        &expect![
-            "2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited and is no text any more"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited and is no text any more"#
+        ]],
     );
     check(
         remove(CONFIGURATION),
@@ -507,9 +509,9 @@ fn finds_edits_and_names_the_options() {
     );
     check(
         |observed| file_mut(observed, "2", CONFIGURATION).mode = 0o600,
-        &expect![
-            "2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml has mode 0600 and owner root, wanted 0640 and root"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml has mode 0600 and owner root, wanted 0640 and root"#
+        ]],
     );
     check(
         |observed| "root".clone_into(&mut file_mut(observed, "2", CONFIGURATION).group),
@@ -575,9 +577,9 @@ fn finds_members_that_do_not_participate() {
     );
     check(
         |observed| lose_data(&desired(3), observed, "2"),
-        &expect![
-            "2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2/member/wal is missing: its disk is not mounted, or the data is lost"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2/member/wal is missing: its disk is not mounted, or the data is lost"#
+        ]],
     );
     let joining = |observed: &mut Observed| {
         let host = host_mut(observed, "2");
@@ -587,9 +589,9 @@ fn finds_members_that_do_not_participate() {
     };
     check(
         joining,
-        &expect![
-            "2 (10.0.1.12): /etc/etcd/etcd-k8s-2-joins lets etcd-k8s-2.service start without its data"
-        ],
+        &expect![[
+            r#"2 (10.0.1.12): /etc/etcd/etcd-k8s-2-joins lets etcd-k8s-2.service start without its data"#
+        ]],
     );
 }
 
@@ -681,7 +683,9 @@ fn the_shared_data_directory_must_be_owned_by_root() {
     };
     check(
         older,
-        &expect!["node 2 (10.0.1.12): /var/lib/etcd has mode 0700 and owner etcd, expected 0711 and root"],
+        &expect![
+            "node 2 (10.0.1.12): /var/lib/etcd has mode 0700 and owner etcd, expected 0711 and root"
+        ],
     );
 }
 
@@ -763,7 +767,7 @@ fn a_missing_tmpfiles_rule_is_repaired_without_a_restart() {
     assert_eq!(
         sentences(&desired, &facts),
         [
-            "2 (10.0.1.12): /etc/tmpfiles.d/00-etcd-k8s.conf, which keeps /var/lib/etcd accessible after a reboot, is missing"
+            "node 2 (10.0.1.12): /etc/tmpfiles.d/00-etcd-k8s.conf, which keeps /var/lib/etcd accessible after a reboot, is missing"
         ]
     );
     assert_eq!(

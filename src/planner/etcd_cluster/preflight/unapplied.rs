@@ -105,7 +105,10 @@ mod tests {
         assert_eq!(check(&facts), None);
         lose(&mut facts, "3");
         let reported = check(&facts).expect("an error");
-        assert!(reported.starts_with("1 (10.0.1.11) is unreachable: connection timed out. 2 ("));
+        assert!(
+            reported
+                .starts_with("node 1 (10.0.1.11) is unreachable: connection timed out. node 2 (")
+        );
         // A state without observations, as after an interrupted import.
         assert_eq!(check(&Observed::default()), None);
     }
