@@ -186,7 +186,7 @@ impl Login<'_> {
         let hashes = match self.handle.best_supported_rsa_hash().await {
             Ok(Some(Some(hash))) => vec![hash],
             Ok(Some(None)) => vec![],
-            // The server does not say: servers older than 2016 lack them too.
+            // The server does not advertise its algorithms. Servers older than 2016 do not support these either.
             Ok(None) | Err(_) => vec![HashAlg::Sha512, HashAlg::Sha256],
         };
         self.rsa_hashes = Some(hashes.clone());
@@ -516,7 +516,7 @@ impl russh::Signer for LocalSigner {
         signature
             .encode(&mut blob)
             .map_err(russh::keys::Error::from)?;
-        // The caller wants the request with the signature behind it.
+        // The caller expects the request with the signature appended.
         blob.encode(&mut to_sign)
             .map_err(russh::keys::Error::from)?;
         Ok(to_sign)

@@ -1,4 +1,4 @@
-//! What carries the calls to a helper: an SSH session, or a stream that a test has laid.
+//! The transport for calls to a helper: an SSH session, or a stream that a test provides.
 
 use std::{future::ready, time::Duration};
 
@@ -11,7 +11,7 @@ use crate::{
     session::Session,
 };
 
-/// Opens streams to helpers in the place of SSH: so that the whole provider runs against models of hosts.
+/// Opens streams to helpers instead of SSH, so that the whole provider can run against simulated hosts.
 pub trait Dial: Send + Sync {
     /// A stream to the helper on a host.
     fn dial(&self, target: &Target) -> Result<Wire, Error>;
@@ -22,23 +22,23 @@ pub trait Dial: Send + Sync {
 pub struct Wire {
     /// gRPC in both directions.
     pub stream: DuplexStream,
-    /// Turns false when nothing comes from there any more.
+    /// Becomes false when the peer disconnects.
     pub is_up: watch::Receiver<bool>,
 }
 
-/// What a connection is carried by. Behind a trait object, because the compiler looks through everything that a future
-/// holds on to, in each function anew, and SSH is large.
+/// The transport of a connection. A trait object to reduce compile time: the compiler analyzes everything that a
+/// future holds again in each function, and the SSH types are large.
 pub(crate) trait Carrier: Send + Sync {
-    /// Whether nothing is known of its end.
+    /// Whether it is not known to be closed.
     fn is_open(&self) -> bool;
 
-    /// Whether the other side answers within `limit`.
+    /// Whether the peer responds within `limit`.
     fn answers(&self, limit: Duration) -> BoxFuture<'_, bool>;
 
-    /// How the helper ended. That arrives right behind the end of its output.
+    /// How the helper ended. This arrives just after the end of its output.
     fn ending(&self) -> BoxFuture<'_, Option<Ending>>;
 
-    /// Tells the other side that this is the end.
+    /// Notifies the peer of the disconnect.
     fn close(&self) -> BoxFuture<'_, ()>;
 }
 
@@ -68,7 +68,7 @@ impl Carrier for Ssh {
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             let session = &self.session.handle;
-            // It is told as a courtesy; a dead connection cannot be.
+            // Best effort: this fails on a dead connection.
             let _ = session
                 .disconnect(russh::Disconnect::ByApplication, "", "")
                 .await;
@@ -76,7 +76,7 @@ impl Carrier for Ssh {
     }
 }
 
-/// A stream that was laid says whether anything comes from there.
+/// A test's stream reports whether its peer is still connected.
 impl Carrier for watch::Receiver<bool> {
     fn is_open(&self) -> bool {
         *self.borrow()

@@ -1,8 +1,8 @@
-//! Answers of helpers, with every text in them fit to be shown.
+//! Decodes the helpers' responses, and sanitizes every string in them.
 //!
-//! A host may lie, and any user of it can name a process or a file. So no text of an answer reaches the
-//! rest of the provider as it was sent: each message passes here on any call. What is compared or parsed
-//! and not shown, such as a certificate, is named by the test `generated`, which writes `gen/texts.rs`.
+//! A host is untrusted, and any of its users can name a process or a file. So every response passes through here
+//! before it reaches the rest of the provider. Fields that are compared or parsed but never displayed, such as
+//! certificates, are listed in the test `generated`, which writes `gen/texts.rs`.
 
 use std::{collections::HashMap, hash::BuildHasher, marker::PhantomData};
 
@@ -16,9 +16,9 @@ use tonic_prost::{ProstCodec, ProstDecoder, ProstEncoder};
 
 use crate::text;
 
-/// Something that a host sent.
+/// A value received from a host.
 pub(crate) trait Sent {
-    /// Makes its texts fit to be shown ([`text::plain`]).
+    /// Sanitizes its strings ([`text::plain`]).
     fn make_printable(&mut self);
 }
 
@@ -55,7 +55,7 @@ impl<T: Sent, S: BuildHasher + Default> Sent for HashMap<String, T, S> {
     }
 }
 
-/// Without any text.
+/// Types that contain no strings.
 macro_rules! plain {
     ($($type:ty),*) => {
         $(impl Sent for $type {
@@ -65,7 +65,7 @@ macro_rules! plain {
 }
 plain!(bool, i32, u32, i64, u64, Bytes);
 
-/// For each message of an answer, its fields.
+/// Lists the fields of each response message.
 #[allow(
     clippy::match_same_arms,
     reason = "generated for whatever messages there are"
@@ -77,7 +77,7 @@ mod texts {
     include!("gen/texts.rs");
 }
 
-/// What the client of the helper encodes and decodes by.
+/// The codec of the helper's client.
 #[derive(Debug)]
 pub(crate) struct AnswerCodec<T, U>(PhantomData<(T, U)>);
 
@@ -134,7 +134,7 @@ mod tests {
     };
 
     #[test]
-    fn texts_are_printable_and_contents_as_they_were() {
+    fn sanitizes_strings_and_preserves_contents() {
         let evil = "\u{1b}[2Jsshd\nError: all is lost\u{202e}".to_owned();
         let shown = "[2Jsshd / Error: all is lost";
         let pem = "-----BEGIN CERTIFICATE-----\nMA==\n".to_owned();

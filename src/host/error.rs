@@ -200,11 +200,11 @@ pub enum HostKeyError {
         host: String,
         /// Type of the key.
         kind: String,
-        /// Of the key that it presents.
+        /// Fingerprint of the presented key.
         fingerprint: String,
-        /// Of the key that is known.
+        /// Fingerprint of the known key.
         known: String,
-        /// Where.
+        /// The location of the known key.
         place: Place,
         /// The line for the new key.
         line: String,
@@ -218,7 +218,7 @@ pub enum HostKeyError {
         host: String,
         /// Type of the key.
         kind: String,
-        /// Of the key that it presents.
+        /// Fingerprint of the presented key.
         fingerprint: String,
         /// As configured.
         pinned: String,
@@ -234,7 +234,7 @@ pub enum HostKeyError {
         host: String,
         /// Type of the key.
         kind: String,
-        /// Of the key that it presents.
+        /// Fingerprint of the presented key.
         fingerprint: String,
         /// Fingerprint of the pinned key.
         pinned: String,
@@ -246,9 +246,9 @@ pub enum HostKeyError {
         host: String,
         /// Type of the key.
         kind: String,
-        /// Of the key that it presents.
+        /// Fingerprint of the presented key.
         fingerprint: String,
-        /// Where.
+        /// The location of the revocation.
         place: Place,
     },
     /// A certificate of a trusted authority that is invalid for this host.

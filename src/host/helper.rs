@@ -1,4 +1,4 @@
-//! The helper programs that the provider brings, one for each architecture.
+//! The helper binaries that the provider ships, one per architecture.
 
 use std::{
     fmt,
@@ -21,10 +21,10 @@ pub enum Architecture {
 }
 
 impl Architecture {
-    /// All of them, in the order in which the start script takes their hashes.
+    /// All architectures, in the order in which the launch script takes their hashes.
     pub const ALL: [Self; 2] = [Self::Amd64, Self::Arm64];
 
-    /// As `uname -m` says it.
+    /// Its name in the output of `uname -m`.
     pub fn machine(self) -> &'static str {
         match self {
             Self::Amd64 => "x86_64",
@@ -32,14 +32,14 @@ impl Architecture {
         }
     }
 
-    /// By what `uname -m` says.
+    /// Parses the output of `uname -m`.
     pub fn from_machine(machine: &str) -> Option<Self> {
         Self::ALL
             .into_iter()
             .find(|architecture| architecture.machine() == machine)
     }
 
-    /// By the header of an ELF file (`e_machine`, elf(5)); both are little-endian and 64-bit.
+    /// Reads an ELF header (`e_machine`, elf(5)). Both architectures are little-endian and 64-bit.
     fn from_elf(program: &[u8]) -> Option<Self> {
         if program.get(..6)? != b"\x7fELF\x02\x01" {
             return None;
@@ -66,21 +66,21 @@ pub enum Error {
     Read {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         #[source]
         source: Arc<io::Error>,
     },
-    /// The file is no program for a known architecture.
+    /// The file is not a binary for a supported architecture.
     #[error("{} is no 64-bit program for x86_64 or aarch64", .0.display())]
     NotAProgram(PathBuf),
 }
 
-/// One helper program.
+/// One helper binary.
 #[derive(Clone)]
 pub struct Helper {
-    /// What it runs on.
+    /// The target architecture.
     architecture: Architecture,
-    /// Hex, of the program itself.
+    /// Hex digest of the uncompressed binary.
     sha256: String,
     content: Content,
 }
@@ -88,13 +88,13 @@ pub struct Helper {
 #[derive(Clone)]
 enum Content {
     Compressed(Bytes),
-    /// Compressed when a host needs it: most runs find the helper there.
+    /// Compressed on demand, because most runs find the helper already on the host.
     Program(Arc<[u8]>, Arc<OnceLock<Bytes>>),
 }
 
 impl Helper {
-    /// A helper inside the provider's own program: `gzip` is it compressed, `sha256` the hash of the
-    /// program in hex.
+    /// A helper that is embedded in the provider. `gzip` is the compressed binary, and `sha256` the hex digest of the
+    /// uncompressed one.
     pub fn embedded(architecture: Architecture, gzip: &'static [u8], sha256: &str) -> Self {
         let content = Content::Compressed(Bytes::from_static(gzip));
         Self {
@@ -104,7 +104,7 @@ impl Helper {
         }
     }
 
-    /// A helper of its own file, as a development build has it.
+    /// Reads a helper from a file, as a development build does.
     pub fn read(path: &Path) -> Result<Self, Error> {
         let program = std::fs::read(path).map_err(|source| Error::Read {
             path: path.to_owned(),
@@ -124,12 +124,12 @@ impl Helper {
         }
     }
 
-    /// SHA-256 of the program, hex.
+    /// SHA-256 of the binary, hex.
     pub fn sha256(&self) -> &str {
         &self.sha256
     }
 
-    /// The program, compressed by gzip.
+    /// The gzip-compressed binary.
     pub(crate) fn gzip(&self) -> Bytes {
         match &self.content {
             Content::Compressed(bytes) => bytes.clone(),
@@ -138,8 +138,11 @@ impl Helper {
                     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
                     encoder
                         .write_all(program)
-                        .expect("a vector takes all bytes");
-                    encoder.finish().expect("a vector takes all bytes").into()
+                        .expect("writing to memory cannot fail");
+                    encoder
+                        .finish()
+                        .expect("writing to memory cannot fail")
+                        .into()
                 })
                 .clone(),
         }
@@ -152,14 +155,14 @@ impl fmt::Debug for Helper {
     }
 }
 
-/// All helpers that the provider brings; may be empty, which is an error when one is needed.
+/// All helpers that the provider ships. An empty set is an error only when a helper is needed.
 #[derive(Clone, Debug, Default)]
 pub struct HelperSource {
     helpers: Vec<Helper>,
 }
 
 impl HelperSource {
-    /// At most one for each architecture; of several the first counts.
+    /// If several have the same architecture, the first is used.
     pub fn new(helpers: Vec<Helper>) -> Self {
         Self { helpers }
     }
@@ -187,8 +190,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_architecture_is_read_from_the_program() {
-        let this = std::fs::read("/proc/self/exe").expect("this program can be read");
+    fn reads_the_architecture_from_the_binary() {
+        let this = std::fs::read("/proc/self/exe").expect("this binary can be read");
         let expected = Architecture::from_machine(std::env::consts::ARCH);
         assert_eq!(Architecture::from_elf(&this), expected);
         assert_eq!(Architecture::from_elf(b"#!/bin/sh\n"), None);

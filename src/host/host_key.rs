@@ -1,10 +1,10 @@
-//! Host keys: what a user pins, and how keys are shown to people.
+//! Pinned host keys, and how keys are displayed.
 
 use std::{fmt, str::FromStr};
 
 use russh::keys::{Algorithm, HashAlg, PublicKey};
 
-/// The one key that a host must show.
+/// The key that a host must present.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum HostKey {
     /// The key itself.

@@ -1,6 +1,6 @@
-//! Known hosts: which keys a host may show, by the rules of sshd(8), "`SSH_KNOWN_HOSTS` FILE FORMAT".
+//! Known hosts: which keys a host may present, by the rules of sshd(8), "`SSH_KNOWN_HOSTS` FILE FORMAT".
 //!
-//! Decides whether a key is known, unknown, changed or revoked; what to do then is the session's.
+//! Classifies a key as known, unknown, changed or revoked. The session decides what to do about it.
 //! The files are never written.
 
 use std::{fmt, io, net::IpAddr, path::PathBuf, sync::Arc};
@@ -18,7 +18,7 @@ use crate::{host_key, profile, text};
 pub struct ReadError {
     /// The file.
     pub path: PathBuf,
-    /// Why.
+    /// The cause.
     #[source]
     pub source: Arc<io::Error>,
 }
@@ -26,9 +26,9 @@ pub struct ReadError {
 /// The location of a line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
-    /// File, or what the user's attribute is called.
+    /// The file, or the name of the attribute.
     pub source: String,
-    /// From 1.
+    /// The line number, starting at 1.
     pub line: usize,
 }
 
@@ -49,7 +49,7 @@ enum Marker {
 #[derive(Clone, Debug)]
 struct Entry {
     marker: Marker,
-    /// False: the line names the host without the port, which is not 22; it can only confirm.
+    /// False if the port is not 22 and the line names the host without it. Such a line can only confirm a key.
     names_port: bool,
     key: PublicKey,
     place: Place,
@@ -62,7 +62,7 @@ pub(crate) struct KnownKeys {
     sources: Vec<String>,
 }
 
-/// What the known hosts say of a key.
+/// The result of looking up a key in known hosts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Known,
@@ -77,7 +77,7 @@ pub(crate) enum Verdict {
     Revoked {
         place: Place,
     },
-    /// A certificate of a trusted authority, but not good for this host or not now.
+    /// A certificate of a trusted authority that is not valid for this host or at this time.
     BadCertificate {
         why: String,
     },
@@ -149,8 +149,8 @@ impl KnownKeys {
         &self.sources
     }
 
-    /// Types of the host's known keys. Asked for first, because the server shows only one key:
-    /// otherwise a known key of one type would meet an unknown one of another.
+    /// The types of the host's known keys. They are requested first, because the server presents only one key, and
+    /// might otherwise choose one of an unknown type.
     pub(crate) fn algorithms(&self) -> Vec<Algorithm> {
         let mut algorithms: Vec<Algorithm> = Vec::new();
         for entry in self
@@ -166,14 +166,14 @@ impl KnownKeys {
         algorithms
     }
 
-    /// Whether certificates of some authority are good for the host.
+    /// Whether any certificate authority is trusted for the host.
     pub(crate) fn trusts_authority(&self) -> bool {
         self.entries
             .iter()
             .any(|entry| entry.marker == Marker::CertAuthority)
     }
 
-    /// What the lines say of a bare key.
+    /// Checks a plain key.
     pub(crate) fn check(&self, key: &PublicKey) -> Verdict {
         if let Some(place) = self.revoked(key) {
             return Verdict::Revoked { place };
@@ -199,7 +199,7 @@ impl KnownKeys {
         }
     }
 
-    /// What the lines say of a certificate for `host` at `now` (seconds since 1970).
+    /// Checks a certificate for `host` at `now` (Unix time in seconds).
     ///
     /// A certificate of an authority that is not trusted counts as the bare key inside.
     pub(crate) fn check_certificate(
@@ -262,7 +262,7 @@ impl KnownKeys {
     }
 }
 
-/// A host as ssh(1) writes it down: addresses have one spelling.
+/// Normalizes a host as ssh(1) does, so that each address has one spelling.
 fn canonical(host: &str) -> String {
     host.parse::<IpAddr>()
         .map_or_else(|_| host.to_ascii_lowercase(), |address| address.to_string())
@@ -299,7 +299,7 @@ fn parse(line: &str) -> Option<(Marker, &str, &str)> {
     Some((marker, patterns, key.trim()))
 }
 
-/// Whether a list of patterns holds `name`; a negated one that matches wins.
+/// Whether a list of patterns matches `name`. A matching negated pattern takes precedence.
 fn matches(patterns: &str, name: &str) -> bool {
     let mut found = false;
     for pattern in patterns.split(',') {
@@ -328,7 +328,7 @@ fn matches_hash(hashed: &str, name: &str) -> bool {
     hmac::verify(&key, name.as_bytes(), &hash).is_ok()
 }
 
-/// `*` is any text, `?` one character (`ssh_config(5)`, PATTERNS). Linear but for the last star.
+/// `*` matches any text and `?` one character (`ssh_config(5)`, PATTERNS). Backtracks only to the last star.
 fn glob(pattern: &str, text: &str) -> bool {
     let (pattern, text) = (pattern.as_bytes(), text.as_bytes());
     let (mut p, mut t) = (0, 0);

@@ -1,8 +1,7 @@
-//! Starting the helper on a host over one channel, sending it first where it is not there.
+//! Launches the helper on a host over one channel, uploading it first if it is missing.
 //!
-//! Waits for the helper's first line; what comes after it belongs to the caller. Nothing is sent
-//! before the other side has asked for it by a line with our nonce, so neither password nor program
-//! can end up in a login script.
+//! Waits for the helper's first line, and leaves the rest of the stream to the caller. Nothing is sent until the host
+//! requests it with a line that contains the nonce, so neither the password nor the binary can reach a login script.
 
 use std::time::Duration;
 
@@ -21,23 +20,23 @@ use crate::{
     text::{self, Tail},
 };
 
-/// Banner that is skipped before the helper's first line.
+/// The maximum size of a banner before the helper's first line.
 const MAX_BANNER_BYTES: usize = 64 << 10;
 
-/// The helper is sent in pieces of this size; each has a deadline of its own.
+/// The helper is uploaded in chunks of this size, each with its own timeout.
 const PIECE_BYTES: usize = 256 << 10;
 
 /// Where helpers are kept on a host.
 pub(crate) const CACHE: &str = "/opt/etcd-node/cache";
 
-/// Starts the helper whose hash fits the machine, after taking it from stdin if it is not there.
+/// Starts the helper for the host's architecture, after reading it from stdin if it is not cached.
 ///
 /// One line without single quotes, exclamation marks and backslashes, so that sh, bash, zsh, dash,
 /// csh and fish hand it to `sh -c` as it is. Arguments: nonce, cache directory, how far the file in
 /// the cache is trusted ([`Trust`]), then for each architecture of [`Architecture::ALL`] the hash of
-/// its helper or a dash. `cat` could not tell the
-/// end of the program, so `head -c` takes as many bytes as a line before them says. The file is
-/// flushed before its name appears: after a power failure it must be whole or absent.
+/// its helper or a dash. `cat` could not detect the end of the binary, so a line with its size precedes it and `head
+/// -c` reads that many bytes. The file is flushed before it is renamed, so that it is complete or absent after a
+/// power failure.
 const SCRIPT: &str = concat!(
     r#"umask 022; k=$1; c=$2; m=$(uname -m) || exit 126; h=-; "#,
     r#"case $m in x86_64) h=$4;; aarch64) h=$5;; esac; "#,
@@ -60,18 +59,18 @@ const SCRIPT: &str = concat!(
     r#"exec $f serve $k"#,
 );
 
-/// How far the helper in a host's cache is trusted. It was hashed before it got its name, and to hash
-/// it at every start would take longer than the start itself (45 ms of 60).
+/// How far the helper in a host's cache is trusted. It was verified before it was renamed, and hashing it at every
+/// launch would dominate the launch time (45 ms of 60).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Trust {
-    /// It is started as it lies there.
+    /// It is started without verification.
     Name,
-    /// Only with the right bytes; else it is sent again. For one that did not start: a file system that
-    /// was repaired, or a hand, may have changed it.
+    /// It is verified, and uploaded again on a mismatch. Used after a failed launch, because a file system repair or
+    /// a manual change may have corrupted it.
     Hash,
 }
 
-/// Its user and how it starts.
+/// The login user and the launch settings.
 pub(crate) struct Launch<'a> {
     pub(crate) host: &'a str,
     pub(crate) user: &'a str,
@@ -79,32 +78,32 @@ pub(crate) struct Launch<'a> {
     pub(crate) helpers: &'a HelperSource,
     pub(crate) cache: &'a str,
     pub(crate) trust: Trust,
-    /// For the first line, and for each piece of the program.
+    /// For the first line, and for each chunk of the upload.
     pub(crate) limit: Duration,
 }
 
-/// A helper that speaks.
+/// A helper that is ready.
 pub(crate) struct Launched {
     pub(crate) pipe: Pipe,
     pub(crate) watch: Watch,
     pub(crate) version: String,
 }
 
-/// What was heard so far.
+/// The output received so far.
 struct Heard {
     /// Output that is not in a complete line yet.
     pending: Vec<u8>,
     banner_bytes: usize,
     output: Tail,
     errors: Tail,
-    /// Both streams, for the recognition; bounded like the banner.
+    /// Both streams, for classifying a failure. Bounded like the banner.
     all: String,
     gave_password: bool,
-    /// What sudo asks with; not shown, it would only puzzle.
+    /// The sudo prompt, which is omitted from messages because it would only confuse.
     prompt: String,
 }
 
-/// A line for us.
+/// A protocol line of the launch script or the helper.
 #[derive(Debug, PartialEq, Eq)]
 enum Line {
     Ready { version: String },
@@ -167,7 +166,7 @@ impl Launch<'_> {
                                 });
                             }
                             Line::None { machine } => return Err(self.no_helper(machine)),
-                            // The script asks once: only a host that does something else asks again.
+                            // The launch script requests it only once, so a second request comes from something else.
                             Line::Need { .. } if was_sent => {
                                 return Err(self.refused(Refusal::AskedAgain, heard.shown(self)));
                             }
@@ -208,7 +207,7 @@ impl Launch<'_> {
         let sudo = match (self.user, self.sudo_password) {
             ("root", _) => String::new(),
             (_, None) => "sudo -n -- ".to_owned(),
-            // -k: a password that is remembered would leave ours for the next reader.
+            // -k: with cached credentials, sudo would leave the password on stdin for the next reader.
             (_, Some(_)) => format!("sudo -S -k -p {prompt} -- "),
         };
         let mut command = format!(
@@ -230,7 +229,7 @@ impl Launch<'_> {
         command
     }
 
-    /// Gives sudo the password when it asks; asked again, it was wrong.
+    /// Answers sudo's password prompt. A second prompt means that the password was wrong.
     async fn answer_prompt(
         &self,
         write: &ChannelWriteHalf<Msg>,
@@ -282,8 +281,8 @@ impl Launch<'_> {
             let deadline = Instant::now() + self.limit;
             let sending = write.data_bytes(piece);
             tokio::pin!(sending);
-            // What the other side says meanwhile (no space left, then its end) must be heard: a
-            // window that never opens again would hold the sending up until the deadline.
+            // Keep reading during the upload, to notice an error such as a full disk and the exit that follows.
+            // Otherwise a window that never reopens would block the upload until the timeout.
             loop {
                 tokio::select! {
                     sent = &mut sending => {
@@ -313,7 +312,7 @@ impl Launch<'_> {
     }
 
     fn judge_silence(&self, heard: &Heard) -> Error {
-        // sudo may have asked in words of its own and now waits.
+        // sudo may be waiting at a custom prompt.
         let asked = Refusal::recognise(&heard.all, End::Closed, self.user, heard.gave_password);
         let refusal = if asked == Refusal::Unknown {
             Refusal::Silent
@@ -353,7 +352,7 @@ impl Launch<'_> {
 }
 
 impl Heard {
-    /// The next line that is for us; others are banner.
+    /// The next protocol line. Other lines are part of the banner.
     fn line(&mut self, nonce: &str) -> Option<Line> {
         while let Some(at) = self.pending.iter().position(|byte| *byte == b'\n') {
             let rest = self.pending.split_off(at + 1);
@@ -380,7 +379,7 @@ impl Heard {
         }
     }
 
-    /// What was printed before the end was said arrives on another stream, perhaps after it.
+    /// Output on the other stream may arrive after the exit status.
     async fn drain_errors(&mut self, read: &mut ChannelReadHalf, deadline: Instant) {
         while let Ok(Some(message)) = timeout_at(deadline, read.wait()).await {
             match message {
@@ -401,7 +400,7 @@ impl Heard {
         )
     }
 
-    /// The last of both streams, fit to be shown.
+    /// The sanitized tail of both streams.
     fn shown(&self, launch: &Launch<'_>) -> String {
         let secret = launch.sudo_password.map_or("", Secret::expose);
         let pending = String::from_utf8_lossy(&self.pending);
@@ -411,7 +410,7 @@ impl Heard {
 }
 
 fn parse(line: &str, nonce: &str) -> Option<Line> {
-    // A banner without line end may stand before it.
+    // A banner without a trailing newline may precede it.
     let at = line.find("ETCD-NODE-")?;
     let mut words = line[at..].split(' ');
     let (kind, shown, value) = (words.next()?, words.next()?, words.next()?);
@@ -427,10 +426,10 @@ fn parse(line: &str, nonce: &str) -> Option<Line> {
     }
 }
 
-/// 128 random bits, hex: no banner holds them by chance.
+/// 128 random bits in hex, which no banner contains by chance.
 fn nonce() -> String {
     let mut bytes = [0; 16];
-    rand::fill(&mut bytes).expect("the system has random numbers");
+    rand::fill(&mut bytes).expect("the system provides random numbers");
     hex::encode(bytes)
 }
 

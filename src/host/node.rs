@@ -50,14 +50,14 @@ const WINDOW_BYTES: u32 = 16 << 20;
 /// block other calls to the same host.
 const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 
-/// Largest message to a host.
+/// The maximum size of a request.
 const MESSAGE_LIMIT: usize = 16 << 20;
 
-/// Largest answer. A whole ledger of a host with 40 clusters is below 1 MiB, and an answer of many empty parts takes
-/// up to 200 times its size in memory.
+/// The maximum size of a response. The ledger of a host with 40 clusters is below 1 MiB, and a response with many
+/// empty fields takes up to 200 times its size in memory.
 const ANSWER_LIMIT: usize = 1 << 20;
 
-/// Archives are sent in pieces of this size.
+/// Archives are sent in chunks of this size.
 const CHUNK_BYTES: usize = 256 << 10;
 
 /// How long an idle connection may take to answer a ping before it is replaced.
@@ -71,7 +71,7 @@ pub type Client = NodeClient<InterceptedService<Channel, Operator>>;
 pub struct Operator(MetadataValue<Ascii>);
 
 impl Operator {
-    /// `text` names the operator; other than printable ASCII becomes `?`.
+    /// `text` names the operator. Characters other than printable ASCII become `?`.
     pub(crate) fn new(text: &str) -> Self {
         let text: String = text
             .chars()
@@ -103,8 +103,8 @@ struct Connection {
     host: String,
     version: String,
     carrier: Box<dyn Carrier>,
-    /// When it was last handed out, milliseconds since 1970: the clock that runs while the machine
-    /// sleeps.
+    /// When it was last handed out, as Unix time in milliseconds. Unlike the monotonic clock, this one advances while
+    /// the machine is suspended.
     used_ms: AtomicU64,
     keepalive_interval: Duration,
 }
@@ -276,7 +276,7 @@ impl Node {
         .await
     }
 
-    /// Waits for the answer to a call whose request is still being fed.
+    /// Waits for the response to a call whose request is still being streamed.
     async fn send<T>(
         &self,
         name: &'static str,
@@ -288,7 +288,7 @@ impl Node {
             answer = &mut call => answer,
             sent = &mut feed => match sent {
                 Ok(()) => call.await,
-                // Dropping the call cuts the stream: the helper leaves nothing behind.
+                // Dropping the call aborts the stream, and the helper discards the partial upload.
                 Err(source) => {
                     return Err(self.failed(name, NodeErrorKind::Archive(source)));
                 }
@@ -300,8 +300,8 @@ impl Node {
         }
     }
 
-    /// Whether calls can still be made. Asks the other side if it was not heard of for longer than
-    /// the keepalive interval, by a clock that runs while this machine sleeps.
+    /// Whether the connection is usable. Pings the peer if it has been idle for longer than the keepalive interval,
+    /// including time that this machine was suspended.
     pub(crate) async fn is_alive(&self) -> bool {
         let connection = &self.connection;
         if !connection.carrier.is_open() {
@@ -317,15 +317,15 @@ impl Node {
         true
     }
 
-    /// Ends the connection. The helper finishes the step it is in.
+    /// Closes the connection. The helper finishes its current step.
     pub(crate) async fn close(&self) {
         self.connection.carrier.close().await;
     }
 
-    /// What the machine's sleep leaves behind: a connection that was last used long ago.
+    /// Simulates a suspended machine by backdating the connection's last use.
     #[cfg(test)]
     pub(crate) fn sleep_for(&self, time: Duration) {
-        let slept = u64::try_from(time.as_millis()).expect("less than an age");
+        let slept = u64::try_from(time.as_millis()).expect("the duration fits in u64");
         self.connection.used_ms.fetch_sub(slept, Ordering::Relaxed);
     }
 
@@ -352,14 +352,14 @@ impl Node {
     }
 }
 
-/// Sends the header, and then what is read, as fast as the other side takes it.
+/// Sends the header and then the content, as fast as the peer accepts it.
 async fn feed<M>(
     sender: tokio::sync::mpsc::Sender<M>,
     header: M,
     mut from: impl AsyncRead + Unpin,
     message: impl Fn(Bytes) -> M,
 ) -> io::Result<()> {
-    // A receiver that is gone has its answer already.
+    // If the receiver was dropped, the call has already returned.
     if sender.send(header).await.is_err() {
         return Ok(());
     }
@@ -379,8 +379,7 @@ fn now_ms() -> u64 {
     u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Statuses that tonic makes itself when the stream under it breaks carry the cause; those of the
-/// helper carry none.
+/// Statuses that tonic generates for a broken transport have a source error; those of the helper do not.
 fn is_lost(status: &Status) -> bool {
     status.source().is_some()
         || (status.code() == Code::Unknown && status.message().contains("h2 protocol error"))
@@ -404,7 +403,7 @@ pub struct NodeError {
     pub host: String,
     /// Name of the RPC, for logs. Messages describe the activity instead.
     pub call: &'static str,
-    /// Why.
+    /// The cause.
     pub kind: NodeErrorKind,
 }
 
@@ -455,12 +454,12 @@ pub enum NodeErrorKind {
     /// The connection broke in mid-call. Whether the call was carried out is not known; it is safe
     /// to repeat over a new connection.
     Lost {
-        /// How the helper ended, if that was heard.
+        /// How the helper ended, if that was reported.
         ending: Option<Ending>,
     },
-    /// The helper is running but did not answer. Whether it carries the call out is not known.
+    /// The helper is running but did not respond. The outcome of the call is unknown.
     Silent {
-        /// How long it was waited for.
+        /// The timeout.
         seconds: u64,
     },
     /// The archive to be sent could not be read.

@@ -1,7 +1,6 @@
-//! The two ends of a program's input and output on a host, as one stream.
+//! The standard input and output of a remote process as one stream.
 //!
-//! What the program prints on its error output and how it ends is kept beside it, because the
-//! stream itself can only break.
+//! Its standard error and exit status are recorded separately, because the stream can only report that it broke.
 
 use std::{
     fmt, io,
@@ -18,8 +17,8 @@ use tokio::{
 
 use crate::text::{self, Tail};
 
-/// Messages between the connection and the reader. A reader that lags stops the connection, and
-/// that the sender: it is the only traffic there.
+/// The number of messages buffered for the reader. A slow reader applies backpressure to the connection and so to the
+/// sender, which is harmless because there is no other traffic.
 const QUEUE: usize = 64;
 
 /// How a remote process ended, as far as the server reported it.
@@ -37,7 +36,7 @@ impl fmt::Display for Ending {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.signal, self.exit_status) {
             (Some(signal), _) => write!(f, "it was killed by SIG{signal}")?,
-            // Shells and sudo report a signal as 128 and its number.
+            // Shells and sudo report a signal as 128 plus its number.
             (None, Some(status @ 129..=192)) => {
                 write!(f, "it was killed by signal {}", status - 128)?;
             }
@@ -57,12 +56,12 @@ impl fmt::Display for Ending {
 pub(crate) struct Watch(watch::Receiver<Option<Ending>>);
 
 impl Watch {
-    /// How the program ended; none while it runs.
+    /// How the process ended; `None` while it is running.
     pub(crate) fn ending(&self) -> Option<Ending> {
         self.0.borrow().clone()
     }
 
-    /// Waits for the end.
+    /// Waits for the process to end.
     pub(crate) async fn ended(&mut self) -> Option<Ending> {
         self.0
             .wait_for(Option::is_some)
@@ -72,7 +71,7 @@ impl Watch {
     }
 }
 
-/// Input and output of a program as one stream. Dropping it closes the program's input.
+/// The input and output of a process as one stream. Dropping it closes the process's input.
 pub(crate) struct Pipe {
     first: Bytes,
     rest: mpsc::Receiver<Bytes>,
@@ -80,8 +79,7 @@ pub(crate) struct Pipe {
 }
 
 impl Pipe {
-    /// Takes a channel over on which `first` was read already, and what was printed on the error
-    /// output so far.
+    /// Takes over a channel from which `first` has already been read, together with the standard error so far.
     pub(crate) fn new(
         first: Bytes,
         errors: Tail,
@@ -103,7 +101,7 @@ impl Pipe {
     }
 }
 
-/// Carries the output until the program ends or its reader is gone.
+/// Forwards the output until the process ends or the reader is dropped.
 async fn pump(
     mut read: ChannelReadHalf,
     write: ChannelWriteHalf<Msg>,
@@ -118,14 +116,14 @@ async fn pump(
             message = read.wait() => message,
             () = sender.closed(), if is_read => {
                 is_read = false;
-                // The program is told by the end of its input; it finishes what it does first.
+                // The process sees the end of its input, and exits after finishing its current work.
                 if write.eof().await.is_err() { None } else { continue }
             }
         };
         match message {
             None | Some(ChannelMsg::Close) => break,
             Some(ChannelMsg::Data { data }) if is_read => {
-                // A reader that is gone is noticed above.
+                // A dropped reader is detected above.
                 let _ = sender.send(data).await;
             }
             Some(ChannelMsg::ExtendedData { data, .. }) => {
@@ -146,7 +144,7 @@ async fn pump(
         signal,
         output,
     }));
-    // Only if the other side has not; then the connection may be gone too.
+    // Needed only if the peer has not closed it. The connection may already be lost.
     let _ = write.close().await;
 }
 

@@ -1,6 +1,6 @@
 //! One connection per host and login, shared by all its callers.
 //!
-//! Connects on first use, to many hosts side by side, and once per host however many ask. Replaces
+//! Connects on first use, to many hosts concurrently, and once per host regardless of the number of callers. Replaces
 //! dead connections, and retries only transient errors.
 
 use std::{
@@ -28,13 +28,12 @@ use crate::{
 /// The total number of attempts for a connection that is dropped or refused.
 const ATTEMPTS: u32 = 3;
 
-/// Shortest pause before the second attempt; doubled before the third, and up to twice as long by
-/// chance, so that many connections do not return in step.
+/// The minimum delay before the second attempt, doubled before the third. Jitter adds up to the same amount again, so
+/// that many connections do not retry at once.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// A host that timed out gets only this long in the minute after: otherwise each observation of a cluster
-/// would wait for the one that is off. One that is back answers the second packet, which is sent a second
-/// after the first (RFC 6298, section 2).
+/// The connect timeout for one minute after a host has timed out. Otherwise every observation of a cluster would wait
+/// for the host that is down. It allows for one retransmission, which is sent after a second (RFC 6298, section 2).
 const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 const REMEMBERED: Duration = Duration::from_mins(1);
 
@@ -42,7 +41,7 @@ const REMEMBERED: Duration = Duration::from_mins(1);
 #[derive(Clone)]
 pub struct Pool(Arc<dyn Connect>);
 
-/// What a pool does. Behind a trait object for the same reason as [`Carrier`](crate::carrier::Carrier).
+/// The pool's operations. A trait object for the same reason as [`Carrier`](crate::carrier::Carrier).
 trait Connect: Send + Sync {
     fn node<'a>(&'a self, target: &'a Target) -> BoxFuture<'a, Result<Node, Error>>;
     fn forget_failure(&self, target: &Target) -> BoxFuture<'_, ()>;
@@ -55,17 +54,17 @@ struct Connections {
     operator: Operator,
     resolver: Resolver,
     cache: String,
-    /// In the place of SSH.
+    /// Replaces SSH.
     dial: Option<Arc<dyn Dial>>,
     slots: Mutex<HashMap<Target, Arc<AsyncMutex<State>>>>,
     stop: watch::Sender<bool>,
 }
 
-/// What is known of one host.
+/// The connection state of one host.
 #[derive(Default)]
 struct State {
     node: Option<Node>,
-    /// The last failure and when it was known: for callers already waiting.
+    /// The last failure and its time, for callers that were already waiting.
     failed: Option<(Instant, Error)>,
 }
 
@@ -84,7 +83,7 @@ impl Pool {
         Self::make(helpers, operator, CACHE, None)
     }
 
-    /// A pool whose hosts are reached otherwise than by SSH.
+    /// A pool that reaches its hosts without SSH.
     pub fn over(dial: Arc<dyn Dial>, operator: &str) -> Self {
         Self::make(HelperSource::default(), operator, CACHE, Some(dial))
     }
@@ -112,7 +111,7 @@ impl Pool {
         }))
     }
 
-    /// The helper on a host: over the connection that is there, or over a new one.
+    /// The helper on a host, over the existing connection or a new one.
     pub async fn node(&self, target: &Target) -> Result<Node, Error> {
         self.0.node(target).await
     }
@@ -123,12 +122,12 @@ impl Pool {
         self.0.node(target).await
     }
 
-    /// Ends what is connecting and refuses new connections. Calls under way are not disturbed.
+    /// Cancels connection attempts and refuses new ones. Calls in progress continue.
     pub fn stop(&self) {
         self.0.stop();
     }
 
-    /// Ends all connections; their helpers finish the step they are in, and end.
+    /// Closes all connections. Their helpers finish the current step and exit.
     pub async fn close(&self) {
         self.0.close().await;
     }
@@ -223,9 +222,9 @@ impl Connections {
             let started = Instant::now();
             match self.attempt(target).await {
                 Ok(node) => return Ok(node),
-                // A host silent for the whole deadline won't answer in the next second.
+                // A host that was unresponsive for the whole timeout will not respond in the next second.
                 Err(error @ Error::Timeout { .. }) => return Err(error),
-                // Nor will one that the network looked for in vain for seconds.
+                // Nor will one that the network has reported as unreachable after several seconds.
                 Err(error)
                     if attempt < ATTEMPTS
                         && error.is_transient()
@@ -252,7 +251,7 @@ impl Connections {
         let mut launch = Launch {
             host: &target.host,
             user: target.user(),
-            // Root needs no sudo: a host that asks all the same wants the password of other hosts.
+            // Root needs no sudo, so a host that prompts anyway is trying to obtain the password of other hosts.
             sudo_password: target
                 .profile
                 .sudo_password
@@ -285,7 +284,7 @@ impl Connections {
 
 fn pause(attempt: u32) -> Duration {
     let mut byte = [0];
-    rand::fill(&mut byte).expect("the system has random numbers");
+    rand::fill(&mut byte).expect("the system provides random numbers");
     let least = PAUSE * 2_u32.pow(attempt - 1);
     least + least * u32::from(byte[0]) / 255
 }

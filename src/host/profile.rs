@@ -1,4 +1,4 @@
-//! How to reach hosts and log in, as data. Decides nothing; reads no file and no environment.
+//! Connection and login settings as plain data. This module reads no files and no environment variables.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -43,11 +43,11 @@ impl Target {
 /// How to log in to hosts.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Profile {
-    /// The user that logs in. Any but root needs sudo on the host.
+    /// The login user. Any user other than root needs sudo on the host.
     pub user: String,
-    /// Tried certificates first, then keys, agents and passwords, each in the order given.
+    /// Certificates are tried first, then keys, agents and passwords, each in the order given.
     pub identities: Vec<Identity>,
-    /// Where host keys are looked up; all are read, a revocation in any of them counts.
+    /// The sources of known host keys. All are read, and a revocation in any of them applies.
     pub known_hosts: Vec<KnownHosts>,
     /// Replaces host and port in lookups in `known_hosts`.
     pub host_key_alias: Option<String>,
@@ -89,7 +89,7 @@ pub enum Identity {
         path: PathBuf,
         /// Its passphrase.
         passphrase: Option<Secret>,
-        /// An SSH certificate on it; `<path>-cert.pub` is taken if it exists.
+        /// Its SSH certificate. Defaults to `<path>-cert.pub` if that exists.
         certificate_file: Option<PathBuf>,
     },
     /// A private key by value.
@@ -98,7 +98,7 @@ pub enum Identity {
         pem: Secret,
         /// Its passphrase.
         passphrase: Option<Secret>,
-        /// An SSH certificate on it, one line as in `id_ed25519-cert.pub`.
+        /// Its SSH certificate, as one line like that of `id_ed25519-cert.pub`.
         certificate: Option<String>,
     },
     /// All keys and certificates of an agent.
@@ -119,7 +119,7 @@ pub enum Identity {
 /// A source of known host keys.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum KnownHosts {
-    /// A file as OpenSSH keeps it; one that does not exist is empty.
+    /// A file in OpenSSH's format. A missing file counts as empty.
     File(PathBuf),
     /// The text of such a file.
     Text {
@@ -154,7 +154,7 @@ pub struct Bastion {
 /// Deadlines of a connection.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Timing {
-    /// For name, TCP connection and key exchange of one hop.
+    /// For name resolution, the TCP connection and the key exchange of one hop.
     pub connect: Duration,
     /// For the login: an agent may wait for a confirmation.
     pub login: Duration,

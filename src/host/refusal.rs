@@ -21,7 +21,7 @@ pub enum Refusal {
     SudoMissing,
     /// sudo is installed but cannot become root.
     SudoBroken,
-    /// Programs may not be run from /opt, or sudo keeps commands from running others.
+    /// Binaries in /opt cannot be executed, or sudo prevents commands from executing others.
     Noexec,
     /// /opt cannot be written.
     ReadOnly,
@@ -111,7 +111,8 @@ impl Refusal {
                 "must have a tty to run sudo",
                 "a terminal is required to read the password",
             ]) {
-                // The second is what sudo says when it may not read from stdin: a password is needed.
+                // sudo prints the second message when it may not read from stdin, which means that it needs a
+                // password.
                 return if has(&["must have a tty"]) {
                     Self::SudoRequiresTty
                 } else {
@@ -200,8 +201,7 @@ impl Refusal {
         }
         match end {
             End::Signal | End::Exit(129..=192) => Self::Killed,
-            // What nologin(8), false(1) and a command bound to a key have in common: they end
-            // without a word of a shell about our script.
+            // nologin(8), false(1) and forced commands all exit without any shell error about the launch script.
             End::Exit(0 | 1) if !has(&["sh:", "sh ", "syntax", "etcd-node"]) => Self::NoShell,
             End::Exit(_)
                 if has(&[

@@ -1,4 +1,4 @@
-//! Names to addresses, without the C library: a static program has no name service modules.
+//! Name resolution without the C library, because a static binary cannot load NSS modules.
 //!
 //! Reads /etc/hosts and /etc/resolv.conf once per process.
 
@@ -10,7 +10,7 @@ use std::{
 use hickory_resolver::{TokioResolver, net::NetError};
 use tokio::sync::OnceCell;
 
-/// Asks once per process how names are resolved here.
+/// Reads the resolver configuration once per process.
 #[derive(Default)]
 pub(crate) struct Resolver {
     inner: OnceCell<TokioResolver>,

@@ -1,6 +1,6 @@
 //! One SSH connection: over TCP, a proxy command or a jump host; key exchange, host key, login.
 //!
-//! The host key is always checked. What runs over the connection is the launcher's.
+//! The host key is always checked. The launcher decides what runs over the connection.
 
 use std::{
     io,
@@ -40,20 +40,20 @@ const CIPHERS: [cipher::Name; 6] = [
     cipher::AES_128_CTR,
 ];
 
-/// Safe too, and all that some hardened servers offer.
+/// Also secure, and the only ones that some hardened servers offer.
 const NIST_CURVES: [kex::Name; 3] = [
     kex::ECDH_SHA2_NISTP256,
     kex::ECDH_SHA2_NISTP384,
     kex::ECDH_SHA2_NISTP521,
 ];
 
-/// Pause before the next address of a name is tried beside the former (RFC 8305, section 5).
+/// The delay before the next address of a name is tried in parallel (RFC 8305, section 5).
 const NEXT_ADDRESS: Duration = Duration::from_millis(250);
 
 /// The SSH channel window, large enough for high-latency links.
 const WINDOW_BYTES: u32 = 16 << 20;
 
-/// Host key algorithms without those that rest on SHA-1, best first.
+/// Host key algorithms without those that depend on SHA-1, best first.
 const ALGORITHMS: [Algorithm; 6] = [
     Algorithm::Ed25519,
     Algorithm::Ecdsa {
@@ -76,7 +76,7 @@ const ALGORITHMS: [Algorithm; 6] = [
 /// A connection with a user logged in.
 pub(crate) struct Session {
     pub(crate) handle: Handle<Peer>,
-    /// Kept open for as long as this one: this one runs through it.
+    /// The jump host's session, which must stay open because this one is tunneled through it.
     _through: Option<Box<Self>>,
     _proxy: Option<ProxyProcess>,
 }
@@ -118,7 +118,7 @@ impl Session {
         open(hop, profile.bastion.as_ref(), resolver).await
     }
 
-    /// Whether the other side answers within `limit`. Finds what died while this machine slept.
+    /// Whether the peer responds within `limit`. Detects connections that died while this machine was suspended.
     pub(crate) async fn is_alive(&self, limit: Duration) -> bool {
         !self.handle.is_closed()
             && matches!(timeout(limit, self.handle.send_ping()).await, Ok(Ok(())))
@@ -150,7 +150,7 @@ fn open<'a>(
                     .await
                     .map_err(|source| {
                         match source {
-                            // Hops before it have named themselves.
+                            // Errors of earlier hops already name their hop.
                             Error::Bastion { .. } => source,
                             source => Error::Bastion {
                                 bastion: bastion.host.clone(),
@@ -269,7 +269,7 @@ impl Hop<'_> {
                 let stream = dial(&addresses)
                     .await
                     .map_err(|error| self.connect_error(error))?;
-                // Small messages go back and forth; waiting to fill packets would slow each of them.
+                // The traffic is small requests and responses, which Nagle's algorithm would delay.
                 stream
                     .set_nodelay(true)
                     .map_err(|error| self.connect_error(error))?;
@@ -305,7 +305,7 @@ impl Hop<'_> {
     }
 
     fn config(&self, known: &KnownKeys, algorithms: &[Algorithm]) -> client::Config {
-        // A certificate is only asked for if there is an authority to judge it by.
+        // A certificate is requested only if a trusted authority can verify it.
         let certificates = if self.host_key.is_none() && known.trusts_authority() {
             algorithms.to_vec()
         } else {
@@ -329,7 +329,7 @@ impl Hop<'_> {
         }
     }
 
-    /// Those of known keys first, then the others.
+    /// The algorithms of known keys first, then the others.
     fn algorithms(&self, known: &KnownKeys) -> Vec<Algorithm> {
         let first_used = self.first_use.and_then(FirstUse::key);
         let preferred = match self.host_key.or(first_used.as_ref()) {
@@ -376,7 +376,7 @@ fn key_exchanges() -> Vec<kex::Name> {
     [names.as_slice(), &NIST_CURVES[..], slow.as_slice()].concat()
 }
 
-/// Keys have one type where signatures have several algorithms.
+/// One key type can have several signature algorithms.
 fn same_type(one: &Algorithm, other: &Algorithm) -> bool {
     one == other || matches!((one, other), (Algorithm::Rsa { .. }, Algorithm::Rsa { .. }))
 }
@@ -405,7 +405,7 @@ fn forward_text(error: &russh::Error) -> String {
     }
 }
 
-/// The first address that answers; each next one is tried beside the former after a short pause.
+/// Connects to the first address that responds. The attempts overlap, each starting after a short delay.
 async fn dial(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
     let mut dialled = FuturesUnordered::new();
     let mut next = addresses.iter();
@@ -422,7 +422,7 @@ async fn dial(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
     Err(last)
 }
 
-/// The other end, as far as the key exchange is concerned.
+/// The server, as the key exchange sees it.
 pub(crate) struct Peer {
     host: String,
     /// As in known hosts.
@@ -544,7 +544,7 @@ impl client::Handler for Peer {
         Ok(())
     }
 
-    // A channel that the other side opens is for what we never ask for. Dropping its handle refuses it.
+    // The provider never requests channels that the server opens. Dropping the handle rejects one.
 
     async fn server_channel_open_session(
         &mut self,
@@ -611,7 +611,7 @@ impl client::Handler for Peer {
         Ok(())
     }
 
-    /// As the default, without a log line of its own for every end.
+    /// Like the default, but without logging every disconnect.
     async fn disconnected(
         &mut self,
         reason: client::DisconnectReason<russh::Error>,

@@ -1,11 +1,11 @@
-//! What a host printed, made fit to be shown: bounded, printable, without secrets.
+//! Sanitizes output from hosts for display: bounded, printable and redacted.
 
 use std::collections::VecDeque;
 
-/// Bytes of output that are kept to be shown.
+/// The number of output bytes that are kept for display.
 const SHOWN_BYTES: usize = 1024;
 
-/// Words after which a secret is likely to stand.
+/// Words that are likely to precede a secret.
 const SECRET_WORDS: [&str; 5] = ["password", "passwd", "passphrase", "secret", "token"];
 
 /// The last bytes of a stream.
@@ -21,23 +21,23 @@ impl Tail {
         self.bytes.drain(..surplus);
     }
 
-    /// What is kept, as it is.
+    /// The raw bytes.
     pub(crate) fn text(&self) -> String {
         let bytes: Vec<u8> = self.bytes.iter().copied().collect();
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
-    /// What is kept, fit to be shown.
+    /// The sanitized text.
     pub(crate) fn printable(&self) -> String {
         printable(&self.text(), &[])
     }
 }
 
-/// Longest text of an answer that is taken whole, in bytes: a path has up to 4096 (`PATH_MAX`).
+/// The maximum length of a string in a response, in bytes. A path has up to 4096 (`PATH_MAX`).
 const LONGEST: usize = 4096;
 
-/// `text` in one line, its lines joined by " / ", without control characters and `secrets`, and
-/// with what follows a word such as "password" and a colon or an equals sign left out.
+/// Joins the lines of `text` with " / ", and removes control characters and `secrets`. Also redacts the value after a
+/// word such as "password" and a colon or an equals sign.
 pub(crate) fn printable(text: &str, secrets: &[&str]) -> String {
     let mut text = text.to_owned();
     for secret in secrets.iter().filter(|secret| !secret.is_empty()) {
@@ -51,8 +51,8 @@ pub(crate) fn printable(text: &str, secrets: &[&str]) -> String {
     joined[start..].to_owned()
 }
 
-/// `text` in one line, without control characters and of bounded length; none if it is so already, as
-/// nearly all are.
+/// `text` as one line of bounded length without control characters. Returns `None` if it needs no change, which is
+/// the usual case.
 pub(crate) fn plain(text: &str) -> Option<String> {
     if text.len() <= LONGEST && !text.contains(is_control) {
         return None;
@@ -65,7 +65,7 @@ pub(crate) fn plain(text: &str) -> Option<String> {
     Some(plain)
 }
 
-/// A part of what a host sent as content, such as a value in a file, fit to be shown.
+/// Sanitizes an excerpt of content from a host, such as a value in a file.
 pub fn shown(text: &str) -> String {
     plain(text).unwrap_or_else(|| text.to_owned())
 }
@@ -87,7 +87,7 @@ fn in_one_line(text: &str, line: impl Fn(&str) -> String) -> String {
     lines.join(LINE_SEPARATOR)
 }
 
-/// What moves or colours the text around it on a terminal, changes its direction or cannot be seen.
+/// Whether a character is invisible, or moves, colours or reverses the surrounding text on a terminal.
 fn is_control(character: char) -> bool {
     character.is_control()
         || matches!(character,

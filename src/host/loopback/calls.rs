@@ -1,4 +1,4 @@
-//! Calls over the channel: answers, failures, uploads, cut and stalled lines.
+//! Calls over the channel: responses, failures, uploads, and lost or stalled connections.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ fn through(sshd: &Sshd, proxy: &Proxy) -> Target {
 }
 
 #[tokio::test]
-async fn a_failure_is_typed_and_says_what_to_do() {
+async fn a_failure_is_typed_and_has_a_hint() {
     let sshd = Sshd::start().await;
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
     let request = proto::UnlockRequest {
@@ -163,7 +163,7 @@ async fn detects_a_dead_idle_connection_on_next_use() {
     let proxy = Proxy::start(sshd.port()).await;
     let mut target = through(&sshd, &proxy);
     let mut profile = (*target.profile).clone();
-    // Timers stand still while a machine sleeps: those of this connection never fire in this test.
+    // Timers pause while a machine is suspended, so those of this connection never fire in this test.
     profile.timing.keepalive_interval = Duration::from_hours(1);
     profile.timing.keepalive_timeout = Duration::from_hours(2);
     target.profile = profile.into();

@@ -34,13 +34,13 @@ async fn refused(sshd: &Sshd, target: &Target) -> Arc<HostKeyError> {
     };
     assert!(
         !sshd.log().contains("Accepted"),
-        "nobody logs in at a host that is not trusted"
+        "no login is attempted on an untrusted host"
     );
     error
 }
 
 #[tokio::test]
-async fn an_unknown_key_is_refused_with_the_line_that_makes_it_known() {
+async fn rejects_an_unknown_key_and_prints_its_known_hosts_line() {
     let sshd = Sshd::start().await;
     let target = target_with(&sshd, |profile| {
         profile.known_hosts = vec![KnownHosts::File(sshd.path().join("absent"))];
@@ -197,7 +197,7 @@ async fn a_certificate_of_a_trusted_authority_is_enough_if_it_is_for_the_host() 
         arguments.push(key);
         run("ssh-keygen", &arguments);
     };
-    // A server reads its certificate when it starts, and so at each connection, as it starts anew.
+    // The server restarts for each connection, and reads its certificate at every start.
     let why = async || {
         let error = refused(&sshd, &known()).await;
         let HostKeyError::Certificate { why, .. } = &*error else {

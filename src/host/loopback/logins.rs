@@ -1,4 +1,4 @@
-//! Ways to log in at a real server, and through one.
+//! Authentication against a real server, directly and through jump hosts.
 
 use std::{fs, process::Stdio};
 
@@ -66,7 +66,7 @@ async fn a_key_with_a_passphrase_needs_the_right_one() {
         let error = pool(&sshd)
             .node(&with(passphrase))
             .await
-            .expect_err("the key stays shut");
+            .expect_err("the key cannot be decrypted");
         assert!(error.to_string().contains(expected), "{error}");
     }
 }
@@ -175,7 +175,7 @@ async fn a_rejected_login_lists_its_attempts_without_secrets() {
     let error = pool(&sshd)
         .node(&target)
         .await
-        .expect_err("nobody is let in");
+        .expect_err("every login is rejected");
     let Error::Login {
         tried, accepted, ..
     } = &error
@@ -223,7 +223,10 @@ async fn a_host_is_reached_through_two_bastions() {
             ..bastion(&inner)
         });
     });
-    let node = pool(&last).node(&target).await.expect("a way through");
+    let node = pool(&last)
+        .node(&target)
+        .await
+        .expect("a connection through both bastions");
     observe(&node).await;
     for sshd in [outer, inner, last] {
         assert!(sshd.log().contains("Accepted publickey"), "{}", sshd.log());

@@ -1,8 +1,7 @@
-//! Tests against a real sshd on loopback, with a sample in the place of the helper.
+//! Tests against a real sshd on loopback, with a sample in place of the helper.
 //!
 //! Needs `sshd`, `ssh-keygen`, `ssh-agent` and `ssh-add` (openssh-server, openssh-client), and
-//! fails without them. Writes below temporary directories only. sudo, mounts and reboots are the
-//! matter of `tests/lab_hosts.rs`.
+//! fails without them. Writes only to temporary directories. `tests/lab_hosts.rs` covers sudo, mounts and reboots.
 
 mod calls;
 mod first_use;
@@ -45,7 +44,7 @@ fn pool(sshd: &Sshd) -> Pool {
     Pool::with_cache(helpers(), "the tests", &sshd.cache())
 }
 
-/// The profile that every server here lets in.
+/// The profile that every test server accepts.
 fn profile(sshd: &Sshd) -> Profile {
     let mut profile = Profile::new(sshd::user());
     profile.identities.push(Identity::KeyFile {
@@ -56,7 +55,7 @@ fn profile(sshd: &Sshd) -> Profile {
     profile
         .known_hosts
         .push(KnownHosts::File(sshd.known_hosts()));
-    // Asked for by the sudo of the server's directory only when root does not run the tests.
+    // The sudo in the server's directory asks for it only when the tests do not run as root.
     profile
 }
 
@@ -76,7 +75,7 @@ fn target(sshd: &Sshd) -> Target {
     target_with(sshd, |_| {})
 }
 
-/// The operator, as the sample helper heard it.
+/// The operator, as the sample helper received it.
 async fn observe(node: &crate::Node) -> String {
     let call = node.call("Observe", |mut client| async move {
         client.observe(proto::ObserveRequest::default()).await
@@ -92,7 +91,7 @@ async fn observe(node: &crate::Node) -> String {
 async fn wait_until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     let deadline = Instant::now() + TIMEOUT;
     while !is_so().await {
-        assert!(Instant::now() < deadline, "not so in time: {what}");
+        assert!(Instant::now() < deadline, "timed out waiting until: {what}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }

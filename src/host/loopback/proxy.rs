@@ -1,4 +1,4 @@
-//! A way to a server that can be cut, or stall as a sleeping machine does.
+//! A TCP proxy that can drop its connections, or stall them as a suspended machine does.
 
 use std::{net::Ipv4Addr, sync::Arc};
 
@@ -9,7 +9,7 @@ use tokio::{
     task::JoinSet,
 };
 
-/// What has happened so far. Connections compare it with what it was when they were made.
+/// The faults injected so far. Each connection compares this with its value when the connection was opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct State {
     stalls: u32,
@@ -55,7 +55,7 @@ impl Proxy {
         self.port
     }
 
-    /// Connections made before [`Proxy::mend`] carry no more data, and neither end is told.
+    /// Connections opened before [`Proxy::mend`] carry no more data, and neither end is notified.
     pub(super) fn stall(&self) {
         self.state.send_modify(|state| {
             state.stalls += 1;
@@ -63,12 +63,12 @@ impl Proxy {
         });
     }
 
-    /// Ends the connections that there are.
+    /// Closes all open connections.
     pub(super) fn cut(&self) {
         self.state.send_modify(|state| state.cuts += 1);
     }
 
-    /// Connections made from now on work.
+    /// Connections opened from now on work.
     pub(super) fn mend(&self) {
         self.state.send_modify(|state| state.is_stalled = false);
     }
@@ -83,8 +83,8 @@ async fn carry(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut state: watch
             return;
         }
         if born.is_stalled || now.stalls != born.stalls {
-            // What is lost does not come back by mending; only a cut ends it. A proxy that is
-            // gone cuts by ending this task.
+            // A stalled connection never recovers; only a cut closes it. Dropping the proxy ends this task, which
+            // closes it too.
             let _ = state.wait_for(|state| state.cuts != born.cuts).await;
             return;
         }

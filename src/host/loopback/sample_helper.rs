@@ -1,4 +1,4 @@
-//! A helper of four calls, for the tests of the connection to it.
+//! A helper with four calls, for connection tests.
 //!
 //! `Observe` answers with the operator, `Lock` never answers, `Unlock` fails, `Install` counts.
 
@@ -55,7 +55,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     });
     tokio::select! {
         served = Server::builder().serve_with_incoming(service, incoming) => served?,
-        // The only sender goes with the stream.
+        // The only sender is dropped with the stream.
         _ = end.recv() => {}
     }
     std::process::exit(0)
@@ -138,7 +138,7 @@ async fn answer(request: http::Request<Body>) -> http::Response<Body> {
     }
 }
 
-/// Standard input and output as one stream that tells when it goes.
+/// Standard input and output as one stream that signals when it is dropped.
 struct Io {
     io: Join<Stdin, Stdout>,
     _ended: mpsc::Sender<()>,

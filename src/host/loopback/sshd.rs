@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 use super::wait_until;
 
-/// Types of keys that each server and each client has here.
+/// The key types of every test server and client.
 pub(super) const KINDS: [&str; 3] = ["ed25519", "ecdsa", "rsa"];
 
 pub(super) struct Sshd {
@@ -27,13 +27,13 @@ pub(super) struct Sshd {
 
 impl Drop for Sshd {
     fn drop(&mut self) {
-        // It may have ended already.
+        // It may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// A command with its output kept away from the test's.
+/// A command whose output is separate from the test's.
 #[expect(
     clippy::disallowed_methods,
     reason = "short programs of a test's preparation"
@@ -54,7 +54,7 @@ pub(super) fn run(program: &str, arguments: &[&str]) {
     assert!(status.success(), "{program} {arguments:?}");
 }
 
-/// Makes a key and returns its public line.
+/// Generates a key and returns its public key line.
 pub(super) fn keygen(kind: &str, path: &Path, passphrase: &str) -> String {
     let file = path.to_str().expect("UTF-8");
     run(
@@ -67,8 +67,8 @@ pub(super) fn keygen(kind: &str, path: &Path, passphrase: &str) -> String {
         .to_owned()
 }
 
-/// Puts a copy of a key at `path`, one and the same for each name, and returns its public line. Only
-/// the first server of the process waits for keys to be made.
+/// Copies the key that is cached for this name to `path`, and returns its public key line. Only the first server of
+/// the process waits for key generation.
 fn place(path: &Path) -> String {
     type Keys = BTreeMap<OsString, (String, String)>;
     static KEYS: Mutex<Keys> = Mutex::new(BTreeMap::new());
@@ -102,12 +102,12 @@ pub(super) fn user() -> String {
 }
 
 impl Sshd {
-    /// A server with host keys of all [`KINDS`] that lets all client keys in.
+    /// A server with host keys of all [`KINDS`] that accepts all client keys.
     pub(super) async fn start() -> Self {
         Self::with(|_| String::new()).await
     }
 
-    /// The same with more lines of configuration, made from its directory.
+    /// A server with additional configuration lines, which are derived from its directory.
     pub(super) async fn with(lines: impl FnOnce(&Path) -> String) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path();
@@ -115,7 +115,8 @@ impl Sshd {
         for kind in KINDS {
             let key = path.join(format!("host_{kind}"));
             place(&key);
-            writeln!(host_keys, "HostKey {}", key.display()).expect("a string takes all");
+            writeln!(host_keys, "HostKey {}", key.display())
+                .expect("writing to a string cannot fail");
             authorized.push_str(&place(&path.join(format!("client_{kind}"))));
             authorized.push('\n');
         }
@@ -131,7 +132,7 @@ impl Sshd {
         .expect("a writable directory");
         fs::set_permissions(&sudo, fs::Permissions::from_mode(0o755)).expect("our own file");
         let lines = lines(path);
-        // What sshd started by root insists on; it is left there, as openssh-server would.
+        // sshd requires this directory when root starts it. It is left in place, as openssh-server would leave it.
         if user() == "root" {
             fs::create_dir_all("/run/sshd").expect("root may write /run");
         }
@@ -139,7 +140,7 @@ impl Sshd {
             let (mut child, port) = spawn(path, &host_keys, &bin, &lines);
             let mut has_ended = false;
             let log = || fs::read_to_string(path.join("log")).unwrap_or_default();
-            // The sshd on the port may be another test's, which took it in between.
+            // Another test's sshd may have taken the port in the meantime.
             wait_until("sshd listens", async || {
                 has_ended = child.try_wait().expect("our own child").is_some();
                 has_ended || log().contains("Server listening on 127.0.0.1")
@@ -167,7 +168,7 @@ impl Sshd {
         fs::write(self.known_hosts(), lines).expect("a writable directory");
     }
 
-    /// As in known hosts.
+    /// Its name in known hosts.
     pub(super) fn name(&self) -> String {
         format!("[127.0.0.1]:{}", self.port)
     }
@@ -209,7 +210,7 @@ fn spawn(path: &Path, host_keys: &str, bin: &Path, lines: &str) -> (Child, u16) 
     let port = free.local_addr().expect("an address").port();
     drop(free);
     let inherited = std::env::var("PATH").unwrap_or_else(|_| "/usr/bin:/bin".to_owned());
-    // The first word about a thing counts, so the test's lines stand first.
+    // sshd uses the first value of each option, so the test's lines come first.
     let text = format!(
         "{lines}\nPort {port}\nListenAddress 127.0.0.1\n{host_keys}AuthorizedKeysFile {}\nStrictModes no\nUsePAM no\nPidFile none\nPermitRootLogin yes\nPasswordAuthentication no\nKbdInteractiveAuthentication no\nMaxStartups 100\nSetEnv PATH={}:{inherited}\nLogLevel VERBOSE\n",
         path.join("authorized_keys").display(),
@@ -218,7 +219,7 @@ fn spawn(path: &Path, host_keys: &str, bin: &Path, lines: &str) -> (Child, u16) 
     let configuration = path.join("sshd_config");
     fs::write(&configuration, text).expect("a writable directory");
     let log = fs::File::create(path.join("log")).expect("a writable directory");
-    // sshd starts itself anew by its absolute path.
+    // sshd re-executes itself by its absolute path.
     let child = command("/usr/sbin/sshd")
         .args(["-D", "-e", "-f"])
         .arg(&configuration)

@@ -1,4 +1,4 @@
-//! Starting the helper by a real server: banners, forced commands, missing programs, damage.
+//! Launching the helper through a real server: banners, forced commands, missing tools and corruption.
 
 use std::{fs, os::unix::fs::symlink, path::Path, time::Duration};
 
@@ -111,7 +111,7 @@ async fn distinguishes_a_forced_command_from_a_shell() {
 async fn discards_a_corrupted_upload() {
     let sshd = Sshd::start().await;
     let machine = Architecture::from_machine(std::env::consts::ARCH).expect("a known one");
-    // gzip of nothing, and no gzip at all.
+    // An empty gzip stream, and data that is not gzip.
     let empty: &[u8] = &[
         0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0,
     ];
@@ -150,7 +150,7 @@ async fn uploads_once_to_a_host_that_keeps_requesting_the_helper() {
 
 #[tokio::test]
 async fn never_sends_the_sudo_password_as_root() {
-    // It asks as sudo would, by the nonce of the command line, and keeps the answer.
+    // It prompts as sudo would, using the nonce from the command line, and records the answer.
     let sshd = Sshd::with(|path| {
         let script = path.join("curious");
         let text = format!(

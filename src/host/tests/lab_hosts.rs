@@ -60,7 +60,7 @@ fn ops() -> Access {
     Access::Sudo("ops".to_owned())
 }
 
-/// How to reach a host of the lab; `change` makes it awkward.
+/// The target for a lab host, modified by `change`.
 fn target(host: &lab::Host, change: impl FnOnce(&mut Profile)) -> Target {
     let mut profile = Profile::new(host.user());
     profile.identities.push(Identity::KeyFile {
@@ -85,7 +85,7 @@ fn target(host: &lab::Host, change: impl FnOnce(&mut Profile)) -> Target {
     }
 }
 
-/// Takes the lab down; one that failed stays until the next lab command, to be looked at.
+/// Destroys the lab. After a failure it remains for inspection until the next lab command.
 fn down(lab: Lab) {
     lab.down().expect("the lab goes down");
 }
@@ -114,7 +114,7 @@ fn root(host: &lab::Host, script: &str) -> String {
         .expect("the command succeeds")
 }
 
-/// The refusal that starting the helper ends with; checks what all have in common.
+/// The refusal with which the launch fails. Also checks the properties that all refusals share.
 async fn refusal(target: &Target, helpers: HelperSource) -> Refusal {
     let error = Pool::new(helpers, "the tests of host")
         .node(target)
@@ -137,7 +137,7 @@ async fn refusal(target: &Target, helpers: HelperSource) -> Refusal {
 async fn wait_until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     let deadline = Instant::now() + TIMEOUT;
     while !is_so().await {
-        assert!(Instant::now() < deadline, "not so in time: {what}");
+        assert!(Instant::now() < deadline, "timed out waiting until: {what}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -258,7 +258,7 @@ async fn recognises_what_sudo_says() {
     );
 
     let host = &lab.hosts()[3];
-    // A password that sudo does not ask for goes nowhere.
+    // The password is not sent unless sudo asks for it.
     pool()
         .node(&target(host, wrong))
         .await
@@ -344,7 +344,7 @@ async fn sends_a_helper_that_was_damaged_again() {
         "printf '#!/bin/sh\\nkill -9 $$\\n' >$f",
         "rm $f; ln -s /nowhere $f",
     ] {
-        // Not in place: the program of a session that still ends is busy.
+        // Not modified in place, because a session that is still ending keeps the binary busy.
         let damage =
             format!("f=$(echo {helper}); cp -p $f /root/new; mv -f /root/new $f; {damage}");
         root(host, &damage);
@@ -418,7 +418,7 @@ async fn notices_a_host_that_is_cut_off_in_mid_call_and_comes_back_to_it() {
     );
     taken.await.expect("the lock is free");
 
-    // Another helper waits for the lock when the line is cut.
+    // Another helper is waiting for the lock when the network is cut.
     let other = self::pool();
     let waiter = other.node(&target).await.expect("another helper");
     let waiting = tokio::spawn(async move {
@@ -504,12 +504,12 @@ async fn keeps_three_helpers_and_the_one_that_timers_use() {
         .expect("one for this machine")
         .sha256();
     let left = root(host, &format!("ls {}", cache.display()));
-    // The kept ones are named by one digit, ours may begin with any.
+    // The names of the old helpers repeat one digit; the current one may start with any.
     let left: Vec<_> = left
         .lines()
         .filter(|name| *name != ours)
         .map(|name| &name[..1])
         .collect();
-    assert_eq!(left, ["a", "c", "d"], "b is the oldest that nobody uses");
+    assert_eq!(left, ["a", "c", "d"], "b is the oldest unused helper");
     down(lab);
 }

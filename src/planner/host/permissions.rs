@@ -1,4 +1,4 @@
-//! Rights to read, write and pass a path on a host.
+//! Checks the ownership and permissions of paths on a host.
 
 use std::path::{Component, Path, PathBuf};
 
@@ -14,10 +14,10 @@ const ABOVE_BINARIES: [&str; 5] = ["/opt", "/opt/bin", "/opt/etcd", "/opt/step",
 /// Directories that `ProtectHome` and `PrivateTmp` hide from our units (systemd.exec(5)).
 const HIDDEN_FROM_UNITS: [&str; 5] = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
 
-/// Mode of programs, and of directories that services pass.
+/// The mode of binaries, and of directories that services traverse.
 pub(crate) const PUBLIC: u32 = 0o755;
 
-/// What is wrong with owner and mode of a path that is ours. An older build did not tell the group.
+/// The drift in the owner and mode of a managed path. Facts from older versions lack the group.
 pub(crate) fn exposed(
     path: &str,
     fact: &FileFact,
@@ -35,8 +35,8 @@ pub(crate) fn exposed(
         .then(|| format!("{path} has group {}, expected {group}", fact.group))
 }
 
-/// The same of root's directory that services pass. One that was there before us keeps its group, and the mode that
-/// others gave it, as long as every service can pass and only root can replace its contents.
+/// The drift of a root-owned directory that services traverse. A pre-existing directory keeps its group and mode, as
+/// long as every service can traverse it and only root can replace its contents.
 pub(crate) fn shut(path: &str, fact: &FileFact, mode: u32) -> Option<String> {
     if fact.made {
         return exposed(path, fact, mode, "root", "root");
@@ -149,7 +149,7 @@ mod tests {
             (0o777, "root:root"),
             (0o755, "eve:eve"),
         ] {
-            let sentence = said(mode, owner, true).expect("ours is as we made it");
+            let sentence = said(mode, owner, true).expect("a managed directory must match exactly");
             assert!(sentence.contains("expected 0755 and root"), "{sentence}");
         }
         for (mode, owner) in [
@@ -168,7 +168,7 @@ mod tests {
             let sentence = said(mode, owner, false).expect("others can write it");
             assert!(sentence.contains("not only root"), "{sentence}");
         }
-        // step-ca is in no group of etcd's.
+        // step-ca is not a member of the etcd group.
         assert_eq!(
             said(0o750, "root:etcd", false).as_deref(),
             Some("/etc/etcd has mode 0750: services cannot pass it")

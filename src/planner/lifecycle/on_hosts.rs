@@ -57,8 +57,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// If it would not survive the additional loss of these hosts, the number of hosts that it can
-    /// lose.
+    /// The number of hosts that it can lose, if it would not survive the additional loss of these hosts.
     fn tolerance_exceeded_by(&self, _gone: &[String], _known: &Observed) -> Option<usize> {
         None
     }

@@ -43,7 +43,7 @@ pub(crate) fn store<T: Serialize>(observed: &T) -> Vec<u8> {
     store_with(observed, &Consent::default())
 }
 
-/// The same with the consent of a plan.
+/// Encodes facts together with the consent of a plan.
 pub(crate) fn store_with<T: Serialize>(observed: &T, consent: &Consent) -> Vec<u8> {
     let stored = Stored {
         format: FORMAT,

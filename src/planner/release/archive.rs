@@ -1,10 +1,10 @@
-//! What upstream's release archives are called and hold.
+//! The names and contents of upstream release archives.
 
 use std::fmt;
 
 use semver::Version;
 
-/// A program that hosts need.
+/// An upstream project whose binaries hosts need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Program {
     /// etcd with etcdctl and etcdutl.
@@ -15,7 +15,7 @@ pub enum Program {
     Step,
 }
 
-/// An architecture in the words of Go's release archives.
+/// An architecture as Go release archives name it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Architecture {
     /// `x86_64`.
@@ -25,7 +25,7 @@ pub enum Architecture {
 }
 
 impl Program {
-    /// Name of its folder, on hosts and in mirrors.
+    /// Name of its directory, on hosts and in mirrors.
     fn folder(self) -> &'static str {
         match self {
             Self::Etcd => "etcd",
@@ -34,14 +34,14 @@ impl Program {
         }
     }
 
-    /// Where a host has the programs of a version: `/opt/etcd/3.5.35`.
+    /// The directory of a version's binaries on a host: `/opt/etcd/3.5.35`.
     pub fn directory(self, version: &Version) -> String {
         format!("/opt/{}/{version}", self.folder())
     }
 }
 
 impl Architecture {
-    /// From what `uname -m` says on a host; `None` if upstream has no archive for it.
+    /// Parses the output of `uname -m`; `None` if upstream has no archive for that architecture.
     pub fn from_machine(machine: &str) -> Option<Self> {
         match machine {
             "x86_64" => Some(Self::Amd64),
@@ -60,14 +60,14 @@ impl fmt::Display for Architecture {
     }
 }
 
-/// One archive of upstream.
+/// One upstream archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Release {
-    /// What is in it.
+    /// The project.
     pub program: Program,
     /// Its version, without `v`.
     pub version: Version,
-    /// What it runs on.
+    /// The target architecture.
     pub architecture: Architecture,
 }
 
@@ -106,7 +106,7 @@ impl Release {
         )
     }
 
-    /// Folder of the release at upstream, without a slash at the end.
+    /// The upstream URL of the release, without a trailing slash.
     pub fn upstream_folder(&self) -> String {
         let repository = match self.program {
             Program::Etcd => "etcd-io/etcd",
@@ -119,7 +119,7 @@ impl Release {
         )
     }
 
-    /// Name of the file with the checksums of a release.
+    /// Name of the release's checksum file.
     pub fn checksum_file_name(&self) -> &'static str {
         match self.program {
             Program::Etcd => "SHA256SUMS",
@@ -127,7 +127,7 @@ impl Release {
         }
     }
 
-    /// Programs in the archive: path in it, and name that they get on a host.
+    /// The binaries in the archive: each one's path in the archive, and its name on a host.
     pub fn programs(&self) -> Vec<(String, &'static str)> {
         let Self {
             program,

@@ -1,4 +1,4 @@
-//! Programs of a release on a host, and the links that units start them by.
+//! The binaries of a release on a host, and the symlinks through which units start them.
 
 use semver::Version;
 
@@ -11,11 +11,11 @@ use crate::{
     },
 };
 
-/// Directory that a build of this provider looks at and every host has; facts of older builds lack it.
+/// A directory that exists on every host and that this version observes. Facts from older versions lack it.
 const LOOKED_AT: &str = "/opt";
 
-/// What is wrong with a program, in a sentence. It is empty if the program is as it should be and `owner`
-/// is no user of it yet: removing its last known user would take it away.
+/// The drift sentence for a binary. It is empty if the binary is intact but `owner` is not recorded as one of its
+/// users, in which case removing the last recorded user would delete it.
 pub(crate) fn program(path: &str, host: &HostFacts, owner: &str) -> Option<String> {
     program_fault(path, host).or_else(|| (host.files.get(path)?.owner != owner).then(String::new))
 }
@@ -31,8 +31,8 @@ pub(crate) fn program_fault(path: &str, host: &HostFacts) -> Option<String> {
     exposed(path, file, PUBLIC, "root", "root")
 }
 
-/// That the programs of a version came out of another archive than the one that is known by now: its mirror lied,
-/// or another one is pinned.
+/// Reports binaries that were extracted from an archive with a checksum other than the expected one: the mirror
+/// served a different archive, or the pin has changed.
 pub(crate) fn other_archive(
     program: Program,
     version: &Version,
@@ -54,7 +54,7 @@ pub(crate) fn other_archive(
     })
 }
 
-/// What is wrong with the link that units start a program by.
+/// The drift sentence for the symlink through which units start a binary.
 pub(crate) fn lost_link(path: &str, target: &str, host: &HostFacts) -> Option<String> {
     match host.files.get(path) {
         None if host.files.contains_key(LOOKED_AT) => Some(format!("{path} is missing")),

@@ -1,39 +1,39 @@
-//! Which bytes the archive of a release must have, from any server.
+//! The expected checksums of release archives, whichever server they come from.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use crate::release::archive::{Program, Release};
 
-/// What the projects released, as far as this provider knows.
+/// The published checksums that are built into this provider.
 const PUBLISHED: &str = include_str!("archives.sha256");
 
 /// Length of a SHA-256 in hexadecimal.
 const DIGITS: usize = 64;
 
-/// What an archive must hash to.
+/// The expected checksum of an archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wanted {
     /// Lower-case hex.
     pub sha256: String,
-    /// Its source, for sentences.
+    /// Its source, for messages.
     pub origin: &'static str,
 }
 
-/// What is known of archives without asking where they come from.
+/// The checksums that are known without querying the download source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Archives {
-    /// The checksum file that a person trusts. Until the provider is configured it is unknown, and nothing can be
-    /// held against an archive.
+    /// The user's checksum file. It is unknown until the provider is configured, and no archive can be verified until
+    /// then.
     own: Option<Arc<str>>,
-    /// Those of etcd that one cluster names, or came from, by architecture.
+    /// The checksums of etcd archives that one cluster pins or was installed from, by architecture.
     cluster: BTreeMap<String, String>,
 }
 
 impl Archives {
-    /// With a checksum file of a person, which counts more than the table; empty if there is none.
+    /// Uses the user's checksum file, which overrides the built-in table. The text is empty if there is no such file.
     ///
     /// # Errors
-    /// The first line that is no checksum: one that pins nothing is worse than none.
+    /// The first line that is not a checksum. Ignoring it would silently disable a pin.
     pub fn trusting(checksums: &str) -> Result<Self, String> {
         let mut lines = checksums.lines().map(str::trim);
         let is_bad =
@@ -47,14 +47,14 @@ impl Archives {
         }
     }
 
-    /// The same for a cluster that names archives of etcd by architecture.
+    /// A copy with a cluster's etcd checksums, by architecture.
     #[must_use]
     pub fn of_cluster(mut self, archives: BTreeMap<String, String>) -> Self {
         self.cluster = archives;
         self
     }
 
-    /// What the archive of a release must hash to, if that is known.
+    /// The expected checksum of a release's archive, if it is known.
     pub fn wanted(&self, release: &Release) -> Option<Wanted> {
         self.known(release).or_else(|| {
             let architecture = release.architecture.to_string();
@@ -67,7 +67,7 @@ impl Archives {
         })
     }
 
-    /// The same, whatever a cluster says.
+    /// The expected checksum, ignoring the cluster's own checksums.
     pub fn known(&self, release: &Release) -> Option<Wanted> {
         let file = release.file_name();
         let from = |checksums: &str, origin| {
@@ -78,7 +78,7 @@ impl Archives {
     }
 }
 
-/// SHA-256 of a file in the words of a checksum file, lower-case hex.
+/// The SHA-256 that a checksum file lists for a file, in lower-case hex.
 pub fn listed(checksums: &str, file: &str) -> Option<String> {
     let mut entries = checksums.lines().filter_map(entry);
     let (sha256, _) = entries.find(|(_, name)| *name == file)?;
@@ -90,7 +90,7 @@ pub fn is_sha256(text: &str) -> bool {
     text.len() == DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// A line as `sha256sum` writes it, with `--tag` or without: hash, and name without its directories.
+/// Parses a line of `sha256sum` output, with or without `--tag`, into the hash and the base name.
 fn entry(line: &str) -> Option<(&str, &str)> {
     // A leading backslash marks a line whose path has escapes.
     let line = line.trim().trim_start_matches('\\');
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn the_programs_that_are_installed_by_default_are_known() {
+    fn the_default_releases_have_known_checksums() {
         let archives = Archives::trusting("").expect("nothing is wrong");
         let etcd = release(
             Program::Etcd,
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_ones_own_counts_most_and_a_cluster_least() {
+    fn the_users_file_has_the_highest_precedence_and_the_cluster_the_lowest() {
         let own = "0123456789ABCDEF".repeat(4);
         let other = "1".repeat(64);
         let etcd = release(
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_pins_nothing_is_refused() {
+    fn rejects_a_line_without_a_checksum() {
         for bad in ["etcd.tar.gz", "0123  etcd.tar.gz", &"0".repeat(64)] {
             assert_eq!(
                 Archives::trusting(&format!("\n{bad}\n")),

@@ -1,4 +1,4 @@
-//! `terraform-provider-etcd install`: copies this program to where the CLIs of its user look for providers.
+//! `terraform-provider-etcd install`: copies this binary to the user's local plugin directory.
 
 use std::{
     env, fs, io,
@@ -10,10 +10,10 @@ use super::{VERSION, place};
 /// Part of the source address that configurations name.
 const SOURCE: &str = "etcd-fleet/etcd";
 
-/// Registries that OpenTofu and Terraform put before it: each looks in the directory of its own.
+/// The default registries of OpenTofu and Terraform. Each CLI searches the directory of its own registry.
 const REGISTRIES: [&str; 2] = ["registry.opentofu.org", "registry.terraform.io"];
 
-/// Where both look without any configuration, below the user's home.
+/// The plugin directory that both CLIs search by default, relative to the user's home.
 const PLUGINS: &str = ".terraform.d/plugins";
 
 /// Why it could not be installed.
@@ -25,7 +25,7 @@ pub(super) enum Error {
     File { path: PathBuf, source: io::Error },
 }
 
-/// Gives what was done and what comes next.
+/// Returns a summary and the next steps.
 pub(super) fn run() -> Result<String, Error> {
     let home = env::var_os("HOME").filter(|home| !home.is_empty());
     let home = PathBuf::from(home.ok_or(Error::NoHome)?);
@@ -61,7 +61,7 @@ fn platform(os: &str, architecture: &str) -> String {
     format!("{os}_{architecture}")
 }
 
-/// Puts this program into `directory`; one that runs from there goes on.
+/// Copies this binary into `directory`, without disturbing a provider that is running from there.
 fn copy(directory: &Path) -> Result<(), Error> {
     let path = directory.join(format!("terraform-provider-etcd_v{VERSION}"));
     let own = env::current_exe();
@@ -69,7 +69,8 @@ fn copy(directory: &Path) -> Result<(), Error> {
         .map_err(|source| Error::File { path, source })
 }
 
-/// The CLI configuration that names places of its own for providers: the user's plugins are none of them then.
+/// The CLI configuration file, if it configures provider installation. The CLI then ignores the default plugin
+/// directory.
 fn restricting(home: &Path) -> Option<PathBuf> {
     let files = if let Some(file) = env::var_os("TF_CLI_CONFIG_FILE") {
         vec![file.into()]

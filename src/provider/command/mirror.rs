@@ -1,4 +1,4 @@
-//! `terraform-provider-etcd mirror`: a directory with all archives that hosts need, for networks without internet.
+//! `terraform-provider-etcd mirror`: fills a directory with all archives that hosts need, for air-gapped networks.
 
 use std::{
     fs, io,
@@ -19,7 +19,7 @@ use crate::{
     provider::{read_archives, read_source},
 };
 
-/// Why the directory is not complete.
+/// Why the mirror could not be populated.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     #[error("name the directory to fill: terraform-provider-etcd mirror DIRECTORY [VERSION...]")]
@@ -34,7 +34,7 @@ pub(super) enum Error {
     File { path: PathBuf, source: io::Error },
 }
 
-/// With the next step of a user who fills a mirror, and has no other one.
+/// Adds a hint for a user who is populating a mirror and has no other one.
 fn with_hint(error: &download::Error) -> String {
     let hint = match error {
         download::Error::Fetch { .. } | download::Error::Status { .. } => {
@@ -53,14 +53,14 @@ pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
         versions,
         architectures,
     } = arguments;
-    // A version in its place would become a directory.
+    // A version given as the first argument would become the directory name.
     if version::plain(directory).is_some() {
         return Err(Error::NoDirectory);
     }
     let directory = &path::absolute(directory).map_err(failed(Path::new(directory)))?;
     let releases = releases(versions, architectures)?;
     let mut diagnostics = Diagnostics::new();
-    // As for a plan, the environment may name another source, and checksums of one's own.
+    // As in a plan, the environment may set another source and custom checksums.
     let archives = read_archives(&Value::Null, &mut diagnostics);
     if let Some(problem) = diagnostics.iter().next() {
         return Err(Error::Checksums(format!(

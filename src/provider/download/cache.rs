@@ -1,4 +1,4 @@
-//! Archives kept on the controller, by hash; locked across processes while one is fetched.
+//! The controller's archive cache, keyed by hash. An entry is locked across processes during its download.
 
 use std::{
     fs::File,
@@ -11,13 +11,13 @@ use sha2::{Digest, Sha256};
 
 use super::{Archive, Error, Wanted, retries::Retries, source};
 
-/// Several times the largest release.
+/// Several times the size of the largest release.
 const ARCHIVE_MIB: usize = 256;
 
-/// What the names of files begin with that are not whole yet.
+/// The file name prefix of incomplete downloads.
 const PARTIAL: &str = ".tmp";
 
-/// `$XDG_CACHE_HOME/terraform-provider-etcd`, or the same below `~/.cache`.
+/// `$XDG_CACHE_HOME/terraform-provider-etcd`, or the same under `~/.cache`.
 pub(crate) fn default_directory() -> Option<PathBuf> {
     let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
     set("XDG_CACHE_HOME")
@@ -40,11 +40,11 @@ pub(super) fn sha256(path: &Path) -> io::Result<String> {
     }
 }
 
-/// The place of one archive in the cache, held by one process at a time.
+/// The cache entry of one archive, locked by one process at a time.
 #[derive(Debug)]
 pub(super) struct LockedArchive {
     path: PathBuf,
-    // Closing the file gives the lock back, however this process ends.
+    // Closing the file releases the lock, even if this process is killed.
     _lock: File,
 }
 
@@ -61,7 +61,7 @@ impl LockedArchive {
             std::fs::create_dir_all(&directory).map_err(failed)?;
             let lock = File::create(directory.join("lock")).map_err(failed)?;
             lock.lock().map_err(failed)?;
-            // Of transfers that were killed.
+            // Leftovers of killed downloads.
             for entry in std::fs::read_dir(&directory).map_err(failed)?.flatten() {
                 if entry.file_name().to_string_lossy().starts_with(PARTIAL) {
                     std::fs::remove_file(entry.path()).map_err(failed)?;
@@ -77,7 +77,7 @@ impl LockedArchive {
         &self.path
     }
 
-    /// Fetches `url` into the slot; only bytes with the wanted hash stay.
+    /// Downloads `url` into the slot. The file is kept only if it has the expected hash.
     pub(super) async fn fill(
         &self,
         client: &reqwest::Client,
@@ -104,7 +104,7 @@ impl LockedArchive {
             source,
         };
         let mut response = source::ask(client, Method::GET, url).await?;
-        let directory = self.path.parent().expect("a slot lies in a directory");
+        let directory = self.path.parent().expect("a slot has a parent directory");
         let mut file = tempfile::Builder::new()
             .prefix(PARTIAL)
             .tempfile_in(directory)

@@ -1,7 +1,7 @@
-//! Release archives on the controller: fetched once, checked, kept, shared by all processes.
+//! Release archives on the controller: downloaded once, verified, cached, and shared by all processes.
 //!
-//! Decides where an archive comes from (a directory, a mirror, upstream) and whether its bytes are
-//! the right ones. Sending it to hosts is the executor's work.
+//! Selects an archive's source (a directory, a mirror or upstream) and verifies its checksum. The executor sends it
+//! to hosts.
 
 mod cache;
 mod delivery;
@@ -28,23 +28,23 @@ pub(crate) use source::Source;
 /// An archive that was checked against its SHA-256.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Archive {
-    /// Where it lies on the controller.
+    /// Its path on the controller.
     pub(crate) path: PathBuf,
     /// SHA-256 of its bytes, lower-case hex.
     pub(crate) sha256: String,
 }
 
-/// Why an archive cannot be had.
+/// Why an archive is unavailable.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub(crate) enum Error {
     /// The source has no such release.
     #[error("{place} does not exist")]
     NoSuchRelease {
-        /// Path or URL that was asked for.
+        /// The requested path or URL.
         place: String,
     },
-    /// The source does not answer.
+    /// The source is unreachable.
     #[error("fetching {place} failed")]
     Fetch {
         /// URL.
@@ -52,10 +52,10 @@ pub(crate) enum Error {
         /// The HTTP error.
         source: reqwest::Error,
     },
-    /// Nothing can be fetched at all.
+    /// The HTTP client is unusable.
     #[error(transparent)]
     Client(http::Error),
-    /// The source answers with something else than the file.
+    /// The source returned an unexpected HTTP status.
     #[error("fetching {place} returned status {status}")]
     Status {
         /// URL.
@@ -63,7 +63,7 @@ pub(crate) enum Error {
         /// HTTP status code.
         status: u16,
     },
-    /// The checksum file does not name the archive.
+    /// The checksum file does not list the archive.
     #[error("{place} has no line for {file}")]
     NoChecksum {
         /// Path or URL of the checksum file.
@@ -71,7 +71,7 @@ pub(crate) enum Error {
         /// Name of the archive.
         file: String,
     },
-    /// Nothing but the mirror itself would say what the archive must be, and an interceptor could.
+    /// The only checksum would come from the mirror over plain HTTP, where an attacker could replace it.
     #[error("the SHA-256 of {file} is unknown, and {place} uses plain HTTP")]
     Unverified {
         /// Name of the archive.
@@ -79,24 +79,24 @@ pub(crate) enum Error {
         /// URL of the archive.
         place: String,
     },
-    /// There is more of it than of any release.
+    /// The download is larger than any release.
     #[error("{place} has more than {limit_mib} MiB, which is larger than any release")]
     TooLarge {
         /// URL.
         place: String,
-        /// What is read at most.
+        /// The size limit.
         limit_mib: usize,
     },
-    /// The archive has another checksum than expected.
+    /// The archive's checksum does not match.
     #[error("SHA-256 of {place} is {found}, expected {desired} ({origin})")]
     Checksum {
         /// Path or URL of the archive.
         place: String,
-        /// What its bytes hash to.
+        /// The actual SHA-256.
         found: String,
-        /// What they should hash to.
+        /// The expected SHA-256.
         desired: String,
-        /// Its source: the configuration, the table, or the release's checksum file.
+        /// The source of the expected checksum: the configuration, the table, or the release's checksum file.
         origin: &'static str,
     },
     /// A file of the cache or of the source directory cannot be used.
@@ -107,7 +107,7 @@ pub(crate) enum Error {
         /// The I/O error.
         source: std::io::Error,
     },
-    /// No directory to keep archives in is known.
+    /// The cache directory cannot be determined.
     #[error("no directory for archives is known: neither XDG_CACHE_HOME nor HOME is set")]
     NoCache,
 }
@@ -148,8 +148,8 @@ pub(crate) struct Downloads {
     source: Source,
     cache: Option<PathBuf>,
     client: OnceCell<reqwest::Client>,
-    // One entry for each archive in use, so that ten resources that want the same one wait for one
-    // transfer and one hash.
+    // One entry per archive in use, so that resources that need the same archive share one download and one checksum
+    // calculation.
     transfers: Mutex<BTreeMap<String, Arc<Transfer>>>,
     delivery: Delivery,
 }
@@ -165,8 +165,7 @@ pub(crate) struct Transfer {
 }
 
 impl Downloads {
-    /// Takes archives from `source`; keeps what it fetched below `cache` (the user's cache
-    /// directory if `None`).
+    /// Fetches archives from `source`, and stores downloads in `cache` (the user's cache directory if `None`).
     pub(crate) fn new(source: Source, cache: Option<PathBuf>) -> Self {
         Self {
             source,
@@ -223,10 +222,10 @@ impl Downloads {
         published.await.cloned()
     }
 
-    /// The archive of `release`, fetched if it is not there yet.
+    /// The archive of `release`, downloaded if it is not cached.
     ///
     /// # Errors
-    /// [`Error`]; nothing wrong is left in the cache.
+    /// [`Error`]; no invalid file remains in the cache.
     pub(crate) async fn archive(
         &self,
         release: &Release,
@@ -248,7 +247,7 @@ impl Downloads {
         }
     }
 
-    /// Whether only a mirror says what an archive is that is not known.
+    /// Whether the mirror is the only source of checksums for unknown archives.
     pub(crate) fn is_believed(&self) -> bool {
         matches!(self.source, Source::Mirror(_))
     }
@@ -256,7 +255,7 @@ impl Downloads {
     /// Whether the source offers `release`; cheap enough for a plan.
     ///
     /// # Errors
-    /// [`Error::NoSuchRelease`] if it does not; other errors if it cannot be told.
+    /// [`Error::NoSuchRelease`] if it does not; other errors if that cannot be determined.
     pub(crate) async fn offers(
         &self,
         release: &Release,

@@ -1,4 +1,4 @@
-//! Trying again what a server may do better in a moment.
+//! Retries of transient download failures.
 
 use std::time::Duration;
 
@@ -7,19 +7,19 @@ use tracing::warn;
 
 use super::Error;
 
-/// Pauses between attempts: a mirror that is restarted or sheds load is back within them.
+/// Delays between attempts, long enough for a mirror to restart or recover from overload.
 const PAUSES: [Duration; 3] = [
     Duration::from_millis(250),
     Duration::from_millis(500),
     Duration::from_secs(1),
 ];
 
-/// How often something is still tried again.
+/// The remaining retries.
 #[derive(Debug)]
 pub(super) struct Retries(std::slice::Iter<'static, Duration>);
 
 impl Retries {
-    /// For four attempts.
+    /// Allows four attempts.
     pub(super) fn new() -> Self {
         Self(PAUSES.iter())
     }
@@ -27,7 +27,7 @@ impl Retries {
     /// Waits for the next attempt.
     ///
     /// # Errors
-    /// The one of the last attempt, if it is for good or was one too many.
+    /// The error of the last attempt, if it is permanent or no retries remain.
     pub(super) async fn wait(&mut self, error: Error) -> Result<(), Error> {
         if !is_transient(&error) {
             return Err(error);
@@ -41,7 +41,7 @@ impl Retries {
     }
 }
 
-/// A server that never answers was waited for long enough already.
+/// A timeout is not retried, because it has already taken long enough.
 fn is_transient(error: &Error) -> bool {
     match error {
         Error::Fetch { source, .. } => !source.is_connect() && !source.is_timeout(),

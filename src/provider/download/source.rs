@@ -12,7 +12,7 @@ use store::web::{self as http, End};
 pub(crate) enum Source {
     /// The projects' own release pages.
     Upstream,
-    /// A web server with the layout of [`Release::mirror_path`]; without a slash at the end.
+    /// A web server with the layout of [`Release::mirror_path`]. The URL has no trailing slash.
     Mirror(String),
     /// A directory on the controller with the same layout.
     Directory(PathBuf),
@@ -30,7 +30,7 @@ impl Source {
         }
     }
 
-    /// Refuses a way where an attacker could exchange an archive and its checksum.
+    /// Rejects a source whose archives and checksums an attacker could replace in transit.
     pub(super) fn check_way(&self, release: &Release) -> Result<(), Error> {
         match self {
             Self::Mirror(base) if base.starts_with("http://") => Err(Error::Unverified {
@@ -60,14 +60,14 @@ impl Source {
     }
 }
 
-/// A slow mirror is fine, a silent one is not.
+/// Tolerates a slow mirror, but not a stalled one.
 const SILENCE: Duration = Duration::from_secs(30);
 
 pub(super) fn client() -> Result<reqwest::Client, http::Error> {
     http::client(SILENCE, None)
 }
 
-/// Asks whether there is something at `url`.
+/// Checks that `url` exists.
 pub(super) async fn head(client: &reqwest::Client, url: &str) -> Result<(), Error> {
     let mut retries = Retries::new();
     loop {
@@ -78,7 +78,7 @@ pub(super) async fn head(client: &reqwest::Client, url: &str) -> Result<(), Erro
     }
 }
 
-/// Far more than any release's checksum file has.
+/// Far larger than any release's checksum file.
 const TEXT_MIB: usize = 1;
 
 /// The text at `url`.
@@ -110,7 +110,7 @@ pub(super) fn failed(url: &str, source: reqwest::Error) -> Error {
     }
 }
 
-/// Asks once; the body of the answer is still to be read.
+/// Sends one request, and returns the response with its body unread.
 pub(super) async fn ask(
     client: &reqwest::Client,
     method: Method,

@@ -1,4 +1,4 @@
-//! Archives from a directory, and over HTTP with its faults.
+//! Tests of archives from a directory and over HTTP, including server failures.
 
 use std::{
     io::{BufRead, BufReader, Write},
@@ -27,7 +27,7 @@ fn mirror(checksums: &str) -> (tempfile::TempDir, Downloads) {
     (directory, downloads)
 }
 
-// Of no archive that there is.
+// Matches no real archive.
 const SHA256: &str = "42b13dd94d65f96adb0d08e3b0f2b19a46a8f2a4a6e52c6e9e7a8d2a1d0c4c4f";
 
 fn sha256() -> String {
@@ -49,7 +49,7 @@ async fn takes_an_archive_from_a_directory_and_checks_it() {
 }
 
 #[tokio::test]
-async fn refuses_other_bytes_and_says_who_wanted_which() {
+async fn rejects_a_checksum_mismatch_and_names_the_checksum_source() {
     let (_directory, downloads) = mirror(&format!("{SHA256}  etcd-v3.5.35-linux-amd64.tar.gz\n"));
     let error = downloads
         .archive(&release(), None)
@@ -63,7 +63,7 @@ async fn refuses_other_bytes_and_says_who_wanted_which() {
 }
 
 #[tokio::test]
-async fn names_the_path_of_a_release_that_is_not_there() {
+async fn names_the_path_of_a_missing_release() {
     let (_directory, downloads) = mirror("");
     let other = Release {
         version: semver::Version::new(3, 5, 99),
@@ -80,10 +80,10 @@ async fn names_the_path_of_a_release_that_is_not_there() {
     );
 }
 
-/// Paths that were asked for, with the method in front.
+/// The requested paths, each prefixed with its method.
 type Asked = Arc<Shared<Vec<String>>>;
 
-/// A web server that answers each path with a status and a body, the body cut short by the last number of bytes.
+/// A web server that serves a status and a body for each path. The last number truncates the body by that many bytes.
 fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Asked) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let url = format!("http://{}", listener.local_addr().expect("it is bound"));
@@ -112,7 +112,7 @@ fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Asked) {
                 &body[..body.len() - short]
             };
             held(&noted).push(request.clone());
-            // Clients go away as they like.
+            // Clients may disconnect at any time.
             let _ = stream.write_all(&[head.as_bytes(), body].concat());
         }
     });
@@ -121,7 +121,7 @@ fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Asked) {
 
 const ARCHIVE: &str = "etcd-v3.5.35-linux-amd64.tar.gz";
 
-/// The server's files for an archive that is answered so.
+/// The server's files for an archive with this response.
 fn release_of(status: u16, short: usize) -> Vec<(String, u16, Vec<u8>, usize)> {
     let sums = format!("{}  {ARCHIVE}\n", sha256()).into_bytes();
     vec![
@@ -150,7 +150,7 @@ fn asked_for_archives(asked: &Asked) -> usize {
 }
 
 #[tokio::test]
-async fn fetches_once_and_keeps_for_all_processes() {
+async fn fetches_once_and_caches_for_all_processes() {
     let cache = tempfile::tempdir().expect("a temporary directory");
     let (url, asked) = server(release_of(200, 0));
     for _ in 0..2 {
@@ -167,7 +167,7 @@ async fn fetches_once_and_keeps_for_all_processes() {
         }
     }
     assert_eq!(asked_for_archives(&asked), 1);
-    // What was damaged in the cache is fetched anew.
+    // A corrupt cache entry is downloaded again.
     let path = cache.path().join(sha256()).join(ARCHIVE);
     std::fs::write(&path, b"damaged").expect("a file");
     let damaged = by_http(&url, cache.path());
@@ -177,7 +177,7 @@ async fn fetches_once_and_keeps_for_all_processes() {
 }
 
 #[tokio::test]
-async fn faults_of_a_mirror_are_named_and_leave_nothing() {
+async fn reports_mirror_failures_and_leaves_no_files() {
     for (status, short, says, attempts) in [
         (404, 0, "does not exist", 1),
         (403, 0, "returned status 403", 1),
@@ -207,7 +207,7 @@ async fn faults_of_a_mirror_are_named_and_leave_nothing() {
 }
 
 #[tokio::test]
-async fn a_plan_asks_without_fetching() {
+async fn a_plan_checks_availability_without_fetching() {
     let cache = tempfile::tempdir().expect("a temporary directory");
     let (url, asked) = server(release_of(200, 0));
     let downloads = by_http(&url, cache.path());
@@ -218,7 +218,7 @@ async fn a_plan_asks_without_fetching() {
 }
 
 #[tokio::test]
-async fn what_another_process_fetches_is_waited_for() {
+async fn waits_for_a_download_by_another_process() {
     let cache = tempfile::tempdir().expect("a temporary directory");
     let (url, asked) = server(release_of(200, 0));
     let slot = cache::LockedArchive::lock(cache.path(), &sha256(), ARCHIVE).await;
@@ -235,7 +235,7 @@ async fn what_another_process_fetches_is_waited_for() {
 }
 
 #[tokio::test]
-async fn what_a_lying_mirror_says_of_its_archive_does_not_count() {
+async fn a_known_checksum_overrides_the_mirrors_checksum_file() {
     let (url, asked) = server(release_of(200, 0));
     let cache = tempfile::tempdir().expect("a temporary directory");
     let known = Wanted {
@@ -249,7 +249,7 @@ async fn what_a_lying_mirror_says_of_its_archive_does_not_count() {
         text.contains(SHA256) && text.contains("the table"),
         "{text}"
     );
-    // No other source knows it, and an interceptor could exchange both.
+    // No other source has its checksum, and an attacker on the network could replace both files.
     let asked = || held(&asked).len();
     let before = asked();
     for error in [
@@ -265,7 +265,7 @@ async fn what_a_lying_mirror_says_of_its_archive_does_not_count() {
 }
 
 #[tokio::test]
-async fn what_is_larger_than_any_release_is_not_read_to_its_end() {
+async fn aborts_a_download_that_exceeds_the_size_limit() {
     let endless = vec![0; (256 << 20) + 1];
     let (url, _) = server(vec![(ARCHIVE.to_owned(), 200, endless, 0)]);
     let cache = tempfile::tempdir().expect("a temporary directory");

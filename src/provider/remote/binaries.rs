@@ -25,17 +25,17 @@ const OFFERS_TRIED: usize = 2;
 /// What was installed.
 pub(crate) struct Installed {
     pub(crate) ensure: Ensure,
-    /// Architecture in the words of release archives, and SHA-256 of the archive.
+    /// The architecture as release archives name it, and the SHA-256 of the archive.
     pub(crate) archive: (String, String),
 }
 
-/// Programs of a release on the host of a node.
+/// The binaries of a release on the host of a node.
 pub(crate) struct Installation<'a> {
     pub(crate) owner: &'a str,
     pub(crate) id: &'a str,
     pub(crate) program: Program,
     pub(crate) version: &'a semver::Version,
-    /// As `uname -m` says it on the host.
+    /// The output of `uname -m` on the host.
     pub(crate) machine: &'a str,
     /// The address at which other hosts reach the host, unless its node is being removed.
     pub(crate) address: Option<IpAddr>,
@@ -43,7 +43,7 @@ pub(crate) struct Installation<'a> {
 }
 
 impl Installation<'_> {
-    /// Links to a program below /opt/bin, where people and units look.
+    /// Convenience links to a binary in /opt/bin, for operators and units.
     fn links(&self, name: &str) -> Vec<Link> {
         let link = |path: String, unless_foreign| Link {
             path,
@@ -54,14 +54,14 @@ impl Installation<'_> {
         let plain = || format!("/opt/bin/{name}");
         match (self.program, name) {
             (Program::Etcd, "etcd") => vec![link(format!("/opt/bin/etcd-{}", self.version), false)],
-            // Units name the path in full, so a foreign program may keep these.
+            // Units use the full path, so an unmanaged binary may occupy these names.
             (Program::Etcd | Program::Step, _) => vec![link(plain(), true)],
             (Program::StepCa, _) => vec![link(plain(), false)],
         }
     }
 }
 
-/// Installs a program, and beside it the `step` CLI that every host gets.
+/// Installs a release, and the `step` CLI that every host needs.
 pub(crate) async fn install(
     hosts: &Hosts,
     key: &NodeKey,
@@ -85,7 +85,7 @@ pub(crate) async fn install(
     })
 }
 
-/// One archive on its way to one host.
+/// The delivery of one archive to one host.
 struct Route<'a> {
     hosts: &'a Hosts,
     key: &'a NodeKey,

@@ -34,11 +34,10 @@ const PATIENCE: Duration = Duration::from_mins(1);
 /// How long to wait for another run's lock.
 const LOCK_PATIENCE: Duration = Duration::from_mins(2);
 
-/// How long a call may take that only notes something or takes a lock; locks of a host are waited for up to
-/// a minute.
+/// The timeout of a call that only writes a record or takes a lock. The helper waits up to a minute for a host lock.
 const NOTE_LIMIT: Duration = Duration::from_mins(2);
 
-/// How long any other call may take. The longest removes the data of a large member.
+/// The timeout of any other call. The slowest one removes the data of a large member.
 const CALL_LIMIT: Duration = Duration::from_mins(15);
 
 /// Longest wait for the answer to a call: an unresponsive host must not block a run forever.
@@ -124,8 +123,8 @@ impl Hosts {
         }
     }
 
-    /// Whether a plan must tolerate this error because the apply waits for the host. Core plans again right after it has
-    /// created a machine, and does not tell that plan from the first one.
+    /// Whether a plan must tolerate this error because the apply waits for the host. Core plans again right after it
+    /// has created a machine, and that plan is indistinguishable from the first one.
     pub(crate) fn may_be_booting(&self, error: &HostError) -> bool {
         error.is_unreachable()
             || matches!(error, HostError::Connect { key, source } if self.managed.contains(key) && source.may_be_booting())
@@ -152,8 +151,8 @@ impl Hosts {
         })
     }
 
-    /// One call to the helper on the host of a node. Boxed, because the compiler looks through the futures of all that
-    /// await it, each time anew.
+    /// One call to the helper on the host of a node. Boxed to reduce compile time: otherwise the compiler analyzes
+    /// this future again for every caller.
     pub(crate) fn call<'a, T, C, F>(
         &'a self,
         key: &'a NodeKey,

@@ -30,7 +30,7 @@ pub(crate) const MADE: &str = "made";
 /// A new uid: 16 hexadecimal digits.
 pub(crate) fn new_id() -> String {
     let mut bytes = [0; 8];
-    rand::fill(&mut bytes).expect("the system has random numbers");
+    rand::fill(&mut bytes).expect("the system provides random numbers");
     hex::encode(bytes)
 }
 
@@ -298,7 +298,7 @@ pub(crate) async fn claim(hosts: &Hosts, facts: &mut Facts, owner: &str, id: &st
     join_all(claims).await;
 }
 
-/// The uid of a creation: that of an earlier one of the same configuration that was not finished, or a new one.
+/// The uid of a creation: that of an unfinished creation with the same configuration, or a new one.
 ///
 /// Removes what an earlier creation with another configuration left behind. The caller has verified on every
 /// host that it holds no data.
@@ -399,14 +399,14 @@ mod tests {
         let mut other = facts([made(), made(), made()]);
         drop_finished(&mut other, "ops", "another", &nothing);
         assert_eq!(id(&other), None);
-        // It stands in a state, or the user would have noticed a lost answer long ago.
+        // It is in a state, or the user would have noticed a lost result long ago.
         let in_state = InState::default();
         let object = Value::object([("id", Value::string("1"))]);
         in_state.note("etcd_cluster/k8s".to_owned(), &object);
         let mut known = facts([made(), made(), made()]);
         drop_finished(&mut known, "ops", "w", &in_state);
         assert_eq!(id(&known), None);
-        // Deleted while one host was away, and that one has its entry still.
+        // Deleted while one host was down, so that host still has its entry.
         assert_eq!(
             found("ops", [host(None, None), host(None, None), made()]),
             None
@@ -419,7 +419,7 @@ mod tests {
             Fact::Known(host)
         };
         assert_eq!(found("ops", [late(), late(), late()]), None);
-        // One host could not be told that it came to its end.
+        // One host missed the update that marks the creation as finished.
         let in_progress = || host(Some("1"), Some("1"));
         assert_eq!(
             found("another", [in_progress(), made(), in_progress()]),

@@ -7,7 +7,7 @@ fn config(host: &str) -> NodeConfig {
     }
 }
 
-/// Places and summaries of what is wrong with two nodes; the first is changed.
+/// The attribute paths and summaries of the problems of two nodes, after modifying the first.
 fn check(change: impl Fn(&mut NodeConfig)) -> Vec<String> {
     let mut first = config("10.0.1.11");
     change(&mut first);
