@@ -1,13 +1,14 @@
 #!/bin/sh
-# Looks at all units below the current directory and changes nothing. Its last lines say what is wrong, where, and what to run.
-# Ends with 0 if all is well, with 2 if something is wrong, and with 1 if a unit could not be looked at. Needs jq.
+# Plans all units below the current directory without changing anything. The last lines list each problem, its unit, and the
+# command to run. Exits with code 0 if there is no problem, 2 if there is one, and 1 if a unit could not be planned. Requires
+# jq.
 for program in terragrunt jq; do
   command -v "$program" >/dev/null || {
-    echo "$program is not on the PATH: nothing was looked at."
+    echo "$program is not on the PATH. No unit was checked."
     exit 1
   }
 done
-plans=$(mktemp -d) || exit 1 # Plans hold secrets.
+plans=$(mktemp -d) || exit 1 # Plans contain secrets.
 trap 'rm -rf "$plans"' EXIT
 mkdir "$plans/units"
 
@@ -16,13 +17,13 @@ terragrunt run --all --non-interactive --queue-ignore-errors --json-out-dir "$pl
 code=$?
 [ -s "$plans/report.json" ] || exit 1
 
-# Of a unit that could not be planned, its error, or else all that was said.
+# For a unit whose plan failed, report the first error, or the whole output if there is none.
 failed='
   .[] | select(.Result == "failed")
   | [.Cause | splits("\n *") | select(test("^(exit status.*|[*].*|error occurred:|)$") | not)] as $said
   | "\(.Name): \([$said[] | select(startswith("Error: "))][0] // ($said | join(" ")) | rtrimstr(".")). See: (cd \(.Name) && terragrunt plan)"'
 
-# Of the others, what differs on hosts and what an object says of itself; then that an apply would change something.
+# For other units, report drift first, then a status other than ready, then unapplied changes.
 unwell='
   [.prior_state.values.root_module // {} | recurse(.child_modules[]?) | .resources[]?.values] as $objects
   | any(.resource_changes[]?; .change.actions - ["no-op", "read"] != []) as $changes

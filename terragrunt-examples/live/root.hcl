@@ -1,13 +1,13 @@
-# What all units share: where their state lies, and the credentials that providers find in their environment.
+# Settings that all units share: the state backend, and the credentials that providers read from the environment.
 
 locals {
   live = dirname(find_in_parent_folders("root.hcl"))
 
   credentials = read_terragrunt_config("${local.live}/common/credentials.hcl").locals
 
-  # By default beside this file; never in .terragrunt-cache, which may be deleted at any time. TG_STATE_DIRECTORY moves it;
-  # TG_STATE_BUCKET puts it into S3, which locks and keeps versions: what a team and CI want. TG_STATE_ENDPOINT is for an S3 of
-  # one's own, such as that of Ceph.
+  # By default, state is stored next to this file, never in .terragrunt-cache, which may be deleted at any time.
+  # TG_STATE_DIRECTORY selects another directory. TG_STATE_BUCKET selects S3, which provides the locking and versioning that
+  # teams and CI need. TG_STATE_ENDPOINT selects S3-compatible storage, such as Ceph.
   state_directory = get_env("TG_STATE_DIRECTORY", "${local.live}/.state")
   state_bucket    = get_env("TG_STATE_BUCKET", "")
   state_endpoint  = get_env("TG_STATE_ENDPOINT", "")
@@ -40,8 +40,8 @@ remote_state {
         skip_metadata_api_check     = true
         skip_region_validation      = true
 
-        # For who lets Terragrunt make the bucket: an S3 of one's own has no accounts of AWS, and need not know these
-        # settings.
+        # These apply when Terragrunt creates the bucket. S3-compatible storage has no AWS accounts and may not support these
+        # bucket settings.
         skip_bucket_root_access            = true
         skip_bucket_enforced_tls           = true
         skip_bucket_public_access_blocking = true
@@ -52,27 +52,27 @@ remote_state {
 }
 
 terraform {
-  # State holds the secrets of Talos clusters.
+  # State contains the secrets of the Talos clusters.
   before_hook "private" {
     commands = ["init"]
     execute  = ["mkdir", "-p", "-m", "700", local.state_directory]
     if       = !local.is_remote
   }
 
-  # Secrets go by the environment, so that they stand in no file and no plan.
+  # Secrets are passed in the environment to keep them out of files and plans.
   extra_arguments "credentials" {
     commands = get_terraform_commands_that_need_vars()
     env_vars = local.credentials.environment
   }
 
-  # Each unit installs its providers for itself. Terragrunt would let all units install into one directory, where the first
-  # init of one takes a provider away for a moment that another one needs: it says `failed to verify checksum`, or OpenTofu crashes.
+  # Disable the shared plugin cache. One unit's first init briefly removes a provider that another unit is using, which then
+  # fails with `failed to verify checksum` or crashes OpenTofu.
   extra_arguments "providers" {
     commands = ["init"]
     env_vars = { TF_PLUGIN_CACHE_DIR = "" }
   }
 
-  # Somebody else's apply ends; waiting for it is better than failing.
+  # Wait for a concurrent apply to release the state lock instead of failing.
   extra_arguments "locks" {
     commands  = get_terraform_commands_that_need_locking()
     arguments = ["-lock-timeout=10m"]

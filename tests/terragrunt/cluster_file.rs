@@ -36,15 +36,15 @@ fn names_that_nothing_reads_are_refused() -> Outcome {
             "    use_sdn ",
             "    public_ipv4 = \"192.168.1.0/24\"\n    use_sdn ",
             "network.public_ipv4",
-            "bridge_public, vlan_public, bridge_mesh, vlan_mesh, public_mtu, mesh_mtu, use_sdn. Addresses follow from \
-             cluster_id: modules/address-plan makes them.",
+            "bridge_public, vlan_public, bridge_mesh, vlan_mesh, public_mtu, mesh_mtu, use_sdn. modules/address-plan \
+             derives the addresses from cluster_id.",
         ),
     ] {
         tree.edit(FILE, from, to)?;
         let plan = tree.terragrunt(UNIT, &["plan"])?;
         assert_ne!(plan.code, 0, "{plan}");
         plan.expect_says(&format!(
-            "{FILE} sets {name}, which nothing reads. Known here are {known}"
+            "{FILE} sets {name}, which is not supported. Supported settings: {known}"
         ));
         tree.edit(FILE, to, from)?;
     }
@@ -115,7 +115,7 @@ fn a_cluster_without_a_mesh_has_no_mesh_settings() -> Outcome {
     }
     let plan = tree.terragrunt(UNIT, &["plan"])?;
     assert_ne!(plan.code, 0, "{plan}");
-    plan.expect_says("use_sdn is true, and bridge_mesh or mesh_mtu is missing");
+    plan.expect_says("use_sdn is true, but bridge_mesh or mesh_mtu is missing");
     tree.edit(FILE, "use_sdn       = true", "use_sdn       = false")?;
     for unit in ["compute", "config"] {
         tree.terragrunt(&format!("clusters/cluster-103/{unit}"), &["plan"])?

@@ -49,12 +49,12 @@ fn a_plan_that_removes_control_planes_is_refused() -> Outcome {
         (
             "controlplanes = 3",
             "controlplanes = 1",
-            "would destroy control planes without a word to etcd: lunacp02, lunacp03.",
+            "would destroy control plane nodes without removing their etcd members: lunacp02, lunacp03.",
         ),
         (
             "cluster_id    = 102",
             "cluster_id    = 109",
-            "would destroy every machine of the cluster, and etcd with them: they were made with cluster_id = 102.",
+            "would destroy every VM of the cluster, including the etcd data: the VMs were created with cluster_id = 102.",
         ),
     ] {
         tree.edit(cluster, from, to)?;

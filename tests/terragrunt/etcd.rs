@@ -40,7 +40,7 @@ fn two_clusters_with_the_same_listen_address_are_refused_at_plan() -> Outcome {
     for unit in ["etcd/other", "etcd/k8s"] {
         let plan = tree.terragrunt(unit, &["plan"])?;
         assert_ne!(plan.code, 0, "{plan}");
-        plan.expect_says("wants port 2380 on the same hosts");
+        plan.expect_says("also uses port 2380 on the same hosts");
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Refuses inputs that the module of the unit in this directory does not have: OpenTofu drops them without a word.
+# Rejects inputs that the current unit's module does not declare, because OpenTofu silently ignores them.
 told=$(TG_LOG_LEVEL=info TG_LOG_DISABLE=false terragrunt hcl validate --inputs --log-custom-format '%msg' 2>&1)
 case "$told" in
 *'required inputs'*) ;;

@@ -1,17 +1,17 @@
-# The clusters that there are, as their directories say: a copied directory gets its networks too.
+# Discovers the clusters from their directories, so that a copied directory also gets its networks.
 locals {
   directory = "${get_terragrunt_dir()}/../clusters"
   files     = sort(fileset(local.directory, "*/cluster.hcl"))
   clusters  = { for file in local.files : dirname(file) => try(read_terragrunt_config("${local.directory}/${file}").locals, {}) }
   names     = sort(keys(local.clusters))
 
-  # All that a cluster.hcl may set, with the values that its units read where it does not. Plans are refused while one of
-  # the required names is missing.
+  # Every setting of a cluster.hcl, with the value that units read if it is unset. A plan fails if a required setting is
+  # missing.
   required = { cluster_name = "", cluster_id = 0, controlplanes = 0, workers = 0, proxmox_nodes = [], storage_default = "", network = {} }
   optional = { node_overrides = {}, artifact_overrides = {}, proxmox_hostnames = [], nameservers = null, config_patches = [] }
   defaults = merge(local.required, local.optional)
 
-  # The names in each part of a cluster.hcl, and those that are read there: OpenTofu drops others without a word.
+  # The keys that each section of a cluster.hcl sets, and the keys that it supports. OpenTofu silently ignores the rest.
   parts = {
     for name, cluster in local.clusters : name => concat(
       [{ path = "", names = keys(cluster), known = keys(local.defaults) }],
@@ -23,25 +23,25 @@ locals {
   prefixes = read_terragrunt_config("${get_terragrunt_dir()}/ipv6-prefixes.hcl").locals.prefixes
   mistakes = flatten([
     for name, parts in local.parts : concat(
-      [for id in [try(local.clusters[name].cluster_id, 101)] : { names = [name], sentence = "clusters/${name}/cluster.hcl sets cluster_id = ${id}. It is a part of addresses and of numbers of machines: choose one from 101 to 254." } if try(id < 101 || id > 254, true)],
-      [for key in setsubtract(keys(local.required), parts[0].names) : { names = [name], sentence = "clusters/${name}/cluster.hcl does not set ${key}, which every cluster needs." }],
+      [for id in [try(local.clusters[name].cluster_id, 101)] : { names = [name], sentence = "clusters/${name}/cluster.hcl sets cluster_id = ${id}. It must be from 101 to 254, because addresses and VM IDs are derived from it." } if try(id < 101 || id > 254, true)],
+      [for key in setsubtract(keys(local.required), parts[0].names) : { names = [name], sentence = "clusters/${name}/cluster.hcl does not set ${key}, which is required." }],
       [
         for part in parts : [
-          for key in setsubtract(part.names, part.known) : { names = [name], sentence = "clusters/${name}/cluster.hcl sets ${part.path}${key}, which nothing reads. Known here are ${join(", ", part.known)}.${part.path == "network." ? " Addresses follow from cluster_id: modules/address-plan makes them." : ""}" }
+          for key in setsubtract(part.names, part.known) : { names = [name], sentence = "clusters/${name}/cluster.hcl sets ${part.path}${key}, which is not supported. Supported settings: ${join(", ", part.known)}.${part.path == "network." ? " modules/address-plan derives the addresses from cluster_id." : ""}" }
         ]
       ],
     ) if length(parts[0].names) > 0
   ])
   unreadable = [
-    for name, cluster in local.clusters : { names = [name], sentence = "clusters/${name}/cluster.hcl cannot be read: a plan in clusters/${name}/compute says why." } if length(cluster) == 0
+    for name, cluster in local.clusters : { names = [name], sentence = "clusters/${name}/cluster.hcl cannot be read. Run a plan in clusters/${name}/compute to see the error." } if length(cluster) == 0
   ]
 
-  # 100 is the network of what is no cluster.
+  # Network 100 is for everything outside the clusters.
   ids = concat([100], [for cluster in values(local.clusters) : cluster.cluster_id if can(cluster.cluster_id)])
 
-  # What each cluster has to itself, as cluster.hcl calls it, with what else makes it the same: a VLAN is one of its bridge.
-  # Who has no VLAN, or no second network, shares none. Proxmox refuses a number of a machine that is taken only when others
-  # are made already, and names, addresses and networks not at all.
+  # Settings that must be unique per cluster, each with its scope: for example, a VLAN must be unique on its bridge. An unset
+  # VLAN or mesh network cannot collide. Proxmox rejects a duplicate VM ID only after other VMs have been created, and never
+  # rejects duplicate names, addresses or networks.
   own = {
     for name, cluster in local.clusters : name => {
       "cluster_name"        = [try(tostring(cluster.cluster_name), "")]
@@ -61,17 +61,17 @@ locals {
   collisions = [
     for pair in local.pairs : {
       names    = pair.names
-      sentence = "clusters/${pair.names[0]} and clusters/${pair.names[1]} both have ${join(", ", pair.shared)}: each cluster needs its own, so edit what is named here in the cluster.hcl of one of them."
+      sentence = "clusters/${pair.names[0]} and clusters/${pair.names[1]} both have ${join(", ", pair.shared)}. These settings must be unique. Change them in the cluster.hcl of one of the two clusters."
     } if length(pair.shared) > 0
   ]
 
-  # Prefixes of no cluster, or of two.
+  # Prefixes that are assigned to an unknown cluster, or to more than one.
   strays = concat(
-    [for id in setsubtract(keys(local.prefixes), [for id in local.ids : tostring(id)]) : { names = [], sentence = "common/ipv6-prefixes.hcl names the cluster ${id}, and there is none." }],
-    [for id, prefix in local.prefixes : { names = [], sentence = "common/ipv6-prefixes.hcl gives ${prefix} to two clusters." } if length([for other in values(local.prefixes) : other if other == prefix]) > 1],
+    [for id in setsubtract(keys(local.prefixes), [for id in local.ids : tostring(id)]) : { names = [], sentence = "common/ipv6-prefixes.hcl refers to cluster ${id}, which does not exist." }],
+    [for id, prefix in local.prefixes : { names = [], sentence = "common/ipv6-prefixes.hcl assigns ${prefix} to more than one cluster." } if length([for other in values(local.prefixes) : other if other == prefix]) > 1],
   )
 
-  # The sentence to fail with: of any cluster, and of each. Empty when there is none.
+  # The first error message, overall and per cluster. Empty if there is no error.
   refusals   = concat(local.unreadable, local.mistakes, local.collisions, local.strays)
   refusal    = try(local.refusals[0].sentence, "")
   refusal_of = { for name in local.names : name => try([for found in local.refusals : found.sentence if contains(found.names, name)][0], "") }

@@ -1,6 +1,6 @@
-# Credentials, each from the environment if it is there, else from credentials.sops.yaml beside this file.
+# Each credential is read from the environment if it is set there, otherwise from credentials.sops.yaml in this directory.
 #
-# Without SOPS: export PROXMOX_VE_API_TOKEN='terraform@pve!live=…', and there is nothing else to do.
+# Without SOPS: export PROXMOX_VE_API_TOKEN='terraform@pve!live=…'
 # With SOPS:    cp credentials.example.yaml credentials.sops.yaml, write the values into it,
 #               sops --encrypt --in-place credentials.sops.yaml, and commit it.
 locals {

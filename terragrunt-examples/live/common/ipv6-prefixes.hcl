@@ -1,5 +1,5 @@
-# Global unicast prefix of each cluster's network, by the cluster's number, as your provider delegates it to you. A cluster that
-# is not here has none.
+# Global unicast prefix of each cluster's network, by cluster ID, as delegated by your ISP. A cluster that is not listed has
+# no global prefix.
 locals {
   prefixes = {
     # "101" = "2001:db8:0:101::/64"

@@ -1,4 +1,4 @@
-# The CA of the etcd clusters, as its unit gives it out. Read from here it makes nobody wait for that unit.
+# The issuer output of the CA's unit. Reading it through this file does not make a unit wait for the CA's unit.
 locals {
   etcd = read_terragrunt_config("${get_terragrunt_dir()}/etcd.hcl").locals
 }
@@ -6,7 +6,7 @@ locals {
 dependency "ca" {
   config_path = "${get_terragrunt_dir()}/../etcd/ca"
 
-  # The CA as it will be, but for the fingerprint that nobody knows before it is made.
+  # The mock describes the future CA. Its fingerprint is unknown until the CA is created.
   mock_outputs = {
     issuer = {
       directory        = "/etc/step-ca"

@@ -1,18 +1,20 @@
-# The Proxmox cluster that carries everything.
+# The Proxmox cluster that runs all VMs.
 locals {
   endpoint = get_env("PROXMOX_VE_ENDPOINT", "https://pve01.example:8006")
   nodes    = ["pve01", "pve02", "pve03"]
 
-  # Storage for boot images: it must take the content iso. Shared storage is sent an image once, a node's own once each.
+  # Storage for boot images. It must allow the content type iso. An image is uploaded once to shared storage, or once per
+  # node to local storage.
   image_storage = "resources"
 
-  # How the API's certificate is known: a CA file, or the SHA-256 fingerprint of a self-signed one. The machines'
-  # provider knows only the system's roots, or none at all.
+  # TLS verification of the API: a CA file, or the SHA-256 fingerprint of a self-signed certificate. The Proxmox provider,
+  # which manages the VMs, can only use the system's root certificates or skip verification.
   ca_file     = get_env("PROXMOX_VE_CA_FILE", "")
   fingerprint = get_env("PROXMOX_VE_FINGERPRINT", "")
   insecure    = get_env("PROXMOX_VE_INSECURE", "false") == "true"
 
-  # For 0-sdn-setup and 1-firewall. The latter can switch the firewall of the whole Proxmox cluster on, and never switches it off.
+  # Used by 0-sdn-setup and 1-firewall. 1-firewall can enable the firewall of the whole Proxmox cluster, but never disables
+  # it.
   evpn_controller  = "evpn"
   admin_networks   = ["10.0.0.0/24", "fd00::/64"]
   firewall_enabled = false

@@ -1,4 +1,4 @@
-# How hosts are reached by SSH: those of etcd, and the build host of mode imager.
+# SSH settings for the etcd hosts and, in imager mode, the build host.
 locals {
   user             = get_env("TG_SSH_USER", "root")
   private_key_file = get_env("TG_SSH_PRIVATE_KEY_FILE", "~/.ssh/id_ed25519")

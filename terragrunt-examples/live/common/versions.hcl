@@ -1,5 +1,5 @@
-# The one place that says which versions are run. A change here builds new artifacts beside the old ones; no cluster
-# changes before it is applied and upgraded itself.
+# The only place where versions are set. A change builds new artifacts alongside the old ones. A cluster changes only when
+# you upgrade and apply it.
 locals {
   talos_version      = "v1.11.5"
   kubernetes_version = "1.31.4"

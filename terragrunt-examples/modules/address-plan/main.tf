@@ -11,10 +11,10 @@ locals {
       role         = node.role
       suffix       = node.suffix
       proxmox_node = var.proxmox_nodes[node.index % length(var.proxmox_nodes)]
-      # Proxmox wants unique numbers for all machines of its cluster.
+      # VM IDs must be unique across the Proxmox cluster.
       vm_id = var.cluster_id * 1000 + node.suffix
 
-      # Suffixes are read as they stand in IPv6 too: 11 is ::11.
+      # IPv6 addresses reuse the decimal digits of the suffix: 11 becomes ::11.
       public_ipv6  = "fd00:${local.id}::${node.suffix}"
       public_ipv4  = "10.0.${local.id}.${node.suffix}"
       global_ipv6  = var.gua_prefix == null ? null : cidrhost(var.gua_prefix, parseint(tostring(node.suffix), 16))

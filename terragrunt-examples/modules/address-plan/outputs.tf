@@ -1,5 +1,5 @@
 output "network" {
-  description = "What the cluster's networks are called and where they begin."
+  description = "Prefixes, gateways, control plane VIP and VNet name of the cluster."
   value = {
     public_ipv6         = "fd00:${local.id}::/64"
     public_ipv4         = "10.0.${local.id}.0/24"
@@ -15,7 +15,7 @@ output "network" {
 }
 
 output "bgp" {
-  description = "Unnumbered BGP with the anycast gateway of the SDN: whom nodes speak with, what they learn."
+  description = "Settings for unnumbered BGP with the SDN's anycast gateway: the peer, the routes that nodes learn, and their ASNs."
   value = {
     gateway        = "fe80::255:ffff"
     default_routes = ["::/0", "0.0.0.0/0"]
@@ -24,7 +24,7 @@ output "bgp" {
 }
 
 output "nodes" {
-  description = "The nodes by name, with all that is theirs alone."
+  description = "Role, placement, addresses and IDs of each node, by node name."
   value       = local.nodes
 }
 

@@ -1,14 +1,14 @@
 variable "cluster_id" {
-  description = "Number of the cluster, from which every address follows. Its digits are read as they stand: 101 gives fd00:101::/64."
+  description = "Cluster ID, from which all addresses are derived. IPv6 prefixes reuse its decimal digits: 101 becomes fd00:101::/64."
   type        = number
   validation {
     condition     = var.cluster_id == floor(var.cluster_id) && var.cluster_id >= 1 && var.cluster_id <= 254
-    error_message = "cluster_id is ${var.cluster_id}: it must be a whole number from 1 to 254, because it is an octet of 10.0.<cluster_id>.0/24 and 255 is the network of the loopbacks."
+    error_message = "cluster_id is ${var.cluster_id}: it must be a whole number from 1 to 254, because it is an octet of 10.0.<cluster_id>.0/24 and 255 is reserved for the loopback network."
   }
 }
 
 variable "cluster_name" {
-  description = "Name of the cluster, with which the names of its nodes begin."
+  description = "Name of the cluster, used as the prefix of node names."
   type        = string
   validation {
     condition     = can(regex("^[a-z][a-z0-9]{0,15}$", var.cluster_name))
@@ -17,40 +17,40 @@ variable "cluster_name" {
 }
 
 variable "controlplanes" {
-  description = "Number of control plane nodes: they have the suffixes 11, 12, and so on."
+  description = "Number of control plane nodes. Their address suffixes start at 11."
   type        = number
   default     = 3
   validation {
     condition     = contains([1, 3, 5, 7], var.controlplanes)
-    error_message = "controlplanes is ${var.controlplanes}: etcd wants 1, 3, 5 or 7 members."
+    error_message = "controlplanes is ${var.controlplanes}: it must be 1, 3, 5 or 7, because each control plane node runs an etcd member."
   }
 }
 
 variable "workers" {
-  description = "Number of worker nodes: they have the suffixes 21, 22, and so on."
+  description = "Number of worker nodes. Their address suffixes start at 21."
   type        = number
   default     = 3
   validation {
     condition     = var.workers == floor(var.workers) && var.workers >= 0 && var.workers <= 79
-    error_message = "workers is ${var.workers}: the suffixes 21 to 99 are there for 0 to 79 of them."
+    error_message = "workers is ${var.workers}: it must be a whole number from 0 to 79, because workers use the address suffixes 21 to 99."
   }
 }
 
 variable "proxmox_nodes" {
-  description = "Proxmox nodes on which new nodes are laid out in turn."
+  description = "Proxmox nodes across which new VMs are distributed round-robin."
   type        = list(string)
   validation {
     condition     = length(var.proxmox_nodes) > 0
-    error_message = "proxmox_nodes is empty: at least one must carry the nodes."
+    error_message = "proxmox_nodes is empty. List at least one Proxmox node."
   }
 }
 
 variable "gua_prefix" {
-  description = "Global unicast prefix of the cluster's network, a /64; null for none."
+  description = "Optional global unicast /64 prefix of the cluster's network."
   type        = string
   default     = null
   validation {
     condition     = var.gua_prefix == null || (can(cidrhost(var.gua_prefix, 0)) && endswith(coalesce(var.gua_prefix, "/64"), "/64"))
-    error_message = "gua_prefix is \"${coalesce(var.gua_prefix, "null")}\": it must be an IPv6 prefix of 64 bits, such as 2001:db8:101::/64."
+    error_message = "gua_prefix is \"${coalesce(var.gua_prefix, "null")}\": it must be an IPv6 /64 prefix, such as 2001:db8:101::/64."
   }
 }

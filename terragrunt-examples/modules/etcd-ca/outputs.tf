@@ -1,14 +1,14 @@
 output "issuer" {
-  description = "What clusters are given as their issuer."
+  description = "Value for the issuer attribute of a cluster."
   value       = etcd_step_ca.this.issuer
 }
 
 output "root_certificate" {
-  description = "The root certificate, in PEM."
+  description = "The PEM-encoded root certificate."
   value       = etcd_step_ca.this.root_certificate
 }
 
 output "status" {
-  description = "ready, or what is missing. No condition: clusters must be mended whatever is wrong with their CA."
+  description = "ready, or a description of the problem. The module has no postcondition on it, so that a failing CA never blocks the repair of a cluster."
   value       = etcd_step_ca.this.status
 }

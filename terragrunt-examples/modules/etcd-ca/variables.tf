@@ -1,4 +1,4 @@
-# All that the resource takes, by the same names: null is its own default.
+# The variables mirror the resource's arguments. null selects the resource's default.
 
 variable "name" {
   description = "Name of the CA."
@@ -6,25 +6,25 @@ variable "name" {
 }
 
 variable "nodes" {
-  description = "The CA's hosts by node key, each an object with host and what the resource takes beside it. Required unless the deprecated hosts is set."
+  description = "The CA's hosts by node key, in the format of the resource's nodes attribute. Required unless the deprecated hosts is set."
   type        = any
   default     = null
 }
 
 variable "active_node" {
-  description = "Key of the node that signs."
+  description = "Key of the node that issues certificates."
   type        = string
   default     = "1"
 }
 
 variable "standbys_renew" {
-  description = "Let step-ca run on the other nodes too, so that certificates renew while the active one is away."
+  description = "Whether step-ca also runs on the standby nodes, so that certificates can be renewed while the active node is down."
   type        = bool
   default     = null
 }
 
 variable "may_issue" {
-  description = "Users and groups of the CA's hosts that get short-lived client certificates, by cluster."
+  description = "Users and groups on the CA's hosts that may issue short-lived client certificates, by cluster name."
   type        = map(list(string))
   default     = null
 }
@@ -36,7 +36,7 @@ variable "port" {
 }
 
 variable "instance" {
-  description = "Name of a second CA on the same host."
+  description = "Instance name. Set it to run a second CA on the same host."
   type        = string
   default     = null
 }
@@ -48,47 +48,47 @@ variable "provisioner_name" {
 }
 
 variable "min_lifetime" {
-  description = "Shortest lifetime of certificates."
+  description = "Minimum certificate lifetime."
   type        = string
   default     = null
 }
 
 variable "default_lifetime" {
-  description = "Lifetime of certificates for which none is asked."
+  description = "Certificate lifetime if a request specifies none."
   type        = string
   default     = null
 }
 
 variable "max_lifetime" {
-  description = "Longest lifetime of certificates."
+  description = "Maximum certificate lifetime."
   type        = string
   default     = null
 }
 
 variable "deletion_protection" {
-  description = "Default: true. Set it to false and apply before you destroy."
+  description = "Whether a destroy is refused. Set it to false and apply before you destroy. Default: true."
   type        = bool
   default     = null
 }
 
 variable "delete_data" {
-  description = "A destroy deletes the data instead of moving it aside."
+  description = "Whether a destroy deletes the data instead of moving it aside."
   type        = bool
   default     = false
 }
 
 variable "forget_unreachable" {
-  description = "A destroy succeeds although hosts cannot be reached."
+  description = "Whether a destroy succeeds even if hosts are unreachable."
   type        = bool
   default     = false
 }
 
 variable "timeouts" {
-  description = "How long operations may take, such as { update = \"1h\" }."
+  description = "Timeouts by operation, such as { update = \"1h\" }."
   type        = map(string)
   default     = {}
   validation {
     condition     = length(setsubtract(keys(var.timeouts), ["create", "read", "update", "delete"])) == 0
-    error_message = "Only create, read, update and delete have a timeout."
+    error_message = "timeouts supports only the keys create, read, update and delete."
   }
 }

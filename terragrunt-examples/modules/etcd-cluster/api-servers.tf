@@ -1,4 +1,4 @@
-# Hosts without a member get a client certificate of their own.
+# API server hosts that run no member get their own client certificate.
 resource "etcd_client_certificate" "api_servers" {
   count = length(var.api_servers) > 0 ? 1 : 0
 

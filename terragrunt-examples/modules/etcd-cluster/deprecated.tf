@@ -1,4 +1,4 @@
-# Former names of variables. A plan warns about them.
+# Deprecated variable names. Using one causes a warning in the plan.
 
 variable "hosts" {
   description = "Deprecated: use nodes. Host names or addresses by node key."
@@ -21,7 +21,7 @@ variable "protected" {
 }
 
 locals {
-  # An index, because a conditional would convert nodes with different attributes to one type.
+  # Uses an index, because a conditional would convert nodes with different attributes to one type.
   nodes               = [var.nodes, { for key, host in coalesce(var.hosts, {}) : key => { host = host } }][var.hosts == null ? 0 : 1]
   deletion_protection = coalesce(var.deletion_protection, var.protected, true)
 }

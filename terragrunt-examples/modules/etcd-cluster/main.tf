@@ -79,8 +79,8 @@ resource "etcd_cluster" "this" {
     }
   }
 
-  # A creation that did not come to its end is a failed apply. Later a member or a host may be away for long, and that must
-  # stop no other unit: see the output status.
+  # An incomplete creation fails the apply. A degraded cluster does not, because a member or host may be down for a long time
+  # and must not block other units. The status output reports it.
   lifecycle {
     postcondition {
       condition     = !startswith(self.status, "incomplete")

@@ -9,12 +9,12 @@ output "client_certificate" {
 }
 
 output "members" {
-  description = "What each member is called and where it is."
+  description = "Name and location of each member."
   value       = etcd_cluster.this.members
 }
 
 output "apiserver_flags" {
-  description = "What kube-apiserver is started with on the hosts of api_servers, or without any on the first member's."
+  description = "etcd flags for kube-apiserver on the hosts in api_servers, or on the first member's host if api_servers is empty."
   value = coalescelist(flatten(etcd_client_certificate.api_servers[*].apiserver_flags), [
     "--etcd-servers=${etcd_cluster.this.endpoints_joined}",
     "--etcd-cafile=${etcd_cluster.this.client_certificate.ca_file}",
@@ -24,6 +24,6 @@ output "apiserver_flags" {
 }
 
 output "status" {
-  description = "ready, or what is missing."
+  description = "ready, or a description of the problem."
   value       = etcd_cluster.this.status
 }

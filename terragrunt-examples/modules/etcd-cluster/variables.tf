@@ -1,4 +1,4 @@
-# All that the resource takes, by the same names: null is its own default.
+# The variables mirror the resource's arguments. null selects the resource's default.
 
 variable "name" {
   description = "Name of the cluster."
@@ -6,7 +6,7 @@ variable "name" {
 }
 
 variable "issuer" {
-  description = "The CA that signs its certificates: output issuer of the CA's unit."
+  description = "The CA that issues the cluster's certificates: the issuer output of the CA's unit."
   type = object({
     directory        = string
     name             = string
@@ -19,38 +19,38 @@ variable "issuer" {
 }
 
 variable "issuer_password" {
-  description = "Password of the provisioner, if the issuer is a step-ca of your own."
+  description = "Provisioner password, if the issuer is an externally managed step-ca."
   type        = string
   default     = null
   ephemeral   = true
 }
 
 variable "nodes" {
-  description = "The members' hosts by node key, each an object with host and what the resource takes beside it. Required unless the deprecated hosts is set."
+  description = "The members' hosts by node key, in the format of the resource's nodes attribute. Required unless the deprecated hosts is set."
   type        = any
   default     = null
 }
 
 variable "api_servers" {
-  description = "Hosts of API servers that get a client certificate, in the form of nodes."
+  description = "API server hosts that get a client certificate, in the same format as nodes."
   type        = any
   default     = {}
 }
 
 variable "etcd_version" {
-  description = "Version of etcd, the resource's version; null for the newest patch of the default line when the cluster is made."
+  description = "etcd version (the resource's version attribute). If null, a new cluster gets the latest patch release of the default minor version."
   type        = string
   default     = null
 }
 
 variable "client_port" {
-  description = "Port for clients."
+  description = "Port for client traffic."
   type        = number
   default     = null
 }
 
 variable "peer_port" {
-  description = "Port for the other members."
+  description = "Port for peer traffic."
   type        = number
   default     = null
 }
@@ -68,49 +68,49 @@ variable "metrics_address" {
 }
 
 variable "defragmentation_hour" {
-  description = "Hour of the day (UTC) at which databases are defragmented, if they are."
+  description = "Hour of the day (UTC) for scheduled defragmentation. If null, none is scheduled."
   type        = number
   default     = null
 }
 
 variable "data_dir" {
-  description = "Directory below which each member keeps its data."
+  description = "Parent directory of each member's data directory."
   type        = string
   default     = null
 }
 
 variable "wal_dir" {
-  description = "The same for the write-ahead log, if it has a disk of its own."
+  description = "Parent directory of each member's write-ahead log, to place it on a dedicated disk."
   type        = string
   default     = null
 }
 
 variable "server_sans" {
-  description = "More names and addresses for server certificates."
+  description = "Additional DNS names and IP addresses for server certificates."
   type        = list(string)
   default     = null
 }
 
 variable "take_over" {
-  description = "Take over the members that another tool runs on these hosts."
+  description = "Whether to adopt existing members that another tool deployed on these hosts."
   type        = bool
   default     = null
 }
 
 variable "converge" {
-  description = "\"now\" moves adopted members to units of the provider, with one restart each."
+  description = "Set to \"now\" to migrate adopted members to the provider's systemd units, with one restart each."
   type        = string
   default     = null
 }
 
 variable "retire" {
-  description = "Jobs of the older tool to switch off, as the plan names them."
+  description = "Jobs of the previous tool to disable, as named in the plan."
   type        = list(string)
   default     = null
 }
 
 variable "accept_losses" {
-  description = "Features that clients may lose when adopted members converge, as the plan names them."
+  description = "Features that clients may lose when adopted members converge, as named in the plan."
   type        = list(string)
   default     = null
 }
@@ -140,13 +140,13 @@ variable "renew_trigger" {
 }
 
 variable "trusted_roots" {
-  description = "Root certificates that the members trust on the way to another CA, that of the issuer among them."
+  description = "Root certificates that the members trust during a CA rotation, including the root of issuer."
   type        = list(string)
   default     = null
 }
 
 variable "user" {
-  description = "System user of the members."
+  description = "System user that runs the members."
   type        = string
   default     = null
 }
@@ -170,87 +170,87 @@ variable "election_timeout_ms" {
 }
 
 variable "snapshot_count" {
-  description = "Applied entries between two snapshots of raft."
+  description = "Number of applied entries between Raft snapshots."
   type        = number
   default     = null
 }
 
 variable "quota_backend_bytes" {
-  description = "Largest database in bytes."
+  description = "Maximum database size in bytes."
   type        = number
   default     = null
 }
 
 variable "auto_compaction_mode" {
-  description = "periodic or revision."
+  description = "Auto-compaction mode: periodic or revision."
   type        = string
   default     = null
 }
 
 variable "auto_compaction_retention" {
-  description = "Hours, a duration or a number of revisions of history that is kept."
+  description = "History that auto-compaction retains: hours, a duration, or a number of revisions."
   type        = string
   default     = null
 }
 
 variable "extra_options" {
-  description = "More options of etcd by the name of its flag without dashes."
+  description = "Additional etcd options, by flag name without the leading dashes."
   type        = map(string)
   default     = null
 }
 
 variable "deletion_protection" {
-  description = "Default: true. Set it to false and apply before you destroy."
+  description = "Whether a destroy is refused. Set it to false and apply before you destroy. Default: true."
   type        = bool
   default     = null
 }
 
 variable "delete_data" {
-  description = "A destroy deletes the data instead of moving it aside."
+  description = "Whether a destroy deletes the data instead of moving it aside."
   type        = bool
   default     = false
 }
 
 variable "forget_unreachable" {
-  description = "A destroy succeeds although hosts cannot be reached."
+  description = "Whether a destroy succeeds even if hosts are unreachable."
   type        = bool
   default     = false
 }
 
 variable "timeouts" {
-  description = "How long operations may take, such as { update = \"1h\" }."
+  description = "Timeouts by operation, such as { update = \"1h\" }."
   type        = map(string)
   default     = {}
   validation {
     condition     = length(setsubtract(keys(var.timeouts), ["create", "read", "update", "delete"])) == 0
-    error_message = "Only create, read, update and delete have a timeout."
+    error_message = "timeouts supports only the keys create, read, update and delete."
   }
 }
 
 variable "backup" {
-  description = "Backups, as etcd_backup_schedule takes them: recipients or kms_key_id, s3 or directory, and schedule. null for none."
+  description = "Arguments for etcd_backup_schedule: recipients or kms_key_id, s3 or directory, and schedule. If null, no backups are scheduled."
   type        = any
   default     = null
   validation {
     condition = length(setsubtract(
       try(keys(var.backup), []), ["recipients", "kms_key_id", "s3", "directory", "schedule"]
     )) == 0
-    error_message = "Backups have recipients or kms_key_id, s3 or directory, and schedule."
+    error_message = "backup supports only the keys recipients, kms_key_id, s3, directory and schedule."
   }
   validation {
     condition     = length(setsubtract(try(keys(var.backup.s3), []), ["bucket", "prefix", "region", "endpoint"])) == 0
-    error_message = "Here s3 has bucket, prefix, region and endpoint. For access keys or a CA of its own, write an etcd_backup_schedule."
+    error_message = "backup.s3 supports only the keys bucket, prefix, region and endpoint. For access keys or a custom CA, use an etcd_backup_schedule resource directly."
   }
 }
 
 variable "backup_schedule" {
-  description = "When this cluster is backed up, if not as the others."
+  description = "Backup schedule of this cluster. Overrides backup.schedule."
   type        = string
   default     = null
 }
 
 variable "restore" {
-  description = "As the block of the resource. The credentials for its bucket come from the environment."
+  description = "Arguments of the resource's restore block. S3 credentials are read from the environment."
   type = object({
     from       = string
     trigger    = optional(string)
@@ -262,7 +262,7 @@ variable "restore" {
 }
 
 variable "restore_identity" {
-  description = "What opens the backup that restore names."
+  description = "The age private key that decrypts the backup selected by restore."
   type        = string
   default     = null
   ephemeral   = true

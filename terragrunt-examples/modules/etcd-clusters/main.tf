@@ -1,4 +1,4 @@
-# Many clusters from one map. Core cannot order the instances of one block, so each wave is a block.
+# Manages many clusters from one map. Terraform cannot order the instances of one block, so each wave has its own block.
 terraform {
   required_version = ">= 1.11"
   required_providers {
@@ -41,6 +41,6 @@ module "wave_3" {
 }
 
 output "clusters" {
-  description = "By the name of each cluster: status, endpoints, members, client_certificate and apiserver_flags."
+  description = "Outputs by cluster name: status, endpoints, members, client_certificate and apiserver_flags."
   value       = merge(module.wave_1.clusters, module.wave_2.clusters, module.wave_3.clusters)
 }

@@ -4,21 +4,21 @@ variable "issuer" {
 }
 
 variable "issuer_password" {
-  description = "Password of the provisioner of a CA that others run."
+  description = "Provisioner password, if the issuer is an externally managed step-ca."
   type        = string
   default     = null
   ephemeral   = true
 }
 
 variable "restore_identity" {
-  description = "What opens the backup that restore names."
+  description = "The age private key that decrypts the backup selected by restore."
   type        = string
   default     = null
   ephemeral   = true
 }
 
 variable "defaults" {
-  description = "Settings of the module etcd-cluster that all clusters share."
+  description = "Default settings of the etcd-cluster module for all clusters."
   type        = any
   default     = {}
 
@@ -29,7 +29,7 @@ variable "defaults" {
 }
 
 variable "clusters" {
-  description = "By the name of each cluster: settings that replace the defaults, and its wave (1, 2 or 3; default 1)."
+  description = "Settings by cluster name. Each entry overrides defaults and may set wave (1, 2 or 3; default 1)."
   type        = any
 
   validation {
@@ -39,7 +39,7 @@ variable "clusters" {
 
   validation {
     condition     = alltrue([for own in var.clusters : contains([1, 2, 3], lookup(own, "wave", 1))])
-    error_message = "A wave is 1, 2 or 3."
+    error_message = "wave must be 1, 2 or 3."
   }
 }
 

@@ -1,12 +1,12 @@
-# A plan that was saved while dependencies had only mocks must never be applied. Terragrunt gives no mocks to an apply of its own,
-# but an apply of a saved plan takes what is in the plan.
+# Prevents applying a saved plan that contains mock outputs. Terragrunt passes no mocks to a direct apply, but a saved plan
+# keeps the values that it was created with.
 
 terraform {
   required_version = ">= 1.11"
 }
 
 variable "values" {
-  description = "What came from dependencies."
+  description = "Dependency outputs to check for mock values."
   type        = list(string)
 }
 
@@ -14,14 +14,14 @@ locals {
   mocks = [for value in var.values : value if strcontains(coalesce(value, "-"), "mock-")]
 }
 
-# Exists only in plans with mocks. Its id is unknown until the apply, and so its condition is looked at only then.
+# Exists only in plans with mocks. Its id is unknown until apply, so the postcondition is evaluated only then.
 resource "terraform_data" "mock" {
   count = length(local.mocks) > 0 ? 1 : 0
 
   lifecycle {
     postcondition {
       condition     = self.id == ""
-      error_message = "This plan was made before its dependencies existed, with ${join(", ", local.mocks)} in their place. Apply the dependencies, then plan again."
+      error_message = "This plan was created before its dependencies existed and contains mock values: ${join(", ", local.mocks)}. Apply the dependencies, then plan again."
     }
   }
 }

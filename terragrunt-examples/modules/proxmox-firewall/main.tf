@@ -9,26 +9,27 @@ terraform {
 }
 
 variable "cluster_ids" {
-  description = "Numbers of the clusters."
+  description = "IDs of the clusters."
   type        = set(number)
 }
 
 variable "admin_networks" {
-  description = "Networks from which the clusters are operated."
+  description = "Networks that may access the Kubernetes and Talos APIs."
   type        = list(string)
   validation {
     condition     = length(var.admin_networks) > 0
-    error_message = "admin_networks is empty: nobody could operate the clusters."
+    error_message = "admin_networks is empty. List at least one network, or administrators cannot reach the clusters."
   }
 }
 
 variable "enabled" {
-  description = "Switches the firewall of the Proxmox cluster on; false leaves it as it is. Look at the rules before: it guards the Proxmox nodes too."
+  description = "Whether to enable the firewall of the Proxmox cluster; false leaves it unchanged. Review the rules first, because the firewall also applies to the Proxmox nodes."
   type        = bool
 }
 
-# Proxmox lets the management network reach its nodes by itself; all else that comes in is dropped once the firewall is on.
-# It guards what is not ours too, so nothing here ever switches it off: when this resource goes, Proxmox keeps the options.
+# Once the firewall is enabled, Proxmox allows the management network to reach its nodes and drops other incoming traffic.
+# The firewall also protects unmanaged workloads, so this module never disables it: Proxmox keeps the options when this
+# resource is destroyed.
 resource "proxmox_virtual_environment_cluster_firewall" "this" {
   count = var.enabled ? 1 : 0
 
@@ -96,6 +97,6 @@ resource "proxmox_virtual_environment_cluster_firewall_security_group" "cluster"
 }
 
 output "security_groups" {
-  description = "Security group of each cluster, by its number."
+  description = "Security group of each cluster, by cluster ID."
   value       = { for id, group in proxmox_virtual_environment_cluster_firewall_security_group.cluster : id => group.name }
 }

@@ -1,12 +1,12 @@
-# bpg/proxmox 0.80.0 has no resource for the SDN: zones came with 0.81, VNets with 0.84. The VNets are therefore made by hand, once, with
-# the commands of the output, and the clusters use them by the names of their bridges.
+# bpg/proxmox 0.80.0 has no SDN resources (zones require 0.81, VNets 0.84). Create the VNets once, manually, with the
+# commands output. The clusters refer to them by bridge name.
 
 terraform {
   required_version = ">= 1.11"
 }
 
 variable "cluster_ids" {
-  description = "Numbers of the clusters: each has a VNet of its own, vnet<number>."
+  description = "IDs of the clusters. Each gets a VNet named vnet<ID>."
   type        = set(number)
 }
 
@@ -16,7 +16,7 @@ variable "zone" {
   default     = "talos"
   validation {
     condition     = can(regex("^[a-z][a-z0-9]{1,7}$", var.zone))
-    error_message = "zone is \"${var.zone}\": Proxmox takes 2 to 8 lower-case letters and digits, beginning with a letter."
+    error_message = "zone is \"${var.zone}\": Proxmox requires 2 to 8 lower-case letters and digits, beginning with a letter."
   }
 }
 
@@ -26,7 +26,7 @@ variable "controller" {
 }
 
 variable "vrf_vxlan" {
-  description = "VXLAN number of the zone's routing."
+  description = "VXLAN ID of the zone's VRF."
   type        = number
   default     = 4000
 }
@@ -41,12 +41,12 @@ locals {
 }
 
 output "vnets" {
-  description = "Bridge of each cluster, by its number."
+  description = "Bridge of each cluster, by cluster ID."
   value       = local.vnets
 }
 
 output "commands" {
-  description = "What makes them, as root on one Proxmox node."
+  description = "Commands that create the zone and the VNets. Run them as root on one Proxmox node."
   value = concat(
     ["pvesh create /cluster/sdn/zones --type evpn --zone ${var.zone} --controller ${var.controller} --vrf-vxlan ${var.vrf_vxlan} --mtu ${var.mtu}"],
     [for id, vnet in local.vnets : "pvesh create /cluster/sdn/vnets --vnet ${vnet} --zone ${var.zone} --tag ${10000 + tonumber(id)}"],

@@ -1,5 +1,5 @@
 locals {
-  # Names sort as they are numbered: the first control plane is the one that begins.
+  # Names sort in numeric order. The first control plane node is bootstrapped.
   first = sort([for name, node in var.nodes : name if node.role == "controlplane"])[0]
 }
 
@@ -8,7 +8,7 @@ module "no_mocks" {
   values = [for name, node in var.nodes : node.address]
 }
 
-# A node's own address, never the one that the control plane shares: that one is not there before the bootstrap.
+# Use each node's own address. The control plane VIP does not exist before the bootstrap.
 resource "talos_machine_configuration_apply" "node" {
   for_each = var.nodes
 

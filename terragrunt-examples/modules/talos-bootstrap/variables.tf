@@ -1,16 +1,16 @@
 variable "nodes" {
-  description = "Role and address of each node, by its name."
+  description = "Role and address of each node, by node name."
   type        = map(object({ role = string, address = string }))
 }
 
 variable "machine_configurations" {
-  description = "Machine configuration of each node, by its name."
+  description = "Machine configuration of each node, by node name."
   type        = map(string)
   sensitive   = true
 }
 
 variable "client_configuration" {
-  description = "Certificates with which Talos is spoken to."
+  description = "Client credentials for the Talos API."
   type        = object({ ca_certificate = string, client_certificate = string, client_key = string })
   sensitive   = true
 }
@@ -21,6 +21,6 @@ variable "cluster_name" {
 }
 
 variable "cilium_version" {
-  description = "Version of Cilium that the cluster is meant to run."
+  description = "Cilium version to install."
   type        = string
 }

@@ -33,29 +33,29 @@ resource "proxmox_virtual_environment_vm" "node" {
 
   name        = each.key
   description = "Talos ${each.value.role} of cluster ${var.cluster_name} (${var.cluster_id})"
-  # Proxmox sorts them.
+  # Proxmox sorts tags, so an unsorted list would cause a diff.
   tags      = sort(["talos", "cluster-${var.cluster_id}", each.value.role])
   node_name = each.value.proxmox_node
   vm_id     = each.value.vm_id
 
   machine = "q35"
   bios    = "ovmf"
-  # Not virtio-scsi-single, with which the first start of a cluster was seen to hang.
+  # The first start of a cluster can hang with virtio-scsi-single.
   scsi_hardware   = "virtio-scsi-pci"
   started         = var.started
   stop_on_destroy = true
 
-  # The provider would restart all machines at once, and etcd on them. They are restarted one at a time, by a person.
+  # The provider would restart all VMs, and their etcd members, at once. An operator restarts them one at a time instead.
   reboot_after_update = false
 
-  # The disk first: after the installation the machine never boots from the image again.
+  # The disk comes first, so that the VM no longer boots the ISO once Talos is installed.
   boot_order = ["scsi0", "ide0"]
 
   operating_system {
     type = "l26"
   }
 
-  # The image has the extension qemu-guest-agent; without it, the provider would wait in vain.
+  # Requires the qemu-guest-agent extension in the image. Without it, the provider waits until it times out.
   agent {
     enabled = true
   }
@@ -84,7 +84,7 @@ resource "proxmox_virtual_environment_vm" "node" {
     ssd          = true
   }
 
-  # A q35 machine has ide0 and ide2 only; the second is for the initialization below.
+  # A q35 machine has only ide0 and ide2. The initialization block uses ide2.
   cdrom {
     interface = "ide0"
     file_id   = var.talos_image_file_ids[each.value.proxmox_node]
@@ -107,7 +107,7 @@ resource "proxmox_virtual_environment_vm" "node" {
     }
   }
 
-  # The addresses at which the machine is reached before it has its configuration.
+  # The VM's addresses until it receives its machine configuration.
   initialization {
     datastore_id = var.storage_default
     interface    = "ide2"
@@ -133,17 +133,17 @@ resource "proxmox_virtual_environment_vm" "node" {
   }
 
   lifecycle {
-    # A new image is for new machines: those that run are upgraded in place and keep the name of the image of their first boot.
-    # New machines are laid out on all Proxmox nodes in turn; one that runs stays where it is, whatever becomes of that
-    # list, because another node would mean another machine. It moves by a migration of Proxmox. Disks on another storage, and
-    # cards in another network, would be given to all machines at once, and stop etcd: that is done by hand, one by one.
+    # A new image applies only to new VMs. Existing VMs are upgraded in place and keep the image of their first boot. They
+    # also stay on their Proxmox node when proxmox_nodes changes, because changing node_name would replace them; migrate them
+    # in Proxmox instead. A storage or network change would affect all VMs at once and stop etcd, so make it manually, one VM
+    # at a time.
     ignore_changes = [
       cdrom[0].file_id, node_name, disk[0].datastore_id, efi_disk[0].datastore_id, initialization[0].datastore_id, network_device,
     ]
 
     precondition {
       condition     = length(local.unknown_nodes) == 0
-      error_message = "node_overrides names nodes that the cluster has not: ${join(", ", local.unknown_nodes)}. It has ${join(", ", keys(module.plan.nodes))}."
+      error_message = "node_overrides refers to unknown nodes: ${join(", ", local.unknown_nodes)}. The cluster's nodes are ${join(", ", keys(module.plan.nodes))}."
     }
   }
 
@@ -156,6 +156,6 @@ check "machines_that_run" {
       for vm in proxmox_virtual_environment_vm.node :
       vm.disk[0].datastore_id == var.storage_default && vm.network_device[0].bridge == var.network.bridge_public && vm.network_device[0].vlan_id == var.network.vlan_public
     ])
-    error_message = "Machines that run have their disks on another storage, or are in another network, than cluster.hcl says. No apply moves them: move one at a time in Proxmox, each when `talosctl health` is content."
+    error_message = "The storage or network of existing VMs differs from cluster.hcl. An apply does not move them. Move them in Proxmox one at a time, and wait for `talosctl health` to pass after each."
   }
 }

@@ -1,20 +1,20 @@
 output "talos_version" {
-  description = "Version of Talos of the boot image."
+  description = "Talos version of the boot image."
   value       = try("v${trimprefix(var.talos_version, "v")}", null)
 }
 
 output "kubernetes_version" {
-  description = "Version of Kubernetes, without v."
+  description = "Kubernetes version, without the v prefix."
   value       = try(trimprefix(var.kubernetes_version, "v"), null)
 }
 
 output "talos_image_file_ids" {
-  description = "The boot image of new machines, by Proxmox node."
+  description = "Boot image for new VMs, by Proxmox node."
   value       = var.talos_image_file_ids
 }
 
 output "nodes" {
-  description = "The machines by name."
+  description = "The VMs by node name."
   value = {
     for name, node in module.plan.nodes : name => {
       role         = node.role
@@ -27,6 +27,6 @@ output "nodes" {
 }
 
 output "networks" {
-  description = "Networks of the machines, whose gateways must be there."
+  description = "Networks of the VMs. Their gateways must already exist."
   value       = "${module.plan.network.public_ipv6} with gateway ${module.plan.network.public_ipv6_gateway}, ${module.plan.network.public_ipv4} with gateway ${module.plan.network.public_ipv4_gateway}: modules/address-plan makes all addresses"
 }

@@ -1,5 +1,5 @@
 variable "cluster_id" {
-  description = "Number of the cluster, from which all addresses follow."
+  description = "Cluster ID, from which all addresses are derived."
   type        = number
 }
 
@@ -19,12 +19,12 @@ variable "workers" {
 }
 
 variable "proxmox_nodes" {
-  description = "Proxmox nodes that carry the machines."
+  description = "Proxmox nodes that run the VMs."
   type        = list(string)
 }
 
 variable "storage_default" {
-  description = "Storage of the machines' disks."
+  description = "Proxmox storage for the VM disks."
   type        = string
 }
 
@@ -41,17 +41,17 @@ variable "network" {
   })
   validation {
     condition     = !var.network.use_sdn || (var.network.bridge_mesh != null && var.network.mesh_mtu != null)
-    error_message = "use_sdn is true, and bridge_mesh or mesh_mtu is missing."
+    error_message = "use_sdn is true, but bridge_mesh or mesh_mtu is missing."
   }
 }
 
 variable "node_overrides" {
-  description = "What differs for single nodes, by their name."
+  description = "Sizing and device overrides by node name."
   type = map(object({
     cores     = optional(number)
     memory_mb = optional(number)
     disk_gb   = optional(number)
-    # Name of a resource mapping of the Proxmox cluster: a plain PCI address would need the password of root@pam.
+    # Name of a resource mapping of the Proxmox cluster. A raw PCI address would require the root@pam password.
     gpu_passthrough = optional(object({
       mapping = string
       pcie    = optional(bool, true)
@@ -62,44 +62,44 @@ variable "node_overrides" {
 }
 
 variable "gua_prefix" {
-  description = "Global unicast prefix of the cluster's network; null for none."
+  description = "Optional global unicast prefix of the cluster's network."
   type        = string
   default     = null
 }
 
 variable "talos_image_file_ids" {
-  description = "The boot image by Proxmox node, such as resources:iso/talos.iso. On storage of each node's own, the file differs in nothing but is there once for each."
+  description = "File ID of the boot image by Proxmox node, such as resources:iso/talos.iso. With local storage, each node has an identical copy."
   type        = map(string)
   validation {
     condition     = alltrue([for file_id in values(var.talos_image_file_ids) : file_id != null])
-    error_message = "No boot image is known on ${join(", ", [for node, file_id in var.talos_image_file_ids : node if file_id == null])}: add it to nodes in common/proxmox.hcl and apply artifacts/registry, then plan again."
+    error_message = "No boot image is available on ${join(", ", [for node, file_id in var.talos_image_file_ids : node if file_id == null])}. Add the missing nodes to nodes in common/proxmox.hcl, apply artifacts/registry, and plan again."
   }
 }
 
 variable "talos_version" {
-  description = "Version of Talos of the boot image."
+  description = "Talos version of the boot image."
   type        = string
 }
 
 variable "kubernetes_version" {
-  description = "Version of Kubernetes of the cluster."
+  description = "Kubernetes version of the cluster."
   type        = string
 }
 
 variable "artifact_overrides" {
-  description = "What the cluster has set in artifact_overrides."
+  description = "The cluster's artifact_overrides."
   type        = map(string)
   default     = {}
 }
 
 variable "shared_talos_version" {
-  description = "Version of Talos of the shared artifacts, as they were built; null where none is used."
+  description = "Talos version that the shared artifacts were built for, or null if none is used."
   type        = string
   default     = null
 }
 
 variable "started" {
-  description = "Whether the machines run."
+  description = "Whether the VMs are started."
   type        = bool
   default     = true
 }

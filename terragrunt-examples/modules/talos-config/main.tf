@@ -20,15 +20,15 @@ module "no_mocks" {
 }
 
 locals {
-  # Both spellings are met; a node's configuration has one.
+  # Versions are accepted with or without the v prefix and normalized here.
   talos_version      = try("v${trimprefix(var.talos_version, "v")}", null)
   kubernetes_version = try(trimprefix(var.kubernetes_version, "v"), null)
 
-  # Loopbacks reach other nodes only where BGP carries them.
+  # Loopback addresses are reachable from other nodes only if BGP advertises them.
   node_networks = var.frr ? [module.plan.network.loopbacks] : [module.plan.network.public_ipv6, module.plan.network.public_ipv4]
 
-  # With BGP these routes are what remains while no other was learned. FRR takes the first byte of a metric for the distance:
-  # 200 is farther than what BGP has learned (20), and any metric below 2^24 would be the nearest of all (0).
+  # With BGP, the static routes are a fallback. FRR reads the high byte of a metric as the administrative distance, so 200
+  # ranks below BGP routes (20). Any metric below 2^24 would have distance 0 and always win.
   route_preference = var.frr ? { metric = 200 * pow(2, 24) } : {}
 
   default_routes = [
@@ -70,7 +70,7 @@ locals {
   cluster = {
     cluster = {
       network = {
-        # Cilium, installed once the API answers.
+        # Cilium is installed once the Kubernetes API is available.
         cni            = { name = "none" }
         podSubnets     = [module.plan.network.pods_ipv6, "10.244.0.0/16"]
         serviceSubnets = [module.plan.network.services_ipv6, "10.96.0.0/12"]
@@ -112,12 +112,12 @@ resource "talos_machine_secrets" "this" {
   talos_version = local.talos_version
 
   lifecycle {
-    # An older version would make new secrets, and with them a cluster that knows none of its nodes.
+    # A lower version would regenerate the secrets, and the existing nodes would no longer belong to the cluster.
     ignore_changes = [talos_version]
 
     precondition {
       condition     = var.installer_talos_version == null || trimprefix(coalesce(var.installer_talos_version, "-"), "v") == trimprefix(coalesce(local.talos_version, "-"), "v")
-      error_message = "The machines boot Talos ${coalesce(local.talos_version, "?")}, but the shared installer would install ${coalesce(var.installer_talos_version, "?")}: apply artifacts/images and artifacts/registry both, or override both."
+      error_message = "The machines boot Talos ${coalesce(local.talos_version, "?")}, but the shared installer would install ${coalesce(var.installer_talos_version, "?")}. Apply both artifacts/images and artifacts/registry, or override both images."
     }
   }
 

@@ -1,23 +1,23 @@
 output "machine_configurations" {
-  description = "Machine configuration of each node, by its name."
+  description = "Machine configuration of each node, by node name."
   value       = { for name, configuration in data.talos_machine_configuration.node : name => configuration.machine_configuration }
   sensitive   = true
 }
 
 output "client_configuration" {
-  description = "Certificates with which Talos is spoken to."
+  description = "Client credentials for the Talos API."
   value       = talos_machine_secrets.this.client_configuration
   sensitive   = true
 }
 
 output "talosconfig" {
-  description = "Configuration file of talosctl."
+  description = "Contents of the talosconfig file."
   value       = data.talos_client_configuration.this.talos_config
   sensitive   = true
 }
 
 output "nodes" {
-  description = "Role and address of each node, by its name."
+  description = "Role and address of each node, by node name."
   value       = { for name, node in module.plan.nodes : name => { role = node.role, address = node.public_ipv6 } }
 }
 
@@ -32,17 +32,17 @@ output "installer_image" {
 }
 
 output "talos_version" {
-  description = "Version of Talos."
+  description = "Talos version."
   value       = local.talos_version
 }
 
 output "kubernetes_version" {
-  description = "Version of Kubernetes, without v."
+  description = "Kubernetes version, without the v prefix."
   value       = local.kubernetes_version
 }
 
 output "upgrade_commands" {
-  description = "What brings the nodes to this version, one after the other, before they are given these configurations: an apply alone never upgrades Talos, and brings another Kubernetes to all nodes at once."
+  description = "Commands that upgrade the nodes one at a time. Run them before you apply these configurations: an apply never upgrades Talos, and changes the Kubernetes version on all nodes at once."
   value = concat(
     [for name, node in module.plan.nodes : "talosctl upgrade --nodes ${node.public_ipv6} --image ${var.installer_image}"],
     ["talosctl upgrade-k8s --nodes ${[for node in module.plan.nodes : node.public_ipv6 if node.role == "controlplane"][0]} --to ${coalesce(local.kubernetes_version, "?")}"],

@@ -1,5 +1,5 @@
 variable "cluster_id" {
-  description = "Number of the cluster, from which all addresses follow."
+  description = "Cluster ID, from which all addresses are derived."
   type        = number
 }
 
@@ -19,7 +19,7 @@ variable "workers" {
 }
 
 variable "proxmox_nodes" {
-  description = "Proxmox nodes that carry the machines."
+  description = "Proxmox nodes that run the VMs."
   type        = list(string)
 }
 
@@ -33,13 +33,13 @@ variable "network" {
 }
 
 variable "gua_prefix" {
-  description = "Global unicast prefix of the cluster's network; null for none."
+  description = "Optional global unicast prefix of the cluster's network."
   type        = string
   default     = null
 }
 
 variable "nameservers" {
-  description = "Name servers of the nodes."
+  description = "DNS servers of the nodes."
   type        = list(string)
   default     = ["2606:4700:4700::1111", "1.1.1.1"]
   nullable    = false
@@ -52,58 +52,58 @@ variable "install_disk" {
 }
 
 variable "installer_image" {
-  description = "Image that installs Talos. Without it, the version of this provider would be installed, whatever talos_version says."
+  description = "Talos installer image. Required, because the Talos provider would otherwise install its own default version regardless of talos_version."
   type        = string
 }
 
 variable "installer_talos_version" {
-  description = "Version of Talos of the shared installer; null where the cluster has an installer of its own."
+  description = "Talos version of the shared installer, or null if the cluster uses a custom installer."
   type        = string
   default     = null
 }
 
 variable "talos_image_id" {
-  description = "Id of the schematic of the shared image; null where the cluster has an image of its own."
+  description = "Schematic ID of the shared boot image, or null if the cluster uses a custom image."
   type        = string
   default     = null
 }
 
 variable "talos_version" {
-  description = "Version of Talos."
+  description = "Talos version."
   type        = string
 }
 
 variable "kubernetes_version" {
-  description = "Version of Kubernetes."
+  description = "Kubernetes version."
   type        = string
 }
 
 variable "artifact_overrides" {
-  description = "What the cluster has set in artifact_overrides."
+  description = "The cluster's artifact_overrides."
   type        = map(string)
   default     = {}
 }
 
 variable "shared_talos_version" {
-  description = "Version of Talos of the shared artifacts, as they were built; null where none is used."
+  description = "Talos version that the shared artifacts were built for, or null if none is used."
   type        = string
   default     = null
 }
 
 variable "frr" {
-  description = "Speak BGP by the FRR extension: the image must have it."
+  description = "Whether to run BGP with the FRR extension, which the image must include."
   type        = bool
   default     = false
 }
 
 variable "mesh_interface" {
-  description = "Name of the mesh interface in Talos, for FRR: enp6s19 is the second of a q35 machine."
+  description = "Name of the mesh interface in Talos, used by FRR. enp6s19 is the second interface of a q35 machine."
   type        = string
   default     = "enp6s19"
 }
 
 variable "config_patches" {
-  description = "More patches for all nodes, as YAML."
+  description = "Additional YAML configuration patches for all nodes."
   type        = list(string)
   default     = []
 }

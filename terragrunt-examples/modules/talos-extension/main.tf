@@ -1,4 +1,5 @@
-# Builds and pushes a Talos extension with FRR. Optional: who takes the published image needs no build, and clusters work without BGP.
+# Builds and pushes a Talos extension with FRR. This module is optional: you can use the published image, or run clusters
+# without BGP.
 
 terraform {
   required_version = ">= 1.11"
@@ -10,12 +11,12 @@ variable "repository" {
 }
 
 variable "extension_version" {
-  description = "Version of the extension. Its tag carries a short id of the content too, such as v1.0.18-1a2b3c4d."
+  description = "Version of the extension. The image tag also includes a short content hash, such as v1.0.18-1a2b3c4d."
   type        = string
 }
 
 variable "frr_image" {
-  description = "Image that FRR is taken from."
+  description = "Container image that provides FRR."
   type        = string
   default     = "quay.io/frrouting/frr:10.4.1"
 }
@@ -35,7 +36,7 @@ locals {
   files   = sort(fileset(local.context, "**"))
   content = sha256(jsonencode([var.frr_image, { for file in local.files : file => filesha256("${local.context}/${file}") }]))
 
-  # Other content is another tag: what is pushed is never pushed again under the same one, and images follow.
+  # The tag changes with the content, so a pushed tag is never overwritten and dependent images are rebuilt.
   reference = "${var.repository}:${var.extension_version}-${substr(local.content, 0, 8)}"
 }
 

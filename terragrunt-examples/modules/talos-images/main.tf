@@ -13,7 +13,7 @@ resource "talos_artifact" "this" {
   mode               = var.mode
   factory_url        = var.mode == "factory" ? var.factory_url : null
 
-  # A factory takes names: ghcr.io/siderolabs/crun:1.24@sha256:… is siderolabs/crun.
+  # Image Factory expects names: ghcr.io/siderolabs/crun:1.24@sha256:… becomes siderolabs/crun.
   extensions       = var.mode == "factory" ? [for extension in var.system_extensions : try(regex("^[^/]+/(siderolabs/[a-z0-9-]+):", extension)[0], extension)] : null
   extension_images = var.mode == "imager" ? concat(var.system_extensions, var.custom_extensions) : null
   kernel_args      = var.kernel_args

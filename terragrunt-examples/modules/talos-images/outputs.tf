@@ -1,15 +1,15 @@
 output "image" {
-  description = "The boot image, for whoever distributes it."
+  description = "The boot image, as input for the unit that distributes it."
   value       = talos_artifact.this.image
 }
 
 output "installer_image" {
-  description = "What machine.install.image says."
+  description = "Value for machine.install.image."
   value       = talos_artifact.this.installer_image
 }
 
 output "installer_image_digest" {
-  description = "The same, pinned by digest."
+  description = "The installer image, pinned by digest."
   value       = talos_artifact.this.installer_image_digest
 }
 
@@ -19,7 +19,7 @@ output "talos_image_file_name" {
 }
 
 output "talos_image_id" {
-  description = "Id of the schematic, or of the build."
+  description = "Schematic ID or build ID."
   value       = talos_artifact.this.talos_image_id
 }
 
@@ -29,11 +29,11 @@ output "sha256" {
 }
 
 output "talos_version" {
-  description = "Version of Talos."
+  description = "Talos version."
   value       = talos_artifact.this.talos_version
 }
 
 output "kubernetes_version" {
-  description = "Version of Kubernetes, without v."
+  description = "Kubernetes version, without the v prefix."
   value       = talos_artifact.this.kubernetes_version
 }

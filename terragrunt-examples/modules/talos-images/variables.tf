@@ -1,10 +1,10 @@
 variable "talos_version" {
-  description = "Version of Talos."
+  description = "Talos version."
   type        = string
 }
 
 variable "kubernetes_version" {
-  description = "Version of Kubernetes that the clusters run; it is passed on, the image does not contain it."
+  description = "Kubernetes version of the clusters. It is only passed through to the outputs and does not affect the image."
   type        = string
 }
 
@@ -14,12 +14,12 @@ variable "platform" {
 }
 
 variable "architecture" {
-  description = "Architecture of the machines."
+  description = "CPU architecture of the VMs."
   type        = string
 }
 
 variable "mode" {
-  description = "factory: an Image Factory puts official extensions together. imager: the imager runs on a build host, and takes extensions of anybody's."
+  description = "factory: Image Factory assembles an image from official extensions. imager: the imager runs on a build host and also supports custom extensions."
   type        = string
   default     = "factory"
   validation {
@@ -29,31 +29,31 @@ variable "mode" {
 }
 
 variable "factory_url" {
-  description = "Image Factory; null for the public one."
+  description = "Image Factory URL. If null, the public instance is used."
   type        = string
   default     = null
 }
 
 variable "system_extensions" {
-  description = "Official extensions in their order. The imager needs images with tag and digest. A factory takes names, or images of which only the name counts: it selects the build for the Talos version."
+  description = "Ordered list of official extensions. The imager requires image references with a tag and a digest. Image Factory accepts names or references, uses only the name, and selects the build for the Talos version."
   type        = list(string)
   validation {
     condition     = var.mode != "factory" || alltrue([for name in var.system_extensions : can(regex("^(siderolabs/[a-z0-9-]+|[^/]+/siderolabs/[a-z0-9-]+:[^@:]+@sha256:[0-9a-f]{64})$", name))])
-    error_message = "In mode factory, system_extensions are names such as siderolabs/crun, or official images with tag and digest; not so: ${join(", ", [for name in var.system_extensions : name if !can(regex("^(siderolabs/[a-z0-9-]+|[^/]+/siderolabs/[a-z0-9-]+:[^@:]+@sha256:[0-9a-f]{64})$", name))])}"
+    error_message = "In factory mode, system_extensions must be names such as siderolabs/crun, or official images with a tag and a digest. Invalid entries: ${join(", ", [for name in var.system_extensions : name if !can(regex("^(siderolabs/[a-z0-9-]+|[^/]+/siderolabs/[a-z0-9-]+:[^@:]+@sha256:[0-9a-f]{64})$", name))])}"
   }
   validation {
     condition     = var.mode != "imager" || alltrue([for image in var.system_extensions : can(regex("^[^/]+/siderolabs/[a-z0-9-]+:[^@:]+@sha256:[0-9a-f]{64}$", image))])
-    error_message = "In mode imager, system_extensions are official images with tag and digest, such as ghcr.io/siderolabs/crun:1.24@sha256:…; not so: ${join(", ", [for image in var.system_extensions : image if !can(regex("^[^/]+/siderolabs/[a-z0-9-]+:[^@:]+@sha256:[0-9a-f]{64}$", image))])}"
+    error_message = "In imager mode, system_extensions must be official images with a tag and a digest, such as ghcr.io/siderolabs/crun:1.24@sha256:<digest>. Invalid entries: ${join(", ", [for image in var.system_extensions : image if !can(regex("^[^/]+/siderolabs/[a-z0-9-]+:[^@:]+@sha256:[0-9a-f]{64}$", image))])}"
   }
 }
 
 variable "custom_extensions" {
-  description = "Images of extensions of anybody's, for the imager."
+  description = "Images of custom extensions. Imager mode only."
   type        = list(string)
   default     = []
   validation {
     condition     = var.mode == "imager" || length(var.custom_extensions) == 0
-    error_message = "custom_extensions are set, and mode is factory: a factory takes official extensions only. Use mode imager."
+    error_message = "custom_extensions requires imager mode, because Image Factory supports only official extensions. Set mode to imager."
   }
 }
 
@@ -64,13 +64,13 @@ variable "kernel_args" {
 }
 
 variable "iso_name" {
-  description = "Name of the boot image; null for one that carries a short id of the content."
+  description = "File name of the boot image. If null, a name with a short content hash is generated."
   type        = string
   default     = null
 }
 
 variable "builder" {
-  description = "Where the imager runs: a host with docker or podman, reached by SSH."
+  description = "Build host for the imager. It must have Docker or Podman and be reachable over SSH."
   type = object({
     host        = string
     user        = optional(string)
@@ -81,12 +81,12 @@ variable "builder" {
   default = null
   validation {
     condition     = var.mode != "imager" || try(var.builder.host, "") != ""
-    error_message = "mode is imager and there is no builder: name a host with docker or podman, in TALOS_BUILD_HOST."
+    error_message = "Imager mode requires builder. Set TALOS_BUILD_HOST to a host with Docker or Podman."
   }
 }
 
 variable "installer" {
-  description = "Repository that the installer is pushed to. null in mode factory: the factory's own is used."
+  description = "Repository that the installer is pushed to. If null in factory mode, the installer hosted by Image Factory is used."
   type = object({
     repository = string
     tag        = optional(string)
@@ -95,12 +95,12 @@ variable "installer" {
   default = null
   validation {
     condition     = var.mode != "imager" || var.installer != null
-    error_message = "mode is imager and there is no installer: name the repository that it is pushed to."
+    error_message = "Imager mode requires installer. Set the repository that the installer is pushed to."
   }
 }
 
 variable "artifact_repository" {
-  description = "Repository that keeps the boot image by digest, so that nobody builds it again. Recommended in mode imager, because no two builds give the same bytes."
+  description = "Repository that stores the boot image by digest, to avoid rebuilds. Recommended in imager mode, because builds are not reproducible."
   type        = string
   default     = null
 }

@@ -8,7 +8,7 @@ terraform {
 }
 
 variable "image" {
-  description = "The boot image that another unit has built."
+  description = "The boot image, built by another unit."
   type = object({
     artifact_id            = string
     talos_version          = string
@@ -28,12 +28,12 @@ variable "image" {
 }
 
 variable "storage" {
-  description = "Proxmox storage for boot images; it must take the content iso."
+  description = "Proxmox storage for boot images. It must allow the content type iso."
   type        = string
 }
 
 variable "proxmox_nodes" {
-  description = "Proxmox nodes that must see the image. On shared storage it is sent once."
+  description = "Proxmox nodes that need the image. It is uploaded only once to shared storage."
   type        = list(string)
 }
 
@@ -47,8 +47,8 @@ resource "talos_artifact_copy" "proxmox" {
 
   source = var.image
 
-  # The default, said aloud: machines go on naming the image of their first boot, and do not start without it. Set it to
-  # false for one apply when none names an old one any more.
+  # This is the default. VMs keep referring to the image of their first boot and do not start without it. When no VM refers
+  # to an old image any more, set this to false for one apply.
   keep_previous = true
 
   proxmox {
@@ -67,7 +67,7 @@ resource "talos_artifact_copy" "proxmox" {
 }
 
 output "talos_image_file_ids" {
-  description = "The image by Proxmox node, as a machine's cdrom.file_id says it."
+  description = "File ID of the image by Proxmox node, for a VM's cdrom.file_id."
   value       = talos_artifact_copy.proxmox.talos_image_file_ids
 }
 
@@ -77,16 +77,16 @@ output "talos_image_file_name" {
 }
 
 output "talos_image_id" {
-  description = "Id of the schematic, or of the build."
+  description = "Schematic ID or build ID."
   value       = talos_artifact_copy.proxmox.talos_image_id
 }
 
 output "talos_version" {
-  description = "Version of Talos."
+  description = "Talos version."
   value       = talos_artifact_copy.proxmox.talos_version
 }
 
 output "kubernetes_version" {
-  description = "Version of Kubernetes, without v."
+  description = "Kubernetes version, without the v prefix."
   value       = talos_artifact_copy.proxmox.kubernetes_version
 }

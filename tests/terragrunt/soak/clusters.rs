@@ -97,8 +97,8 @@ fn four_values_define_a_cluster_without_a_build() -> Outcome {
 /// What a plan reports about values that clusters 103 and 104 share.
 fn collision(shared: &str) -> String {
     format!(
-        "clusters/cluster-103 and clusters/cluster-104 both have {shared}: each cluster needs its own, so edit what is \
-         named here in the cluster.hcl of one of them."
+        "clusters/cluster-103 and clusters/cluster-104 both have {shared}. These settings must be unique. \
+         Change them in the cluster.hcl of one of the two clusters."
     )
 }
 

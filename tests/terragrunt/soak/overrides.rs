@@ -178,11 +178,11 @@ fn a_partial_override_is_refused_with_an_explanation() -> Outcome {
     for (overrides, sentence) in [
         (
             "{ iso_file_id = \"resources:iso/x.iso\" }",
-            "names an image of its own without its versions",
+            "sets a custom image without its versions",
         ),
         (
             "{ installer_image = \"example.test/x:y\" }",
-            "names an image of its own without its versions",
+            "sets a custom image without its versions",
         ),
         (
             "{ talos_version = \"v1.12.0\" }",

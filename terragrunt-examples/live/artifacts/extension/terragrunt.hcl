@@ -1,4 +1,4 @@
-# The FRR extension, for who builds it: switch build_extension on in common/install-schematic.hcl.
+# Builds the FRR extension. To enable this unit, set build_extension in common/install-schematic.hcl.
 include "root" {
   path = find_in_parent_folders("root.hcl")
 }

@@ -10,7 +10,7 @@ locals {
   ssh       = read_terragrunt_config("${local.live}/common/ssh.hcl").locals
   is_imager = local.schematic.mode == "imager"
 
-  # install_system_extensions may hold image references itself. One list then serves both modes.
+  # install_system_extensions may contain image references, in which case one list serves both modes.
   extension_images = try(local.schematic.install_system_extension_images, local.schematic.install_system_extensions)
 }
 
@@ -53,7 +53,7 @@ inputs = {
   system_extensions = local.is_imager ? local.extension_images : local.schematic.install_system_extensions
   kernel_args       = local.schematic.install_kernel_args
 
-  # A built extension takes the place of the published one.
+  # A locally built extension replaces the published one.
   custom_extensions = !local.is_imager ? [] : local.schematic.build_extension ? [dependency.extension.outputs.extension_image] : local.schematic.install_custom_extensions
 
   iso_name            = local.is_imager ? local.schematic.iso_name : null

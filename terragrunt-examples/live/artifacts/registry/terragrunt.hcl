@@ -1,4 +1,4 @@
-# Puts the boot image on the Proxmox storages, for all clusters.
+# Uploads the boot image that all clusters share to Proxmox storage.
 include "root" {
   path = find_in_parent_folders("root.hcl")
 }

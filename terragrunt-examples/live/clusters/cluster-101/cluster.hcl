@@ -1,4 +1,4 @@
-# Cluster 101, sol: production. All addresses follow from cluster_id.
+# Cluster 101, sol: production. All addresses are derived from cluster_id.
 locals {
   cluster_name  = "sol"
   cluster_id    = 101
@@ -8,7 +8,7 @@ locals {
   proxmox_nodes   = ["pve01", "pve02", "pve03"]
   storage_default = "rbd-vm"
 
-  # For people and scripts that talk to a node itself; no unit reads them.
+  # For operators and scripts that connect to a Proxmox node directly. No unit reads this list.
   proxmox_hostnames = ["pve01.sulibot.com", "pve02.sulibot.com", "pve03.sulibot.com"]
 
   network = {
@@ -21,7 +21,7 @@ locals {
     use_sdn       = true
   }
 
-  # By the name of a node: more of it, or a device. A GPU is named by a resource mapping of the Proxmox cluster.
+  # Sizing and device overrides by node name. A GPU is identified by a resource mapping of the Proxmox cluster.
   node_overrides = {
     "${local.cluster_name}wk01" = {
       cores           = 8
@@ -30,7 +30,7 @@ locals {
     }
   }
 
-  # Images of this cluster's own instead of the shared ones: installer_image, iso_file_id, talos_version,
-  # kubernetes_version. With an image, name both versions. Empty: what artifacts/ has built.
+  # Overrides of the shared artifacts: installer_image, iso_file_id, talos_version, kubernetes_version. An image override
+  # requires both versions. If empty, the cluster uses the images that artifacts/ built.
   artifact_overrides = {}
 }

@@ -1,4 +1,4 @@
-# Cluster 102, luna: staging. All addresses follow from cluster_id.
+# Cluster 102, luna: staging. All addresses are derived from cluster_id.
 locals {
   cluster_name  = "luna"
   cluster_id    = 102
@@ -8,7 +8,7 @@ locals {
   proxmox_nodes   = ["pve01", "pve02", "pve03"]
   storage_default = "rbd-vm"
 
-  # For people and scripts that talk to a node itself; no unit reads them.
+  # For operators and scripts that connect to a Proxmox node directly. No unit reads this list.
   proxmox_hostnames = ["pve01.sulibot.com", "pve02.sulibot.com", "pve03.sulibot.com"]
 
   network = {
@@ -21,10 +21,10 @@ locals {
     use_sdn       = true
   }
 
-  # By the name of a node: more of it, or a device.
+  # Sizing and device overrides by node name.
   node_overrides = {}
 
-  # Images of this cluster's own instead of the shared ones: installer_image, iso_file_id, talos_version,
-  # kubernetes_version. With an image, name both versions. Empty: what artifacts/ has built.
+  # Overrides of the shared artifacts: installer_image, iso_file_id, talos_version, kubernetes_version. An image override
+  # requires both versions. If empty, the cluster uses the images that artifacts/ built.
   artifact_overrides = {}
 }

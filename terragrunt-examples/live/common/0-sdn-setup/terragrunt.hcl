@@ -1,5 +1,5 @@
-# VNets: vnet100, and one for each cluster. The provider of this version cannot make them: the output `commands` says how
-# to, once, by hand.
+# VNets: vnet100, and one per cluster. The pinned Proxmox provider cannot create them, so run the commands in the `commands`
+# output once, manually.
 include "root" {
   path = find_in_parent_folders("root.hcl")
 }

@@ -1,4 +1,4 @@
-# Brings Kubernetes up on the machines of a cluster.
+# Bootstraps Kubernetes on a cluster's VMs.
 
 locals {
   live     = dirname(find_in_parent_folders("root.hcl"))
@@ -7,7 +7,7 @@ locals {
   cluster  = merge(local.clusters.defaults, read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals)
   refusal  = lookup(local.clusters.refusal_of, basename(dirname(find_in_parent_folders("cluster.hcl"))), "")
 
-  # Names as they will be, so that a plan before the machines says what there will be.
+  # The mocks use the real node names, so that a plan is accurate before the VMs exist.
   mock_nodes = merge(
     { for i in range(local.cluster.controlplanes) : format("%scp%02d", local.cluster.cluster_name, i + 1) => { role = "controlplane", address = "mock-address" } },
     { for i in range(local.cluster.workers) : format("%swk%02d", local.cluster.cluster_name, i + 1) => { role = "worker", address = "mock-address" } },

@@ -1,4 +1,4 @@
-# Machines of a cluster. Everything that differs between clusters stands in their cluster.hcl.
+# The VMs of a cluster. Per-cluster settings are in cluster.hcl.
 
 locals {
   live     = dirname(find_in_parent_folders("root.hcl"))
@@ -9,7 +9,7 @@ locals {
   cluster  = merge(local.clusters.defaults, read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals)
   refusal  = lookup(local.clusters.refusal_of, basename(dirname(find_in_parent_folders("cluster.hcl"))), "")
 
-  # Absent, empty and null all mean the shared artifact.
+  # Unset, empty and null all select the shared artifact.
   given     = { for key, value in try(merge({}, local.cluster.artifact_overrides), {}) : key => value if value != null }
   overrides = merge({ installer_image = null, iso_file_id = null, talos_version = null, kubernetes_version = null }, local.given)
 
@@ -37,7 +37,7 @@ terraform {
     commands = ["destroy"]
     execute = [
       "sh", "-c", "\"$TG_CTX_TF_PATH\" state list 2>/dev/null | grep -q ^proxmox_virtual_environment_vm || exit 0; echo \"$0\" >&2; exit 1",
-      "The machines of ${local.cluster.cluster_name} are protected. To destroy them, and etcd with them, set TALOS_PROTECTED=false and run this again.",
+      "The VMs of ${local.cluster.cluster_name} are protected. To destroy them, including their etcd data, set TALOS_PROTECTED=false and run the command again.",
     ]
     if = get_env("TALOS_PROTECTED", "true") == "true"
   }
@@ -57,7 +57,8 @@ generate "provider" {
 dependency "registry" {
   config_path = "${get_terragrunt_dir()}/../../../artifacts/registry"
 
-  # Without it the registry need not even exist. Its outputs are then the mocks, also in an apply: nothing below takes them.
+  # When disabled, the registry unit need not exist. Its outputs are then the mocks, even in an apply, but no input uses
+  # them.
   enabled = local.uses_shared_iso
 
   mock_outputs = {
@@ -81,16 +82,16 @@ inputs = {
   node_overrides  = local.cluster.node_overrides
   gua_prefix      = lookup(local.prefixes, tostring(local.cluster.cluster_id), null)
 
-  # A machine boots the file of its own Proxmox node; on shared storage all are the same.
+  # Each VM boots the file on its own Proxmox node. On shared storage, all nodes use the same file.
   talos_image_file_ids = {
     for node in local.cluster.proxmox_nodes : node => local.uses_shared_iso ? lookup(dependency.registry.outputs.talos_image_file_ids, node, null) : local.overrides.iso_file_id
   }
 
-  # With an image of its own, a cluster names both versions: the module refuses an override that does not.
+  # A cluster that overrides an image must set both versions. The module rejects an override without them.
   talos_version      = local.overrides.talos_version != null ? local.overrides.talos_version : local.uses_shared_iso ? dependency.registry.outputs.talos_version : null
   kubernetes_version = local.overrides.kubernetes_version != null ? local.overrides.kubernetes_version : local.uses_shared_iso ? dependency.registry.outputs.kubernetes_version : null
 
   artifact_overrides = local.given
-  # What was built counts, and not what versions.hcl wants by now.
+  # Use the version that was built, which may differ from the current versions.hcl.
   shared_talos_version = local.uses_shared_iso ? dependency.registry.outputs.talos_version : null
 }

@@ -1,4 +1,4 @@
-# Machine configurations of a cluster. Everything that differs between clusters stands in their cluster.hcl.
+# The machine configurations of a cluster. Per-cluster settings are in cluster.hcl.
 
 locals {
   live      = dirname(find_in_parent_folders("root.hcl"))
@@ -10,7 +10,7 @@ locals {
   cluster   = merge(local.clusters.defaults, read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals)
   refusal   = lookup(local.clusters.refusal_of, basename(dirname(find_in_parent_folders("cluster.hcl"))), "")
 
-  # Absent, empty and null all mean the shared artifact.
+  # Unset, empty and null all select the shared artifact.
   given     = { for key, value in try(merge({}, local.cluster.artifact_overrides), {}) : key => value if value != null }
   overrides = merge({ installer_image = null, iso_file_id = null, talos_version = null, kubernetes_version = null }, local.given)
 
@@ -28,7 +28,7 @@ terraform {
   }
 }
 
-# The machines first. Nothing of theirs is needed: all addresses follow from the cluster's number.
+# Ordering only. No output of compute is needed, because all addresses are derived from the cluster ID.
 dependencies {
   paths = ["../compute"]
 }
@@ -78,7 +78,7 @@ inputs = {
   kubernetes_version      = local.overrides.kubernetes_version != null ? local.overrides.kubernetes_version : local.uses_shared_iso ? dependency.registry.outputs.kubernetes_version : null
 
   artifact_overrides = local.given
-  # What was built counts, and not what versions.hcl wants by now.
+  # Use the version that was built, which may differ from the current versions.hcl.
   shared_talos_version = local.uses_shared_installer ? dependency.images.outputs.talos_version : null
 
   frr = local.schematic.has_frr && local.cluster.network.use_sdn

@@ -1,5 +1,4 @@
-# An etcd cluster under the shared CA. What differs between clusters stands in their cluster.hcl, by the names of the
-# module's variables.
+# An etcd cluster that uses the shared CA. Per-cluster settings are in cluster.hcl, named like the module's variables.
 
 locals {
   live    = dirname(find_in_parent_folders("root.hcl"))
@@ -7,13 +6,13 @@ locals {
   name    = basename(get_terragrunt_dir())
   command = get_terraform_command()
 
-  # Ports that other clusters want on the same hosts.
+  # Ports that other units use on the same hosts.
   shared     = { for other, places in local.etcd.listens : other => setintersection(places, local.etcd.listens[local.name]) if other != local.name }
   ports      = { for other, places in local.shared : other => distinct([for place in places : reverse(split(":", place))[0]]) }
-  collisions = [for other, ports in local.ports : "etcd/${other} wants port ${join(" and ", ports)} on the same hosts" if length(ports) > 0]
+  collisions = [for other, ports in local.ports : "etcd/${other} also uses port ${join(" and ", ports)} on the same hosts" if length(ports) > 0]
 
-  # An apply waits for a CA that is still to be made. One that is there is not waited for: clusters are mended whatever is
-  # wrong with it.
+  # An apply waits for the CA's unit only if the CA does not exist yet, so that a failing CA never blocks the repair of a
+  # cluster.
   find_ca = ["sh", "-c", "terragrunt output -json issuer --working-dir \"$0\" 2>/dev/null || true", "${local.live}/etcd/ca"]
   has_ca  = local.command == "apply" && run_cmd(concat(["--terragrunt-quiet", "--terragrunt-global-cache"], local.find_ca)...) != ""
   follows = local.command == "apply" && local.name != local.etcd.first
@@ -22,18 +21,18 @@ locals {
 terraform {
   source = "${local.live}/../modules//etcd-cluster"
 
-  # Only a cluster that is not made yet: its hosts refuse what others have there, and know nothing of others that are not made.
+  # Checks new clusters only. Hosts reject ports that are in use, but cannot detect a conflict with another new cluster.
   before_hook "collision" {
     commands = ["plan", "apply"]
     execute = [
       "sh", "-c", "\"$TG_CTX_TF_PATH\" output -json endpoints >/dev/null 2>&1 || { echo \"$0\" >&2; exit 1; }",
-      "${join("; ", local.collisions)}: give etcd/${local.name} other ports in its cluster.hcl.",
+      "${join("; ", local.collisions)}. Set different ports in etcd/${local.name}/cluster.hcl.",
     ]
     if = length(local.collisions) > 0
   }
 }
 
-# Plans wait for nobody.
+# A plan does not wait for other units.
 dependencies {
   paths = concat(
     local.command == "plan" || local.has_ca ? [] : ["../ca"],

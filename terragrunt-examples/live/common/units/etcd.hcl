@@ -1,4 +1,4 @@
-# What all units of etcd have in common, the CA and the clusters.
+# Settings that the CA's unit and the etcd cluster units share.
 
 locals {
   live = dirname(find_in_parent_folders("root.hcl"))

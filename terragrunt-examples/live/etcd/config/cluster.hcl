@@ -1,4 +1,4 @@
-# Settings of our own services: few writes, quick elections.
+# Configuration data of in-house services: few writes, fast elections.
 locals {
   etcd_version          = "3.7.3"
   client_port           = 2579

@@ -1,4 +1,4 @@
-# Events of Kubernetes, which are many and worth little.
+# Kubernetes events: high volume, low value.
 locals {
   etcd_version              = "3.6.16"
   client_port               = 2479

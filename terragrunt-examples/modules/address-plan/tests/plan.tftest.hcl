@@ -85,7 +85,7 @@ run "nothing_is_given_out_twice" {
   }
   assert {
     condition     = !contains([for node in output.nodes : node.public_ipv6], output.network.control_plane_vip)
-    error_message = "a node has the address of the control plane"
+    error_message = "a node uses the control plane VIP"
   }
 }
 

@@ -13,7 +13,7 @@ run "a_ca_is_protected_by_itself" {
   }
   assert {
     condition     = etcd_step_ca.this.deletion_protection
-    error_message = "a CA is not lost by a mistake"
+    error_message = "deletion protection must be enabled by default"
   }
 }
 

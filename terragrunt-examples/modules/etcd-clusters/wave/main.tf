@@ -1,23 +1,23 @@
-# Clusters that are worked on side by side. One that fails does not stop the others.
+# Clusters that are applied in parallel. A failure in one does not stop the others.
 variable "clusters" {
-  description = "Settings of the module etcd-cluster, by the name of each cluster."
+  description = "Settings of the etcd-cluster module, by cluster name."
   type        = any
 }
 
 variable "issuer" {
-  description = "The CA of all of them."
+  description = "The CA that issues the certificates of all clusters."
   type        = any
 }
 
 variable "issuer_password" {
-  description = "Password of the provisioner of a CA that others run."
+  description = "Provisioner password, if the issuer is an externally managed step-ca."
   type        = string
   default     = null
   ephemeral   = true
 }
 
 variable "restore_identity" {
-  description = "What opens the backup that restore names."
+  description = "The age private key that decrypts the backup selected by restore."
   type        = string
   default     = null
   ephemeral   = true
@@ -70,6 +70,6 @@ module "cluster" {
 }
 
 output "clusters" {
-  description = "Outputs of each cluster, by its name."
+  description = "Outputs of the etcd-cluster module, by cluster name."
   value       = module.cluster
 }

@@ -4,7 +4,7 @@ run "real_values_need_nothing" {
   }
   assert {
     condition     = length(terraform_data.mock) == 0
-    error_message = "nothing is made for real values"
+    error_message = "real values must create no resource"
   }
 }
 
@@ -15,7 +15,7 @@ run "mocks_may_be_planned" {
   }
   assert {
     condition     = length(terraform_data.mock) == 1
-    error_message = "a plan with mocks shows it"
+    error_message = "a plan with mocks must include the guard resource"
   }
 }
 

@@ -12,11 +12,11 @@ run "each_cluster_has_a_group_of_its_own" {
   }
   assert {
     condition     = proxmox_virtual_environment_cluster_firewall_security_group.cluster["101"].rule[0].source == "+talos-101"
-    error_message = "nodes of 101 reach each other, and those of 102 do not reach them"
+    error_message = "the group of cluster 101 must allow its own nodes, not those of cluster 102"
   }
   assert {
     condition     = length(proxmox_virtual_environment_cluster_firewall.this) == 0
-    error_message = "the firewall of the Proxmox cluster is somebody else's until it is asked for"
+    error_message = "the firewall of the Proxmox cluster must stay unmanaged unless enabled is true"
   }
 }
 

@@ -15,11 +15,11 @@ variables {
 run "every_node_is_configured_and_one_begins" {
   assert {
     condition     = [for name, apply in talos_machine_configuration_apply.node : apply.node] == ["fd00:101::11", "fd00:101::12", "fd00:101::21"]
-    error_message = "each node at its own address"
+    error_message = "each node must be configured at its own address"
   }
   assert {
     condition     = talos_machine_bootstrap.this.node == "fd00:101::11" && output.first_control_plane == "solcp01"
-    error_message = "the first control plane begins"
+    error_message = "the first control plane node must be bootstrapped"
   }
   assert {
     condition     = strcontains(output.cilium_command, " --version 1.18.4 ")

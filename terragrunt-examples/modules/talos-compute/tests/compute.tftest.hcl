@@ -65,11 +65,11 @@ run "six_machines_with_addresses_of_the_plan" {
   }
   assert {
     condition     = alltrue([for vm in proxmox_virtual_environment_vm.node : !vm.reboot_after_update])
-    error_message = "more memory would restart all control planes at once"
+    error_message = "a change must not restart all control plane nodes at once"
   }
   assert {
     condition     = output.talos_version == "v1.11.5" && output.kubernetes_version == "1.31.4"
-    error_message = "versions in their one spelling: ${output.talos_version} ${output.kubernetes_version}"
+    error_message = "versions must be normalized: ${output.talos_version} ${output.kubernetes_version}"
   }
 }
 
@@ -94,7 +94,7 @@ run "a_new_image_changes_no_machine_that_runs" {
   }
   assert {
     condition     = alltrue([for vm in proxmox_virtual_environment_vm.node : vm.cdrom[0].file_id != "resources:iso/newer.iso"])
-    error_message = "machines that run keep the image of their first boot"
+    error_message = "existing VMs must keep the image of their first boot"
   }
 }
 

@@ -1,4 +1,4 @@
-# The real provider: it works without a network.
+# Uses the real provider, which needs no network access.
 
 variables {
   cluster_id           = 101
@@ -17,7 +17,7 @@ variables {
 run "the_installer_and_the_addresses_are_those_of_the_plan" {
   assert {
     condition     = yamldecode(output.machine_configurations["solcp01"]).machine.install.image == "ghcr.io/sulibot/talos-frr-installer:v1.11.5"
-    error_message = "the installer of the artifacts"
+    error_message = "the configuration must use installer_image"
   }
   assert {
     condition = yamldecode(output.machine_configurations["solcp01"]).machine.network.interfaces[0].addresses == [
@@ -27,25 +27,25 @@ run "the_installer_and_the_addresses_are_those_of_the_plan" {
   }
   assert {
     condition     = yamldecode(output.machine_configurations["solcp01"]).machine.network.interfaces[0].vip.ip == "fd00:101::10"
-    error_message = "control planes share an address"
+    error_message = "control plane nodes must have the VIP"
   }
   assert {
     condition     = !can(yamldecode(output.machine_configurations["solwk01"]).machine.network.interfaces[0].vip)
-    error_message = "workers do not"
+    error_message = "workers must not have the VIP"
   }
   assert {
     condition     = yamldecode(output.machine_configurations["solwk01"]).machine.kubelet.image == "ghcr.io/siderolabs/kubelet:v1.31.4"
-    error_message = "the version of Kubernetes, whatever its spelling"
+    error_message = "the Kubernetes version must be normalized"
   }
   assert {
     condition     = length(regexall("kind: ExtensionServiceConfig", output.machine_configurations["solcp01"])) == 0
-    error_message = "FRR is not asked for"
+    error_message = "FRR must be disabled by default"
   }
   assert {
     condition = [for route in yamldecode(output.machine_configurations["solwk01"]).machine.network.interfaces[0].routes : "${route.network} ${route.gateway} ${try(route.metric, 0)}"] == [
       "::/0 fd00:101::1 0", "0.0.0.0/0 10.0.101.1 0",
     ]
-    error_message = "without BGP, the gateways of the public network are the ways out"
+    error_message = "without BGP, the default routes must use the gateways of the public network"
   }
 }
 
@@ -66,7 +66,7 @@ run "the_upgrade_goes_node_by_node_and_kubernetes_comes_last" {
   }
 }
 
-# A plan that made new secrets would not know them, and the condition would be unknown, which fails.
+# If the plan regenerated the secrets, they would be unknown, and an unknown condition fails.
 run "an_older_version_keeps_the_secrets" {
   command = plan
   variables {
@@ -76,7 +76,7 @@ run "an_older_version_keeps_the_secrets" {
   }
   assert {
     condition     = length(talos_machine_secrets.this.client_configuration.ca_certificate) > 0
-    error_message = "pinning an older version must not make a new cluster"
+    error_message = "pinning an older version must not regenerate the secrets"
   }
 }
 
@@ -102,7 +102,7 @@ run "frr_is_told_to_learn_the_way_out_and_nothing_else" {
     ]
     error_message = "the file that the extension reads"
   }
-  # Unnumbered: the neighbour is whoever answers on the interface, the anycast gateway.
+  # Unnumbered BGP: the neighbor is the peer on the interface, which is the anycast gateway.
   assert {
     condition = alltrue([
       for line in [
@@ -113,7 +113,7 @@ run "frr_is_told_to_learn_the_way_out_and_nothing_else" {
         " bgp router-id 10.0.101.21",
       ] : contains(split("\n", yamldecode(split("\n---\n", output.machine_configurations["solwk01"])[1]).configFiles[0].content), line)
     ])
-    error_message = "one neighbour, whoever answers on the mesh interface"
+    error_message = "the only neighbor must be the peer on the mesh interface"
   }
   assert {
     condition = alltrue([
@@ -128,10 +128,10 @@ run "frr_is_told_to_learn_the_way_out_and_nothing_else" {
     ])
     error_message = "both default routes are learned"
   }
-  # In both families: in come the default routes, out goes the loopback alone, and of IPv4 nothing.
+  # In both address families, only default routes are accepted. Only the IPv6 loopback is advertised.
   assert {
     condition     = length(regexall("neighbor enp6s19 route-map defaults in\n", yamldecode(split("\n---\n", output.machine_configurations["solwk01"])[1]).configFiles[0].content)) == 2
-    error_message = "nothing but default routes comes in"
+    error_message = "only default routes must be accepted"
   }
   assert {
     condition = alltrue([
@@ -142,23 +142,23 @@ run "frr_is_told_to_learn_the_way_out_and_nothing_else" {
         "  neighbor enp6s19 route-map own out",
       ] : contains(split("\n", yamldecode(split("\n---\n", output.machine_configurations["solwk01"])[1]).configFiles[0].content), line)
     ])
-    error_message = "nothing but the loopback goes out"
+    error_message = "only the loopback must be advertised"
   }
-  # What was learned is nearer than what stands in the configuration: its distance is the first byte, 200.
+  # Learned routes take precedence over the static routes, whose distance (the high byte of the metric) is 200.
   assert {
     condition = [for route in yamldecode(split("\n---\n", output.machine_configurations["solwk01"])[0]).machine.network.interfaces[0].routes : "${route.network} ${route.gateway} ${route.metric}"] == [
       "::/0 fd00:101::1 3355443200", "0.0.0.0/0 10.0.101.1 3355443200",
     ]
-    error_message = "the gateways of the public network are what remains while no route was learned"
+    error_message = "the gateways of the public network must be the fallback routes"
   }
-  # Nodes are known by the loopback that BGP carries.
+  # Nodes are addressed by the loopback that BGP advertises.
   assert {
     condition     = yamldecode(split("\n---\n", output.machine_configurations["solcp01"])[0]).cluster.etcd.advertisedSubnets == ["fd00:255:101::/64"]
-    error_message = "etcd is reached by the loopback"
+    error_message = "etcd must advertise the loopback address"
   }
   assert {
     condition     = yamldecode(split("\n---\n", output.machine_configurations["solwk01"])[0]).machine.kubelet.nodeIP.validSubnets == ["fd00:255:101::/64"]
-    error_message = "the kubelet is reached by the loopback"
+    error_message = "the kubelet must use the loopback address"
   }
 }
 

@@ -22,7 +22,7 @@ run "a_factory_is_given_names_in_their_order" {
   }
   assert {
     condition     = talos_artifact.this.extension_images == null && talos_artifact.this.file_name == null
-    error_message = "the factory has images and names of its own"
+    error_message = "factory mode must not set imager attributes"
   }
 }
 
@@ -45,7 +45,7 @@ run "the_imager_is_given_images_and_names" {
   }
   assert {
     condition     = talos_artifact.this.extensions == null
-    error_message = "names are for a factory"
+    error_message = "imager mode must not set extension names"
   }
   assert {
     condition     = talos_artifact.this.file_name == "talos-frr-v1.11.5-nocloud-amd64.iso"

@@ -30,7 +30,7 @@ run "every_node_sees_the_image" {
   }
   assert {
     condition     = talos_artifact_copy.proxmox.keep_previous
-    error_message = "machines go on naming the image of their first boot"
+    error_message = "previous images must be kept, because VMs still refer to them"
   }
   assert {
     condition     = keys(output.talos_image_file_ids) == tolist(["pve01", "pve02"])
