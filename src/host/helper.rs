@@ -71,7 +71,7 @@ pub enum Error {
         source: Arc<io::Error>,
     },
     /// The file is not a binary for a supported architecture.
-    #[error("{} is no 64-bit program for x86_64 or aarch64", .0.display())]
+    #[error("{} is not a 64-bit binary for x86_64 or aarch64", .0.display())]
     NotAProgram(PathBuf),
 }
 

@@ -34,9 +34,9 @@ pub(crate) const CACHE: &str = "/opt/etcd-node/cache";
 /// One line without single quotes, exclamation marks and backslashes, so that sh, bash, zsh, dash,
 /// csh and fish hand it to `sh -c` as it is. Arguments: nonce, cache directory, how far the file in
 /// the cache is trusted ([`Trust`]), then for each architecture of [`Architecture::ALL`] the hash of
-/// its helper or a dash. `cat` could not detect the end of the binary, so a line with its size precedes it and `head
-/// -c` reads that many bytes. The file is flushed before it is renamed, so that it is complete or absent after a
-/// power failure.
+/// its helper or a dash. `cat` could not detect the end of the binary, so `head -c` reads as many bytes as the
+/// preceding line specifies. The file is flushed before it is renamed, so that it is complete or absent after a power
+/// failure.
 const SCRIPT: &str = concat!(
     r#"umask 022; k=$1; c=$2; m=$(uname -m) || exit 126; h=-; "#,
     r#"case $m in x86_64) h=$4;; aarch64) h=$5;; esac; "#,
@@ -157,7 +157,7 @@ impl Launch<'_> {
                         match line {
                             Line::Ready { version } => {
                                 let first = Bytes::from(std::mem::take(&mut heard.pending));
-                                debug!(host = self.host, version, "the helper serves");
+                                debug!(host = self.host, version, "the helper is ready");
                                 let (pipe, watch) = Pipe::new(first, heard.errors, read, write);
                                 return Ok(Launched {
                                     pipe,
@@ -247,7 +247,7 @@ impl Launch<'_> {
                 write
                     .data_bytes(line)
                     .await
-                    .map_err(|_| self.cut("giving sudo the password"))
+                    .map_err(|_| self.cut("sending the sudo password"))
             }
             _ => Err(self.refused(Refusal::SudoPasswordWrong, heard.shown(self))),
         }

@@ -78,7 +78,7 @@ impl EtcdProvider {
         }
     }
 
-    /// The same, reaching hosts otherwise than by SSH: tests run it against models of hosts.
+    /// A provider that reaches hosts without SSH, so that tests can run it against simulated hosts.
     pub fn over(dial: Arc<dyn Dial>) -> Self {
         Self {
             dial: Some(dial),
@@ -98,7 +98,7 @@ impl EtcdProvider {
         let helpers = helper::source().unwrap_or_else(|error| {
             diagnostics.error(
                 "The helper for hosts cannot be read",
-                format!("{error}. Hint: see that ETCD_NODE_PATH names the etcd-node program."),
+                format!("{error}. Hint: check that ETCD_NODE_PATH points to the etcd-node binary."),
             );
             host::HelperSource::default()
         });
@@ -160,7 +160,7 @@ fn read_delivery(config: &Value, diagnostics: &mut Diagnostics) -> Delivery {
     })
 }
 
-/// What the archives must be that are installed.
+/// Reads the checksums that installed archives must match.
 pub(crate) fn read_archives(config: &Value, diagnostics: &mut Diagnostics) -> Archives {
     let path = of_download(config, "sha256sums", "ETCD_DOWNLOAD_SHA256SUMS");
     let Some(path) = path.as_deref().map(ssh::at_home) else {
@@ -335,7 +335,7 @@ impl Provider for EtcdProvider {
     }
 
     fn stop(&self) {
-        // Calls under way go on to the next safe point; only new connections are refused.
+        // Calls in progress continue to the next safe point; only new connections are refused.
         if let Setup::Ready(context) = self.shared.get() {
             context.stop.send_replace(true);
             context.pool.stop();

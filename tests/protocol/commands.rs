@@ -173,8 +173,8 @@ async fn mirror_writes_a_directory_that_works_as_a_download_mirror() -> Outcome 
         }
     }
     for (words, exit, expected) in [
-        (["three", "new"], 1, "new is no version of etcd"),
-        (["3.6", "3.5"], 1, "name the directory to fill"),
+        (["three", "new"], 1, "new is not an etcd version"),
+        (["3.6", "3.5"], 1, "specify the mirror directory"),
         (["three", "--all"], 64, "unexpected argument '--all'"),
         (["three", "--help"], 0, "<DIRECTORY> [VERSION]..."),
     ] {

@@ -47,7 +47,7 @@ pub(super) fn command(program: &str) -> std::process::Command {
     command
 }
 
-/// Runs a program that must succeed.
+/// Runs a command that must succeed.
 pub(super) fn run(program: &str, arguments: &[&str]) {
     let status = command(program).args(arguments).status();
     let status = status.unwrap_or_else(|error| panic!("{program} is needed: {error}"));

@@ -42,9 +42,7 @@ fn helper_path() -> PathBuf {
 }
 
 fn helpers() -> HelperSource {
-    HelperSource::new(vec![
-        Helper::read(&helper_path()).expect("a helper program"),
-    ])
+    HelperSource::new(vec![Helper::read(&helper_path()).expect("a helper binary")])
 }
 
 fn up(name: &str, hosts: Vec<HostSpec>) -> Lab {

@@ -334,7 +334,7 @@ pub(crate) fn stop(observed: &mut Observed, node: &str) {
     silence(observed, node);
 }
 
-/// The member runs and does not answer.
+/// The member is running but unresponsive.
 pub(crate) fn silence(observed: &mut Observed, node: &str) {
     host_mut(observed, node).etcd = Some(EtcdFact {
         error: "connection refused".to_owned(),

@@ -74,7 +74,7 @@ impl Archives {
             listed(checksums, &file).map(|sha256| Wanted { sha256, origin })
         };
         from(self.own.as_ref()?, "download.sha256sums")
-            .or_else(|| from(PUBLISHED, "the table of this provider"))
+            .or_else(|| from(PUBLISHED, "the provider's checksum table"))
     }
 }
 
@@ -197,7 +197,7 @@ mod tests {
         );
         assert_eq!(
             checksum(trusting("")),
-            Some((NEWEST.to_owned(), "the table of this provider"))
+            Some((NEWEST.to_owned(), "the provider's checksum table"))
         );
         assert_eq!(
             checksum(Archives::default()),

@@ -19,9 +19,9 @@ const PLUGINS: &str = ".terraform.d/plugins";
 /// Why it could not be installed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
-    #[error("HOME is not set, so the directory of your plugins is not known")]
+    #[error("cannot locate the plugin directory: HOME is not set")]
     NoHome,
-    #[error("{} cannot be written. It is where your tofu and terraform look: make it yours", path.display())]
+    #[error("cannot write {}. Check the owner and permissions of the plugin directory", path.display())]
     File { path: PathBuf, source: io::Error },
 }
 
@@ -37,14 +37,14 @@ pub(super) fn run() -> Result<String, Error> {
     let plugins = plugins.display();
     let hidden = restricting(&home).map_or_else(String::new, |file| {
         format!(
-            "\n{} says where providers come from. Add to its block `provider_installation`:\n\n  \
+            "\n{} configures provider installation. Add this to its `provider_installation` block:\n\n  \
              filesystem_mirror {{\n    path = \"{plugins}\"\n  }}\n",
             file.display()
         )
     });
     Ok(format!(
         "terraform-provider-etcd {VERSION} is installed for OpenTofu and Terraform, in {plugins}.\n\n\
-         Name it in your configuration, then run `tofu init` or `terraform init`:\n\n\
+         Add it to your configuration, then run `tofu init` or `terraform init`:\n\n\
          terraform {{\n  required_providers {{\n    etcd = {{\n      source  = \"{SOURCE}\"\n      \
          version = \"{VERSION}\"\n    }}\n  }}\n}}\n{hidden}"
     ))

@@ -22,9 +22,9 @@ use crate::{
 /// Why the mirror could not be populated.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
-    #[error("name the directory to fill: terraform-provider-etcd mirror DIRECTORY [VERSION...]")]
+    #[error("specify the mirror directory: terraform-provider-etcd mirror DIRECTORY [VERSION...]")]
     NoDirectory,
-    #[error("{0} is no version of etcd such as 3.5.35")]
+    #[error("{0} is not an etcd version such as 3.5.35")]
     Version(String),
     #[error("{0}")]
     Checksums(String),
@@ -88,7 +88,7 @@ pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
         lines.push(line);
     }
     Ok(format!(
-        "{}\nCopy {} to where the provider runs, and name it there:\n\nprovider \"etcd\" {{\n  download {{\n    \
+        "{}\nCopy {} to the machine that runs the provider, and configure it as the mirror:\n\nprovider \"etcd\" {{\n  download {{\n    \
          mirror = \"{}\"\n  }}\n}}\n",
         lines.concat(),
         directory.display(),

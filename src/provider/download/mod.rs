@@ -108,7 +108,7 @@ pub(crate) enum Error {
         source: std::io::Error,
     },
     /// The cache directory cannot be determined.
-    #[error("no directory for archives is known: neither XDG_CACHE_HOME nor HOME is set")]
+    #[error("cannot locate the archive cache: neither XDG_CACHE_HOME nor HOME is set")]
     NoCache,
 }
 

@@ -35,13 +35,13 @@ impl Retries {
         let Some(pause) = self.0.next() else {
             return Err(error);
         };
-        warn!(%error, pause_ms = pause.as_millis(), "fetching is tried again");
+        warn!(%error, pause_ms = pause.as_millis(), "retrying the download");
         sleep(*pause).await;
         Ok(())
     }
 }
 
-/// A timeout is not retried, because it has already taken long enough.
+/// Connection failures and timeouts are not retried, because waiting for them has already taken long enough.
 fn is_transient(error: &Error) -> bool {
     match error {
         Error::Fetch { source, .. } => !source.is_connect() && !source.is_timeout(),

@@ -72,7 +72,7 @@ pub(super) async fn ask(target: &Target<Desired>, stage: Stage, view: &mut View)
 const LIMIT: Duration = Duration::from_secs(20);
 
 /// Adds the processes of members that are about to converge, which a refresh does not store. The apply checks a host again
-/// that does not answer now.
+/// that is currently unresponsive.
 async fn add_processes(hosts: &Hosts, view: &mut View) {
     if !view.desired.converges() {
         return;

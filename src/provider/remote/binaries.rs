@@ -104,8 +104,8 @@ impl<'a> Route<'a> {
     ) -> Result<Self, HostError> {
         let architecture =
             Architecture::from_machine(installation.machine).ok_or_else(|| HostError::Refused {
-                why: format!("there are no programs for {}", installation.machine),
-                hint: "use hosts of x86_64 or aarch64.".to_owned(),
+                why: format!("no binaries are available for {}", installation.machine),
+                hint: "use x86_64 or aarch64 hosts.".to_owned(),
             })?;
         let release = Release {
             program: installation.program,

@@ -129,7 +129,7 @@ async fn reports_two_factor_authentication() {
     let error = with_password(&server, "human@pve", "secret")
         .nodes()
         .await
-        .expect_err("a program has none");
+        .expect_err("the provider has no second factor");
     assert!(
         matches!(error.kind(), Kind::SecondFactor),
         "{}",

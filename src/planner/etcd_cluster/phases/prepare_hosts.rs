@@ -147,7 +147,7 @@ fn defers_certificates(state: &ClusterState<'_>, findings: &Findings<'_>, key: &
 }
 
 /// Whether files are written only right before the restart that tests them. An option that etcd rejects must stop one
-/// member, and not lie in wait for the next crash of another.
+/// member, rather than break another one at its next restart.
 fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey) -> bool {
     let (desired, observed) = (state.desired, &*state.observed);
     if restart_all::is_needed(state) {

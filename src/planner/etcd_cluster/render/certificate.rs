@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_foreign_or_malformed_scoped_names() {
+    fn rejects_unrelated_or_malformed_scoped_names() {
         for name in [
             "0123456789abcdef.b.client.etcd.internal",
             "*.k8s.client.etcd.internal",

@@ -71,7 +71,7 @@ pub(crate) fn outnumbered(desired: &Desired, observed: &Observed) -> Option<Stri
 /// A minority serves, and nodes outside its member list have data. That is the state after a manual `force-new-cluster` or
 /// snapshot restore on one member, and the other side may have newer writes even if none of its members responds.
 ///
-/// `force-new-cluster` keeps the cluster ID, and revisions of two histories cannot be compared, so only the member list tells.
+/// `force-new-cluster` keeps the cluster ID, and revisions of two histories cannot be compared, so only the member list reveals it.
 pub(crate) fn excluded_majority(desired: &Desired, observed: &Observed) -> Option<String> {
     let serving = desired.nodes.keys().find(|key| observed.is_healthy(key))?;
     let voters = observed

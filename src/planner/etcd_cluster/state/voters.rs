@@ -125,7 +125,7 @@ impl Voters {
     }
 }
 
-/// Whether the host of a node did not answer.
+/// Whether the host of a node was unreachable.
 pub(crate) fn is_unreachable(observed: &Observed, key: &NodeKey) -> bool {
     matches!(observed.hosts.get(key), Some(Fact::Unknown(_)))
 }

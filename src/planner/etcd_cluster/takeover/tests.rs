@@ -759,7 +759,7 @@ fn missing_certificate_copy_is_renewed_before_members_converge() {
     let next = wanted(3);
     silence(&mut observed, "2");
     assert_ne!(converge_errors(&before, &next, &observed), "");
-    // With its copies in place, a member that does not answer blocks the apply.
+    // With its copies in place, an unresponsive member blocks the apply.
     let blocked = plan(&next, &observed).blocked;
     assert!(
         matches!(blocked[..], [Blocker::CannotAdopt { .. }]),

@@ -365,7 +365,7 @@ mod tests {
         };
         let of = |id| newest(all(), id, "s3://a/k8s/");
         assert_eq!(of("production").expect("its own"), name(20, "production"));
-        let several = of("new").expect_err("a person chooses").to_string();
+        let several = of("new").expect_err("the user must choose").to_string();
         assert!(
             several.contains("backups of 2 clusters") && several.contains("-staging-k8s.db.age"),
             "{several}"

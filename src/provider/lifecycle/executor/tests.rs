@@ -158,7 +158,7 @@ async fn aborts_a_hanging_step_on_timeout_or_interrupt() {
         };
         let asked = async {
             work.began.notified().await;
-            sender.send(true).expect("the run goes on");
+            sender.send(true).expect("the run is in progress");
             pending::<()>().await;
         };
         let error = tokio::select! {

@@ -125,7 +125,7 @@ fn keeps_leftovers_if_a_host_cannot_be_checked() {
     let left = leftovers(&moved, &observed);
     let mut problems = Problems::default();
     check_leftovers(&moved, &left, &BTreeMap::new(), &mut problems);
-    assert!(problems.has_errors(), "nobody was asked");
+    assert!(problems.has_errors(), "no member was queried");
 }
 
 #[test]
