@@ -118,10 +118,13 @@ async fn only_values_computed_at_creation_are_unknown_in_the_plan() -> Outcome {
         for attribute in &life.block.attributes {
             let is_open = attribute.computed && config.get(&attribute.name).is_null();
             let is_left = is_open && planned.get(&attribute.name).is_null();
-            assert!(
-                !is_left,
-                "{}.{} is null for good",
-                life.type_name, attribute.name
+            // Only `trust_on_first_use`, which is off here, gives `host_keys` a value.
+            assert_eq!(
+                is_left,
+                attribute.name == "host_keys",
+                "whether {}.{} is planned as null",
+                life.type_name,
+                attribute.name
             );
         }
     }

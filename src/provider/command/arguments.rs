@@ -4,7 +4,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 
 /// Deploys and operates etcd clusters on your own hosts.
 ///
-/// OpenTofu and Terraform start this binary as a provider. The commands below are for running it directly.
+/// OpenTofu and Terraform start this binary for configurations that list it in `required_providers`. The commands below are for running it directly.
 #[derive(Debug, Parser)]
 #[command(
     name = super::BINARY,

@@ -2,7 +2,7 @@
 
 use tf_plugin::{Attribute, Type};
 
-use crate::config::change_plan::CHANGE_PLAN;
+use crate::config::{change_plan::CHANGE_PLAN, nodes};
 
 /// Where the AWS SDK finds credentials if the configuration has none.
 pub(crate) const AWS_CREDENTIALS: &str = "the default AWS credential chain (environment \
@@ -45,7 +45,13 @@ pub(crate) fn describe_nodes(summary: &str, items: &[&str]) -> String {
         "- `host_key` (string): Expected SSH host key, as a public key or a `SHA256:` \
          fingerprint. If set, `known_hosts` is not consulted.",
     ];
-    [&ssh[..], items].concat().join("\n")
+    let mut lines = vec![[&ssh[..], items].concat().join("\n")];
+    for (name, ty) in nodes::MEMBERS {
+        if !lines[0].contains(&format!("\n- `{name}` (")) {
+            lines.push(format!("- `{name}` ({ty}): Has no effect here. Accepted so that a cluster's `nodes` can be reused."));
+        }
+    }
+    lines.join("\n")
 }
 
 /// The attributes that control a destroy. `delete_data` describes the attribute of that name.

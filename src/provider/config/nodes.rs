@@ -6,7 +6,7 @@ use planner::config::node::NodeConfig;
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 /// Members of a node, with what they hold.
-const MEMBERS: [(&str, &str); 9] = [
+pub(super) const MEMBERS: [(&str, &str); 9] = [
     ("host", "string, required"),
     ("address", "string"),
     ("advertise", "string"),

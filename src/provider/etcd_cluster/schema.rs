@@ -88,7 +88,7 @@ fn nodes_description() -> String {
              name. Default: `host`.",
             "- `advertise` (string): DNS name or IP address that the member advertises to peers \
              and clients. Default: `address`.",
-            "- `server_sans` (list of string): Additional subject alternative names for this \
+            "- `server_sans` (list of strings): Additional subject alternative names for this \
              member's server certificate.",
             "- `machine` (string): Value that changes when the machine is replaced, such as the \
              ID of its VM resource. After a change, the apply waits for the machine to boot and \

@@ -44,7 +44,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
                      server certificate. Required if `host` is a DNS name. Default: `host`.",
                     "- `advertise` (string): DNS name or IP address in this node's URL. Default: \
                      `address`.",
-                    "- `server_sans` (list of string): Additional subject alternative names for \
+                    "- `server_sans` (list of strings): Additional subject alternative names for \
                      step-ca's server certificate.",
                     attributes::MACHINE,
                 ],

@@ -181,13 +181,15 @@ fn finds_inaccessible_binaries_and_directories() {
     let program = format!("{}/etcd", names::programs(&desired(3).spec.version));
     check(
         |observed| file_mut(observed, "2", &program).mode = 0,
-        &expect![[
-            r#"2 (10.0.1.12): /opt/etcd/3.5.35/etcd has mode 0000 and owner root, wanted 0755 and root"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /opt/etcd/3.5.35/etcd has mode 0000 and owner root, expected 0755 and root"
+        ],
     );
     check(
         |observed| file_mut(observed, "2", "/opt/etcd").mode = 0o700,
-        &expect!["2 (10.0.1.12): /opt/etcd has mode 0700 and owner root, wanted 0755 and root"],
+        &expect![
+            "node 2 (10.0.1.12): /opt/etcd has mode 0700 and owner root, expected 0755 and root"
+        ],
     );
     let unlinked = |observed: &mut Observed| {
         let (link, _) = names::link(&desired(3).spec.version);
@@ -197,8 +199,8 @@ fn finds_inaccessible_binaries_and_directories() {
     check(
         unlinked,
         &expect![[r#"
-        2 (10.0.1.12): /opt/bin/etcd-3.5.35 does not lead to /opt/etcd/3.5.35/etcd
-        3 (10.0.1.13): /opt/bin/etcd-3.5.35 is missing"#]],
+            node 2 (10.0.1.12): /opt/bin/etcd-3.5.35 does not lead to /opt/etcd/3.5.35/etcd
+            node 3 (10.0.1.13): /opt/bin/etcd-3.5.35 is missing"#]],
     );
     let shut = |observed: &mut Observed| {
         for path in ["/etc/etcd", "/etc/etcd/ssl", "/var/lib/etcd"] {
@@ -213,10 +215,10 @@ fn finds_inaccessible_binaries_and_directories() {
     check(
         shut,
         &expect![[r#"
-            2 (10.0.1.12): /etc/etcd has mode 0750 and owner root, wanted 0755 and root
-            2 (10.0.1.12): /etc/etcd/ssl has mode 0750 and owner root, wanted 0755 and root
-            2 (10.0.1.12): /opt has mode 0700: services cannot pass it
-            2 (10.0.1.12): /var/lib/etcd has mode 0750 and owner root, wanted 0711 and root"#]],
+            node 2 (10.0.1.12): /etc/etcd has mode 0750 and owner root, expected 0755 and root
+            node 2 (10.0.1.12): /etc/etcd/ssl has mode 0750 and owner root, expected 0755 and root
+            node 2 (10.0.1.12): /opt has mode 0700: services cannot pass it
+            node 2 (10.0.1.12): /var/lib/etcd has mode 0750 and owner root, expected 0711 and root"#]],
     );
     // Facts from older releases do not include directories.
     let older = |observed: &mut Observed| {
@@ -271,9 +273,9 @@ fn finds_missing_host_prerequisites() {
     };
     check(
         opened,
-        &expect![[
-            r#"2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2 has mode 0755 and owner etcd, wanted 0700 and etcd"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2 has mode 0755 and owner etcd, expected 0700 and etcd"
+        ],
     );
     let closed = |observed: &mut Observed| {
         let root = file_mut(observed, "2", "/etc/etcd/ssl/main-root_ca.crt");
@@ -283,14 +285,14 @@ fn finds_missing_host_prerequisites() {
     check(
         closed,
         &expect![[r#"
-        2 (10.0.1.12): /etc/etcd/issuers/main.json has mode 0000 and owner root, wanted 0644 and root
-        2 (10.0.1.12): /etc/etcd/ssl/main-root_ca.crt has mode 0600 and owner nobody, wanted 0644 and root"#]],
+            node 2 (10.0.1.12): /etc/etcd/issuers/main.json has mode 0000 and owner root, expected 0644 and root
+            node 2 (10.0.1.12): /etc/etcd/ssl/main-root_ca.crt has mode 0600 and owner nobody, expected 0644 and root"#]],
     );
     check(
         |observed| host_mut(observed, "2").timer_helper = Some(false),
-        &expect![[
-            r#"2 (10.0.1.12): /opt/etcd-node/current/etcd-node, which renews certificates, is missing or does not start"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /opt/etcd-node/current/etcd-node, which renews certificates, is missing or does not start"
+        ],
     );
     let directory = |observed: &mut Observed| {
         remove("/var/lib/etcd/etcd-k8s-2")(observed);
@@ -300,8 +302,8 @@ fn finds_missing_host_prerequisites() {
     check(
         directory,
         &expect![[r#"
-        2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2/member/wal is missing: its disk is not mounted, or the data is lost
-        2 (10.0.1.12): data directory /var/lib/etcd/etcd-k8s-2 is missing"#]],
+            node 2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2/member/wal is missing: its disk is not mounted, or the data is lost
+            node 2 (10.0.1.12): data directory /var/lib/etcd/etcd-k8s-2 is missing"#]],
     );
 }
 
@@ -372,51 +374,51 @@ fn finds_certificates() {
     );
     check(
         certificate(|fact| fact.key_matches = false),
-        &expect![[
-            r#"2 (10.0.1.12): peer certificate and /etc/etcd/ssl/etcd-k8s-2-peer.key do not belong together"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): peer certificate does not match its key /etc/etcd/ssl/etcd-k8s-2-peer.key"
+        ],
     );
     check(
         certificate(|fact| fact.key_mode = 0o640),
-        &expect![[
-            r#"2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0640 and owner etcd, wanted 0400 and etcd"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0640 and owner etcd, expected 0400 and etcd"
+        ],
     );
     let root = |fact: &mut crate::observation::facts::CertificateFact| {
         "root".clone_into(&mut fact.key_user);
     };
     check(
         certificate(root),
-        &expect![[
-            r#"2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0400 and owner root, wanted 0400 and etcd"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0400 and owner root, expected 0400 and etcd"
+        ],
     );
     check(
         certificate(|fact| fact.key_mode = 0),
-        &expect![[
-            r#"2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0000 and owner etcd, wanted 0400 and etcd"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0000 and owner etcd, expected 0400 and etcd"
+        ],
     );
     let foreign = |fact: &mut crate::observation::facts::CertificateFact| {
         "CN=x is not signed by CN=main Root CA".clone_into(&mut fact.chain_error);
     };
     check(
         certificate(foreign),
-        &expect!["2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt was not issued by main"],
+        &expect!["node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt was not issued by main"],
     );
     check(
         certificate(|fact| fact.mode = 0),
-        &expect![[
-            r#"2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0000 and owner etcd, wanted 0644 and etcd"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0000 and owner etcd, expected 0644 and etcd"
+        ],
     );
     let owned =
         |fact: &mut crate::observation::facts::CertificateFact| "root".clone_into(&mut fact.user);
     check(
         certificate(owned),
-        &expect![[
-            r#"2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0644 and owner root, wanted 0644 and etcd"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0644 and owner root, expected 0644 and etcd"
+        ],
     );
     // One day after two thirds of the two-year lifetime. A minute earlier, it is not drift yet.
     let late = |fact: &mut crate::observation::facts::CertificateFact| {
@@ -426,7 +428,7 @@ fn finds_certificates() {
     };
     check(
         certificate(late),
-        &expect!["2 (10.0.1.12): renewal of the peer certificate is overdue"],
+        &expect!["node 2 (10.0.1.12): renewal of the peer certificate is overdue"],
     );
     let soon = |fact: &mut crate::observation::facts::CertificateFact| {
         let life = fact.not_after_ms - fact.not_before_ms;
@@ -440,7 +442,7 @@ fn finds_certificates() {
     };
     check(
         certificate(early),
-        &expect!["2 (10.0.1.12): the peer certificate is not valid yet by this host's clock"],
+        &expect!["node 2 (10.0.1.12): the peer certificate is not valid yet by this host's clock"],
     );
 }
 
@@ -465,9 +467,9 @@ fn finds_edits_and_names_the_options() {
     };
     check(
         options,
-        &expect![[
-            r#"2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: debug is true, wanted nothing, heartbeat-interval is 500, wanted 250, pre-vote is missing, wanted true"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: debug is true, expected to be unset, heartbeat-interval is 500, expected 250, pre-vote is missing, expected true"
+        ],
     );
     let block = |observed: &mut Observed| {
         edit(
@@ -480,9 +482,9 @@ fn finds_edits_and_names_the_options() {
     };
     check(
         block,
-        &expect![[
-            r#"2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: client-transport-security.client-cert-auth is false, wanted true, peer-transport-security.client-cert-auth is false, wanted true"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: client-transport-security.client-cert-auth is false, expected true, peer-transport-security.client-cert-auth is false, expected true"
+        ],
     );
     let comment = |observed: &mut Observed| {
         edit(observed, "2", CONFIGURATION, "# Written", "# Rewritten");
@@ -490,7 +492,9 @@ fn finds_edits_and_names_the_options() {
     };
     check(
         comment,
-        &expect!["2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited, no option differs"],
+        &expect![
+            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited, no option differs"
+        ],
     );
     let binary = |observed: &mut Observed| {
         let file = file_mut(observed, "2", CONFIGURATION);
@@ -499,31 +503,33 @@ fn finds_edits_and_names_the_options() {
     };
     check(
         binary,
-        &expect![[
-            r#"2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited and is no text any more"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited and is no longer a text file"
+        ],
     );
     check(
         remove(CONFIGURATION),
-        &expect!["2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml is missing"],
+        &expect!["node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml is missing"],
     );
     check(
         |observed| file_mut(observed, "2", CONFIGURATION).mode = 0o600,
-        &expect![[
-            r#"2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml has mode 0600 and owner root, wanted 0640 and root"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml has mode 0600 and owner root, expected 0640 and root"
+        ],
     );
     check(
         |observed| "root".clone_into(&mut file_mut(observed, "2", CONFIGURATION).group),
-        &expect!["2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml has group root, wanted etcd"],
+        &expect![
+            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml has group root, expected etcd"
+        ],
     );
     check(
         |observed| edit(observed, "2", UNIT, "Nice=-5", "Nice=5"),
-        &expect!["2 (10.0.1.12): /etc/systemd/system/etcd-k8s-2.service was edited"],
+        &expect!["node 2 (10.0.1.12): /etc/systemd/system/etcd-k8s-2.service was edited"],
     );
     check(
         remove("/etc/systemd/system/step-renew-k8s-peer.timer"),
-        &expect!["2 (10.0.1.12): /etc/systemd/system/step-renew-k8s-peer.timer is missing"],
+        &expect!["node 2 (10.0.1.12): /etc/systemd/system/step-renew-k8s-peer.timer is missing"],
     );
 }
 
@@ -577,9 +583,9 @@ fn finds_members_that_do_not_participate() {
     );
     check(
         |observed| lose_data(&desired(3), observed, "2"),
-        &expect![[
-            r#"2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2/member/wal is missing: its disk is not mounted, or the data is lost"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2/member/wal is missing: its disk is not mounted, or the data is lost"
+        ],
     );
     let joining = |observed: &mut Observed| {
         let host = host_mut(observed, "2");
@@ -589,9 +595,9 @@ fn finds_members_that_do_not_participate() {
     };
     check(
         joining,
-        &expect![[
-            r#"2 (10.0.1.12): /etc/etcd/etcd-k8s-2-joins lets etcd-k8s-2.service start without its data"#
-        ]],
+        &expect![
+            "node 2 (10.0.1.12): /etc/etcd/etcd-k8s-2-joins lets etcd-k8s-2.service start without its data"
+        ],
     );
 }
 
