@@ -90,8 +90,8 @@ fn duplicate_name(owner: &str) -> Diagnostic {
     Diagnostic::error(
         format!("Two {kind} resources are named {name}"),
         "Another new resource in this configuration has the same name on the same hosts. Both \
-         would own the same files, and destroying one would destroy the other. This resource \
-         changed nothing.\nHint: Give each resource a unique name, such as name = each.key with \
+         would own the same files, and destroying one would destroy the other. Nothing was \
+         changed.\nHint: Give each resource a unique name, such as name = each.key with \
          for_each.",
     )
     .at(Path::attribute("name"))
