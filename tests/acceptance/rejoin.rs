@@ -67,6 +67,15 @@ fn removed_members_rejoin() -> Outcome {
     // The first of two joins while the other is not in the member list.
     for gone in [&[3][..], &[2, 3]] {
         remove(&site, gone)?;
+        if gone.len() > 1 {
+            // A removed majority cannot be told from the other side of a `force-new-cluster`.
+            site.plan()?.expect_says("Split brain");
+            for key in gone {
+                let data = format!("/var/lib/etcd/etcd-demo-{key}");
+                let script = format!("systemctl stop etcd-demo-{key} && mv {data} {data}.before");
+                site.hosts()[key - 1].root_text(&["sh", "-ec", &script])?;
+            }
+        }
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
         for key in gone {
