@@ -196,6 +196,16 @@ pub struct View<D: OnHosts> {
 }
 
 impl<D: OnHosts> View<D> {
+    /// Whether an existing node has a new `machine`. The refresh expected the previous machine's host key, so it may
+    /// have failed to observe the new one.
+    pub fn has_new_machine(&self) -> bool {
+        let mut previous = self.before.iter().flat_map(OnHosts::nodes);
+        previous.any(|(key, old)| {
+            let node = self.desired.nodes().get(key);
+            node.is_some_and(|new| new.machine.is_some() && new.machine != old.machine)
+        })
+    }
+
     /// A view with only a configuration and facts.
     pub fn of(desired: D, observed: Observed) -> Self {
         Self {

@@ -220,7 +220,8 @@ async fn plan_change<K: Kind>(
         change_plan::announce(planned, prior, outlook.steps);
     }
     // The refreshed status describes the prior configuration, even if an interrupted apply left no steps.
-    let is_changed = view.before.is_some_and(|before| before.is_other(desired));
+    let is_changed =
+        view.has_new_machine() || view.before.is_some_and(|before| before.is_other(desired));
     // An apply that reaches a host by a new route reports the status that it finds there.
     if has_steps || view.connection_changed || is_changed {
         common::unknown(planned, &["status"]);

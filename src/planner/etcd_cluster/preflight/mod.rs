@@ -288,13 +288,7 @@ const CHECKS: &[Check<View>] = &[
         }
     }),
     row(&[Stage::PlanChange], |view, problems| {
-        // The refresh expected the previous machine's host key, so its failure says nothing about the new one.
-        let mut previous = view.before.iter().flat_map(|before| &before.nodes);
-        let has_new_machine = previous.any(|(key, old)| {
-            let node = view.desired.nodes.get(key);
-            node.is_some_and(|new| new.machine.is_some() && new.machine != old.machine)
-        });
-        if !view.stores_settings_only && !has_new_machine {
+        if !view.stores_settings_only && !view.has_new_machine() {
             check_any_host_observed(&view.desired, &view.observed, problems);
         }
     }),
