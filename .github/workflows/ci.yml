@@ -33,8 +33,10 @@ jobs:
       # The lab boots containers, which requires root.
       - name: Run all tests
         env:
-          ETCD_LAB_MIRROR: http://deb.debian.org/debian
-        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" bash .ci/run
+          ETCD_LAB_MIRROR: ${{ vars.DEBIAN_MIRROR }}
+        run: |
+          : "${ETCD_LAB_MIRROR:?set the repository variable DEBIAN_MIRROR to the URL of a Debian mirror}"
+          sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" bash .ci/run
 
   macos:
     runs-on: macos-15
