@@ -1,7 +1,5 @@
 //! Plan-time checks of the hosts that a change adds to a resource.
 
-use std::time::Duration;
-
 use futures::future::join_all;
 use planner::{
     lifecycle::{
@@ -12,13 +10,11 @@ use planner::{
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path};
 
-use super::{Kind, Target};
+use super::{Kind, Target, observe::PROBE_TIMEOUT};
 use crate::{
     lifecycle::diagnostics,
     remote::facts::{Facts, from_response},
 };
-
-const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Probes the new hosts, runs the checks of [`Stage::PlanJoin`] on them, and returns their facts. An unreachable host is only
 /// a warning, because the same apply may create it.

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Timeout for observing hosts during a plan. The result yields diagnostics and is not stored.
-const PROBE: Duration = Duration::from_secs(20);
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Observes the hosts of a planned creation. The planner warns about unreachable hosts, and anything that the user
 /// must fix is an error.
@@ -22,7 +22,7 @@ pub(crate) async fn probe(
     request: impl Fn(&NodeKey) -> ObserveRequest,
     diagnostics: &mut Diagnostics,
 ) -> Facts {
-    let (mut facts, failures) = hosts.observe_all(owner, PROBE, request).await;
+    let (mut facts, failures) = hosts.observe_all(owner, PROBE_TIMEOUT, request).await;
     for error in failures.iter().filter(|error| !hosts.may_be_booting(error)) {
         let Some(key) = error.key() else { continue };
         let host = &hosts.target(key).host;
