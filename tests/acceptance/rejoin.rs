@@ -68,7 +68,7 @@ fn removed_members_rejoin() -> Outcome {
     for gone in [&[3][..], &[2, 3]] {
         remove(&site, gone)?;
         if gone.len() > 1 {
-            // A removed majority cannot be told from the other side of a `force-new-cluster`.
+            // A removed majority is indistinguishable from the other side of a `force-new-cluster`.
             site.plan()?.expect_says("Split brain");
             for key in gone {
                 let data = format!("/var/lib/etcd/etcd-demo-{key}");

@@ -1,6 +1,6 @@
 //! The committed code of `proto/` is what the compiler makes of it today.
 //!
-//! `UPDATE_EXPECT=1` writes it anew. Needs `protoc`, which building the workspace does not.
+//! `UPDATE_EXPECT=1` regenerates it. Needs `protoc`, which building the workspace does not.
 
 mod texts;
 
