@@ -1,6 +1,6 @@
 //! Additional queries before a cluster is created or changed.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use futures::future::join_all;
 use host::proto::ObserveRequest;
@@ -18,10 +18,10 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use super::{EtcdCluster, certify, observe, restore};
 use crate::{
-    download::{self, Architecture, Program, Release},
+    download::{self, Program, Release},
     lifecycle::diagnostics,
     on_hosts::{Target, check_joining, observe::probe},
-    remote::facts::{Facts, from_response},
+    remote::facts::{Facts, architectures, from_response},
 };
 
 /// Timeout for observing a new host of a cluster.
@@ -169,10 +169,7 @@ async fn answers(
 /// Checks that the version is available for the architectures of the observed hosts.
 async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diagnostics) {
     let (desired, context) = (&target.desired, target.hosts.context());
-    let observed: BTreeSet<Architecture> = facts
-        .values()
-        .filter_map(|fact| Architecture::from_machine(&fact.known()?.architecture))
-        .collect();
+    let observed = architectures(facts);
     let path = cluster::version_path(desired, &Observed::of(facts.clone()));
     let path = path.unwrap_or_else(|_| vec![desired.version.clone()]);
     // An unhealthy cluster is first repaired on its current version.

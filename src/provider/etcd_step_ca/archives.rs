@@ -1,26 +1,20 @@
 //! Checks at plan time that the release archives of a CA can be obtained.
 
-use std::collections::BTreeSet;
-
 use planner::{etcd_step_ca::Desired, release::version};
 use tf_plugin::{Diagnostic, Diagnostics};
 
 use crate::{
-    download::{Architecture, Error, Program, Release},
+    download::{Error, Program, Release},
     lifecycle::diagnostics,
     on_hosts::Target,
-    remote::facts::Facts,
+    remote::facts::{Facts, architectures},
 };
 
 /// Reports the archives that are missing for the architectures of these hosts. Other failures may be transient, and the
 /// apply retries them.
 pub(super) async fn check(target: &Target<Desired>, hosts: &Facts, diagnostics: &mut Diagnostics) {
-    let architectures: BTreeSet<Architecture> = hosts
-        .values()
-        .filter_map(|fact| Architecture::from_machine(&fact.known()?.architecture))
-        .collect();
     let downloads = &target.hosts.context().downloads;
-    for architecture in architectures {
+    for architecture in architectures(hosts) {
         for (program, version) in [
             (Program::StepCa, version::STEP_CA),
             (Program::Step, version::STEP),

@@ -12,7 +12,15 @@ use planner::observation::facts::{
     MemberFact, OwnerFact, PortConflict, PortFact, Process, SpaceFact, UnitFact,
 };
 
-use crate::{pki::root_certificate, remote::session};
+use crate::{download::Architecture, pki::root_certificate, remote::session};
+
+/// The supported architectures among the observed hosts.
+pub(crate) fn architectures(facts: &Facts) -> BTreeSet<Architecture> {
+    facts
+        .values()
+        .filter_map(|fact| Architecture::from_machine(&fact.known()?.architecture))
+        .collect()
+}
 
 /// The facts of one host that concern `owner`.
 pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts {
