@@ -14,6 +14,7 @@ use flate2::write::GzEncoder;
 use sha2::{Digest, Sha256};
 
 use crate::home::{self, Home};
+use crate::platform::Architecture;
 use crate::prebuilt::archive_name;
 use crate::program::{self, Program};
 use crate::progress;
@@ -86,6 +87,18 @@ pub fn ensure_defaults(home: &Home) -> Result<PathBuf, Error> {
     Ok(home.archives())
 }
 
+/// Adds what a member with the default version needs on a host of `architecture`, and returns the archives' directory.
+/// The CA cannot run on such a host.
+pub fn ensure_for_members(home: &Home, architecture: Architecture) -> Result<PathBuf, Error> {
+    for mut program in defaults()? {
+        if program.name != "step-ca" {
+            program.architecture = architecture;
+            make(home, &program)?;
+        }
+    }
+    Ok(home.archives())
+}
+
 /// The binaries that a configuration without versions needs.
 pub(crate) fn defaults() -> Result<Vec<Program>, program::Error> {
     let mut programs = Vec::new();
@@ -104,8 +117,11 @@ fn make(home: &Home, program: &Program) -> Result<(), Error> {
         .join(&program.name)
         .join(format!("v{}", program.version));
     let made_from = format!("{LAYOUT} {}\n", program.directory(home)?.display());
-    let is_made =
-        || fs::read_to_string(release.join(MADE_FROM)).is_ok_and(|text| text == made_from);
+    let marker = release.join(match program.architecture {
+        Architecture::NATIVE => MADE_FROM.to_owned(),
+        other => format!("{MADE_FROM}-{other}"),
+    });
+    let is_made = || fs::read_to_string(&marker).is_ok_and(|text| text == made_from);
     if is_made() {
         return Ok(());
     }
@@ -130,24 +146,28 @@ fn make(home: &Home, program: &Program) -> Result<(), Error> {
         path: archive,
         source,
     })?;
-    for (file, text) in [
-        (layout.checksums, format!("{hash}  {}\n", layout.archive)),
-        (MADE_FROM, made_from.clone()),
-    ] {
-        let path = unfinished.join(file);
-        fs::write(&path, text).map_err(|source| Error::Write { path, source })?;
+    // The release also holds the archives of other architectures.
+    let listed = fs::read_to_string(release.join(layout.checksums)).unwrap_or_default();
+    let path = unfinished.join(layout.checksums);
+    fs::write(&path, with_checksum(&listed, &hash, &layout.archive))
+        .map_err(|source| Error::Write { path, source })?;
+    home::make_directory(&release)?;
+    for file in [layout.archive.as_str(), layout.checksums] {
+        let path = release.join(file);
+        fs::rename(unfinished.join(file), &path).map_err(|source| Error::Write { path, source })?;
     }
-    home::make_directory(
-        release
-            .parent()
-            .expect("a release is in its binary's directory"),
-    )?;
-    remove(&release)?;
-    fs::rename(&unfinished, &release).map_err(|source| Error::Write {
-        path: release,
+    list(home)?;
+    fs::write(&marker, &made_from).map_err(|source| Error::Write {
+        path: marker.clone(),
         source,
-    })?;
-    list(home)
+    })
+}
+
+/// A checksum file in which `archive` has `hash`.
+fn with_checksum(listed: &str, hash: &str, archive: &str) -> String {
+    let others = listed.split_inclusive('\n');
+    let others = others.filter(|line| !line.trim_end().ends_with(archive));
+    format!("{}{hash}  {archive}\n", others.collect::<String>())
 }
 
 /// Puts the checksums of all releases into one file.
@@ -176,8 +196,8 @@ fn list(home: &Home) -> Result<(), Error> {
 
 fn layout(program: &Program) -> Layout {
     let version = &program.version;
-    let architecture = architecture();
-    let archive = archive_name(&program.name, version);
+    let architecture = program.architecture;
+    let archive = archive_name(&program.name, version, architecture);
     match program.name.as_str() {
         "etcd" => {
             let top = format!("etcd-v{version}-linux-{architecture}");
@@ -284,6 +304,16 @@ fn remove(directory: &Path) -> Result<(), Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_checksum_replaces_only_that_of_the_same_archive() {
+        let listed = with_checksum("", "1", "amd64.tar.gz");
+        let listed = with_checksum(&listed, "2", "arm64.tar.gz");
+        assert_eq!(
+            with_checksum(&listed, "3", "amd64.tar.gz"),
+            "2  arm64.tar.gz\n3  amd64.tar.gz\n"
+        );
+    }
 
     #[test]
     fn packs_the_same_bytes_twice_under_upstreams_names() {

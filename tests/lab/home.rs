@@ -95,6 +95,11 @@ impl Home {
         self.root.join("releases")
     }
 
+    /// Cargo's target directories for other architectures, one per checkout. They survive `cargo clean`.
+    pub(crate) fn cross_builds(&self) -> PathBuf {
+        self.root.join("cross")
+    }
+
     /// Providers of others as a filesystem mirror, built from their sources.
     pub fn upstream_providers(&self) -> PathBuf {
         self.root.join("upstream-providers")

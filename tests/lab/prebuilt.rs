@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use flate2::read::GzDecoder;
 use sha2::{Digest, Sha256};
 
-use crate::archive::architecture;
 use crate::command::{self, command};
+use crate::platform::Architecture;
 use crate::repository;
 
 /// Replaces `https://github.com` in the URLs of releases. An empty value disables these downloads.
@@ -56,10 +56,10 @@ pub(crate) struct Download {
 
 impl Download {
     /// The upstream archive of a program, if the lab knows one.
-    pub(crate) fn of(name: &str, version: &str) -> Option<Self> {
+    pub(crate) fn of(name: &str, version: &str, architecture: Architecture) -> Option<Self> {
         let origin = std::env::var(RELEASES_VARIABLE);
         let origin = origin.as_deref().unwrap_or("https://github.com");
-        Self::at(origin, name, version).filter(|_| !origin.is_empty())
+        Self::at(origin, name, version, architecture).filter(|_| !origin.is_empty())
     }
 
     /// Whether releases come from where the provider downloads them by default.
@@ -67,7 +67,7 @@ impl Download {
         std::env::var_os(RELEASES_VARIABLE).is_none()
     }
 
-    fn at(origin: &str, name: &str, version: &str) -> Option<Self> {
+    fn at(origin: &str, name: &str, version: &str, architecture: Architecture) -> Option<Self> {
         let (project, binaries): (_, &[&str]) = match name {
             "etcd" => ("etcd-io/etcd", &["etcd", "etcdctl", "etcdutl"]),
             "step-ca" => ("smallstep/certificates", &["step-ca"]),
@@ -77,7 +77,7 @@ impl Download {
         };
         Some(Self {
             base: format!("{origin}/{project}/releases/download/v{version}"),
-            archive: archive_name(name, version),
+            archive: archive_name(name, version, architecture),
             checksums: (name == "tofu").then(|| format!("tofu_{version}_SHA256SUMS")),
             binaries,
         })
@@ -132,9 +132,8 @@ impl Download {
     }
 }
 
-/// The file name of a program's release archive for this machine's architecture.
-pub(crate) fn archive_name(name: &str, version: &str) -> String {
-    let architecture = architecture();
+/// The file name of a program's release archive.
+pub(crate) fn archive_name(name: &str, version: &str, architecture: Architecture) -> String {
     match name {
         "etcd" => format!("etcd-v{version}-linux-{architecture}.tar.gz"),
         "tofu" => format!("tofu_{version}_linux_{architecture}.tar.gz"),
@@ -166,7 +165,8 @@ mod tests {
     fn fetch(name: &str, files: &[&str], lists_checksum: bool) -> Result<Vec<u8>, Error> {
         let origin = tempfile::tempdir().expect("a directory");
         let url = format!("file://{}", origin.path().display());
-        let download = Download::at(&url, name, "3.5.35").expect("a known program");
+        let download = Download::at(&url, name, "3.5.35", Architecture::Amd64);
+        let download = download.expect("a known program");
         let release = Path::new(download.base.trim_start_matches("file://"));
         let encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
         let mut tar = tar::Builder::new(encoder);

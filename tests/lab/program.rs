@@ -15,6 +15,7 @@ use sha2::{Digest, Sha256};
 
 use crate::command::{self, command};
 use crate::home::{self, Home};
+use crate::platform::Architecture;
 use crate::prebuilt::{self, Download};
 use crate::prerequisite;
 use crate::progress;
@@ -68,6 +69,8 @@ pub struct Program {
     pub name: String,
     /// Its version, without a `v`.
     pub version: String,
+    /// The architecture of its binaries. The default is that of this machine.
+    pub architecture: Architecture,
     module: PathBuf,
 }
 
@@ -91,6 +94,7 @@ impl Program {
                 programs.push(Self {
                     name: name.to_owned(),
                     version: version.to_owned(),
+                    architecture: Architecture::NATIVE,
                     module,
                 });
             }
@@ -129,9 +133,12 @@ impl Program {
         hash.update(self.beside("ldflags")?.unwrap_or_default());
         hash.update(self.beside("toolchain")?.unwrap_or_default());
         let hash = &hex::encode(hash.finalize())[..12];
-        Ok(home
-            .programs()
-            .join(format!("{}-{}-{hash}", self.name, self.version)))
+        let name = format!("{}-{}-{hash}", self.name, self.version);
+        // Tests find the binaries that run on this machine by the start of the name.
+        Ok(home.programs().join(match self.architecture {
+            Architecture::NATIVE => name,
+            other => format!("{other}-{name}"),
+        }))
     }
 
     /// The directory of the binaries of exactly this version, which are installed first if necessary.
@@ -176,7 +183,7 @@ impl Program {
     /// Downloads the upstream release if necessary, and returns whether this version is installed.
     fn download(&self, home: &Home) -> Result<bool, Error> {
         let directory = self.directory(home)?;
-        match Download::of(&self.name, &self.version) {
+        match Download::of(&self.name, &self.version, self.architecture) {
             Some(release) => {
                 let label = format!("the release of {} {}", self.name, self.version);
                 install_prebuilt(home, &directory, &label, |into| release.fetch(into))
@@ -190,8 +197,8 @@ impl Program {
         // One at a time: the compiler itself uses all cores.
         install(home, "programs", directory, |into| {
             progress::say(&format!(
-                "building {} {} from source (once)",
-                self.name, self.version
+                "building {} {} for {} from source (once)",
+                self.name, self.version, self.architecture
             ));
             for package in self.packages()? {
                 self.build(&package, &into.join("bin").join(binary(&package)))?;
@@ -213,6 +220,7 @@ impl Program {
         go.arg(output).arg(package).current_dir(&self.module);
         // The compiler is too short-lived for garbage collection to matter.
         go.env("GOGC", "400");
+        go.env("GOARCH", self.architecture.to_string());
         // `-s -w` would discard the debug information anyway.
         go.env("CGO_ENABLED", "0").env(
             "GOFLAGS",

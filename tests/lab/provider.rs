@@ -16,6 +16,7 @@ use crate::home::{self, Home};
 use crate::platform::Architecture;
 use crate::prerequisite;
 use crate::program;
+use crate::repository;
 use crate::upstream;
 use crate::workspace;
 
@@ -62,7 +63,7 @@ pub enum Error {
 pub struct Provider {
     /// The provider's binary.
     pub binary: PathBuf,
-    /// The helper's binary that it carries.
+    /// The helper for this machine's architecture that it embeds.
     pub helper: PathBuf,
     /// Configuration file of the CLI that makes it find this provider and no other.
     pub cli_config: PathBuf,
@@ -77,7 +78,23 @@ impl Provider {
         Self::install(home, &built, &helper)
     }
 
-    /// The same, optimised like a release, which takes much longer to build. It embeds only this machine's helper.
+    /// The same with a helper for every architecture. It installs the cross toolchain, and the first build takes minutes.
+    pub fn with_all_helpers(home: &Home) -> Result<Self, Error> {
+        prerequisite::for_builds(home)?;
+        // Cargo would mistake the sources of another checkout for unchanged ones.
+        let checkout = Sha256::digest(repository::root().as_os_str().as_encoded_bytes());
+        let directory = home.cross_builds().join(&hex::encode(checkout)[..16]);
+        let mut helpers = vec![workspace::binary(workspace::HELPER, None)?];
+        for architecture in Architecture::ALL {
+            if architecture != Architecture::NATIVE {
+                prerequisite::for_cross_builds(home, architecture)?;
+                helpers.push(workspace::cross_helper(architecture, &directory)?);
+            }
+        }
+        Self::install(home, &workspace::provider_with(&helpers)?, &helpers[0])
+    }
+
+    /// [`Self::ensure`], optimised like a release, which takes much longer to build. It embeds only this machine's helper.
     pub fn released(home: &Home) -> Result<Self, Error> {
         prerequisite::for_builds(home)?;
         let helpers = [workspace::released_helper(Architecture::NATIVE)?];

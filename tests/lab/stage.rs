@@ -39,6 +39,9 @@ const ACCEPTANCE: &str = "acceptance";
 /// The test target whose long run needs an optimised build.
 const SIMULATION: &str = "simulation";
 
+/// A test with this in its name gets a provider that embeds the helpers of all architectures.
+const ARM64: &str = "arm64";
+
 /// Binaries that tests need besides etcd and the CA.
 const PROGRAMS: [&str; 6] = [
     "tofu",
@@ -349,6 +352,10 @@ impl Run<'_> {
         prerequisite::for_examples(home)?;
         lab::sweep(home)?;
         let provider = Provider::install(home, &built.provider, &built.helper)?;
+        let needs_arm64 = tests.iter().any(|test| test.name().contains(ARM64));
+        let with_all_helpers = needs_arm64
+            .then(|| Provider::with_all_helpers(home))
+            .transpose()?;
         let tofu = Cli::Tofu.binary(home)?;
         progress::say(&format!("{} tests, with {}", tests.len(), tofu.display()));
         let cores = thread::available_parallelism().unwrap_or(NonZero::<usize>::MIN);
@@ -357,7 +364,11 @@ impl Run<'_> {
             &tests,
             workers,
             &|mut command: Command| {
-                provider.export(&mut command);
+                let is_arm64 = command
+                    .get_args()
+                    .any(|argument| argument.to_string_lossy().contains(ARM64));
+                let chosen = with_all_helpers.as_ref().filter(|_| is_arm64);
+                chosen.unwrap_or(&provider).export(&mut command);
                 command
                     .env(PROGRAMS_VARIABLE, home.programs())
                     .env(TOFU_VARIABLE, &tofu)

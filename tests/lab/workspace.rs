@@ -1,6 +1,6 @@
 //! Cargo on this workspace: everything is compiled with the same flags and one set of features, so nothing twice.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -107,6 +107,18 @@ pub(crate) fn binary(binary: &'static str, helper: Option<&Path>) -> Result<Path
     program(binary, &artifacts(binary, cargo)?)
 }
 
+/// The helper for another architecture, built in the target directory `directory`.
+pub(crate) fn cross_helper(architecture: Architecture, directory: &Path) -> Result<PathBuf, Error> {
+    let mut cargo = build(PROFILE, &["build", "--bin", HELPER], None)?;
+    for_architecture(&mut cargo, architecture).env("CARGO_TARGET_DIR", directory);
+    program(HELPER, &artifacts(HELPER, cargo)?)
+}
+
+/// The provider for this machine, with `helpers` embedded.
+pub(crate) fn provider_with(helpers: &[PathBuf]) -> Result<PathBuf, Error> {
+    binary(PROVIDER, Some(Path::new(&listed(helpers))))
+}
+
 /// The helper as users get it: optimised for size, and with only the features of dependencies that it needs.
 pub(crate) fn released_helper(architecture: Architecture) -> Result<PathBuf, Error> {
     let mut cargo = released("helper", architecture)?;
@@ -119,18 +131,28 @@ pub(crate) fn released_provider(
     architecture: Architecture,
     helpers: &[PathBuf],
 ) -> Result<PathBuf, Error> {
-    let list: Vec<&OsStr> = helpers.iter().map(|path| path.as_os_str()).collect();
     let mut cargo = released("release", architecture)?;
     cargo
         .args(["--package", "provider", "--bin", PROVIDER])
-        .env(EMBED_VARIABLE, list.join(OsStr::new(":")));
+        .env(EMBED_VARIABLE, listed(helpers));
     program(PROVIDER, &artifacts(PROVIDER, cargo)?)
+}
+
+/// The value of [`EMBED_VARIABLE`].
+fn listed(helpers: &[PathBuf]) -> OsString {
+    let list: Vec<&OsStr> = helpers.iter().map(|path| path.as_os_str()).collect();
+    list.join(OsStr::new(":"))
 }
 
 /// A build without this machine's paths, which panic messages and errors of the crypto library would contain.
 fn released(profile: &str, architecture: Architecture) -> Result<Command, Error> {
     let mut cargo = without_paths(cargo()?);
     cargo.args(["build", "--locked", "--profile", profile, MESSAGE_FORMAT]);
+    for_architecture(&mut cargo, architecture);
+    Ok(cargo)
+}
+
+fn for_architecture(cargo: &mut Command, architecture: Architecture) -> &mut Command {
     let target = architecture.target();
     cargo.env("CARGO_BUILD_TARGET", target);
     if architecture != Architecture::NATIVE {
@@ -140,7 +162,7 @@ fn released(profile: &str, architecture: Architecture) -> Result<Command, Error>
             architecture.compiler(),
         );
     }
-    Ok(cargo)
+    cargo
 }
 
 /// The binary of a test target that only computes, optimised like a release.
