@@ -106,13 +106,26 @@ fn quickstart_works_over_ipv6_only_with_sudo_on_three_releases() -> Outcome {
     site.down()
 }
 
-#[test]
-fn quickstart_works_with_terraform() -> Outcome {
+fn life_with_terraform(cli: Cli) -> Outcome {
     if !lab::cli::has_terraform_or_skip() {
         return Ok(());
     }
     let mut site = Site::new("terraform", Release::ALL.map(HostSpec::new).into())?;
-    site.cli = Cli::Terraform;
+    site.cli = cli;
     life(&site)?;
     site.down()
+}
+
+#[test]
+fn quickstart_works_with_terraform() -> Outcome {
+    life_with_terraform(Cli::NewestTerraform)
+}
+
+mod soak {
+    use super::*;
+
+    #[test]
+    fn quickstart_works_with_the_terraform_on_the_path() -> Outcome {
+        life_with_terraform(Cli::Terraform)
+    }
 }

@@ -6,19 +6,25 @@ use serde::Deserialize;
 
 use crate::command::{self, command};
 use crate::home::Home;
+use crate::prerequisite;
 use crate::program::{self, Program};
 use crate::suite::note;
 
 /// The oldest OpenTofu or Terraform that the provider supports: major and minor version.
 const OLDEST: (u32, u32) = (1, 11);
 
+/// The newest Terraform that is tested, as a package of conda-forge.
+const NEWEST_TERRAFORM: &str = "terraform=1.15.5";
+
 /// A CLI that runs the provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cli {
     /// OpenTofu, installed by the lab.
     Tofu,
-    /// Terraform, from the PATH.
+    /// Terraform from the PATH, or else [`Self::NewestTerraform`].
     Terraform,
+    /// Terraform, installed by the lab if the machine has micromamba, or else from the PATH.
+    NewestTerraform,
     /// Terragrunt, installed by the lab. It runs the lab's OpenTofu.
     Terragrunt,
 }
@@ -28,7 +34,7 @@ impl Cli {
     pub fn name(self) -> &'static str {
         match self {
             Self::Tofu => "tofu",
-            Self::Terraform => "terraform",
+            Self::Terraform | Self::NewestTerraform => "terraform",
             Self::Terragrunt => "terragrunt",
         }
     }
@@ -37,17 +43,21 @@ impl Cli {
     pub fn binary(self, home: &Home) -> Result<PathBuf, program::Error> {
         let name = self.name();
         match self {
-            Self::Terraform => Ok(PathBuf::from(name)),
+            Self::Terraform if self.is_on_path() => Ok(on_path(name)),
+            Self::Terraform | Self::NewestTerraform => {
+                let installed = program::from_conda_forge(home, NEWEST_TERRAFORM, name)?;
+                Ok(installed.map_or_else(|| on_path(name), |directory| directory.join(name)))
+            }
             Self::Tofu | Self::Terragrunt => {
                 Ok(Program::newest(name)?.ensure_any(home)?.join(name))
             }
         }
     }
 
-    /// The binary for interactive use: OpenTofu from the PATH if it is supported, otherwise [`Self::binary`]. Tests and
+    /// The binary for interactive use: the CLI from the PATH if it is supported, otherwise [`Self::binary`]. Tests and
     /// benchmarks use the lab's own, so that their results do not depend on the machine.
     pub fn interactive_binary(self, home: &Home) -> Result<PathBuf, program::Error> {
-        if self == Self::Tofu && self.is_on_path() {
+        if matches!(self, Self::Tofu | Self::Terraform) && self.is_on_path() {
             return Ok(self.name().into());
         }
         self.binary(home)
@@ -63,14 +73,22 @@ impl Cli {
     }
 }
 
-/// Whether a test can use Terraform. If not, the test is counted as skipped: the lab does not install Terraform, whose
-/// licence is not an open source one.
+/// The full path of a binary on the PATH, for commands that run without that variable.
+fn on_path(name: &str) -> PathBuf {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let mut candidates = std::env::split_paths(&path).map(|directory| directory.join(name));
+    candidates
+        .find(|path| path.is_file())
+        .unwrap_or_else(|| name.into())
+}
+
+/// Whether a test can use Terraform. If not, the test is counted as skipped.
 pub fn has_terraform_or_skip() -> bool {
-    let is_available = Cli::Terraform.is_on_path();
+    let is_available = prerequisite::is_there("micromamba") || Cli::Terraform.is_on_path();
     if !is_available {
         let (major, minor) = OLDEST;
         note::skip(&format!(
-            "Terraform {major}.{minor} or newer is not on the PATH"
+            "Terraform {major}.{minor} or newer is not on the PATH, nor is micromamba"
         ));
     }
     is_available

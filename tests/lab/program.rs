@@ -156,18 +156,13 @@ impl Program {
             return self.ensure(home);
         };
         let (package, exact) = (package.trim(), self.directory(home)?);
-        let substitute = home
-            .programs()
-            .join(format!("conda-forge-{}", package.replace('=', "-")));
+        let substitute = conda_forge_directory(home, package);
         if let Some(installed) = [&exact, &substitute].into_iter().find(|path| path.is_dir()) {
             return Ok(installed.join("bin"));
         }
         if !self.download(home)? {
-            let fetch = |into: &Path| prebuilt::from_conda_forge(package, &self.name, into);
-            if prerequisite::is_there("micromamba")
-                && install_prebuilt(home, &substitute, package, fetch)?
-            {
-                return Ok(substitute.join("bin"));
+            if let Some(binaries) = from_conda_forge(home, package, &self.name)? {
+                return Ok(binaries);
             }
             self.build_all(home, &exact)?;
         }
@@ -262,6 +257,25 @@ impl Program {
         let path = self.module.join(file);
         fs::read_to_string(&path).map_err(|source| Error::File { path, source })
     }
+}
+
+/// Installs `binary` from `package` (`name=version`) if micromamba can, and returns the directory that holds it.
+pub(crate) fn from_conda_forge(
+    home: &Home,
+    package: &str,
+    binary: &str,
+) -> Result<Option<PathBuf>, Error> {
+    let directory = conda_forge_directory(home, package);
+    let fetch = |into: &Path| prebuilt::from_conda_forge(package, binary, into);
+    let is_installed = directory.is_dir()
+        || (prerequisite::is_there("micromamba")
+            && install_prebuilt(home, &directory, package, fetch)?);
+    Ok(is_installed.then(|| directory.join("bin")))
+}
+
+fn conda_forge_directory(home: &Home, package: &str) -> PathBuf {
+    let name = format!("conda-forge-{}", package.replace('=', "-"));
+    home.programs().join(name)
 }
 
 /// Installs a prebuilt binary, and returns whether it is available.

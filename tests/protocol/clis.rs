@@ -117,14 +117,14 @@ impl Site {
     }
 }
 
-/// The lab's OpenTofu, and Terraform. Without Terraform, the test counts as skipped.
+/// The lab's OpenTofu, and each available Terraform. Without Terraform, the test counts as skipped.
 pub(crate) fn clis() -> Result<Vec<PathBuf>, Failure> {
-    let mut found = vec![Cli::Tofu.binary(&Home::open()?)?];
+    let home = Home::open()?;
+    let mut found = vec![Cli::Tofu.binary(&home)?];
     if has_terraform_or_skip() {
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        let mut candidates =
-            std::env::split_paths(&path).map(|directory| directory.join("terraform"));
-        found.extend(candidates.find(|path| path.is_file()));
+        found.push(Cli::Terraform.binary(&home)?);
+        found.push(Cli::NewestTerraform.binary(&home)?);
+        found.dedup();
     }
     Ok(found)
 }
