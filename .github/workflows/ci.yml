@@ -33,10 +33,9 @@ jobs:
       # The lab boots containers, which requires root.
       - name: Run all tests
         env:
+          # Optional. It is empty in pull requests from forks, which use debootstrap's default mirror.
           ETCD_LAB_MIRROR: ${{ vars.DEBIAN_MIRROR }}
-        run: |
-          : "${ETCD_LAB_MIRROR:?set the repository variable DEBIAN_MIRROR to the URL of a Debian mirror}"
-          sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" bash .ci/run
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" bash .ci/run
 
   macos:
     runs-on: macos-15

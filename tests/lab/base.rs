@@ -17,7 +17,7 @@ use crate::command::{self, command, run};
 use crate::home::{self, Home};
 use crate::progress;
 
-/// Environment variable that names the Debian mirror to take releases from, for machines whose own sources are not Debian's.
+/// Environment variable that names the Debian mirror to take releases from.
 pub const MIRROR_VARIABLE: &str = "ETCD_LAB_MIRROR";
 
 /// The packages of a small server that is not yet prepared for etcd. After a change, remove the
@@ -74,9 +74,6 @@ pub enum Error {
         /// What failed.
         source: command::Error,
     },
-    /// No source of apt is a Debian one.
-    #[error("this machine's apt sources name no mirror: set {MIRROR_VARIABLE}")]
-    NoMirror,
     /// debootstrap failed.
     #[error("debootstrap {release}")]
     Debootstrap {
@@ -211,7 +208,7 @@ fn bootstrap(release: Release, packages: &str, root: &Path) -> Result<(), Error>
         .arg(format!("--include={packages}"))
         .arg(release.name())
         .arg(&unfinished)
-        .arg(mirror);
+        .args(mirror);
     command::long(&format!("base of {release}"), &mut debootstrap)
         .map_err(|source| Error::Debootstrap { release, source })?;
     into_place(release, &unfinished, root)
@@ -309,10 +306,12 @@ fn recipe() -> String {
     hex::encode(hash.finalize())[..8].to_owned()
 }
 
-/// The mirror that this machine's own apt uses.
-fn mirror() -> Result<String, Error> {
-    if let Ok(mirror) = std::env::var(MIRROR_VARIABLE) {
-        return Ok(mirror);
+/// The configured mirror, or else the Debian mirror of this machine's apt. Without either, as on Ubuntu, debootstrap uses
+/// its default.
+fn mirror() -> Result<Option<String>, Error> {
+    let configured = std::env::var(MIRROR_VARIABLE).unwrap_or_default();
+    if !configured.is_empty() {
+        return Ok(Some(configured));
     }
     let targets = run(&[
         "apt-get",
@@ -320,14 +319,14 @@ fn mirror() -> Result<String, Error> {
         "--format",
         "$(REPO_URI) $(RELEASE)",
         "Created-By: Packages",
+        "Origin: Debian",
     ])
     .map_err(|source| Error::FindMirror { source })?;
-    targets
+    Ok(targets
         .lines()
         .filter_map(|line| line.split_once(' '))
         .find(|(_, release)| !release.contains('-'))
-        .map(|(mirror, _)| mirror.to_owned())
-        .ok_or(Error::NoMirror)
+        .map(|(mirror, _)| mirror.to_owned()))
 }
 
 /// Prepares a fresh root for hosts: no keys, identity, passwords or background jobs.
