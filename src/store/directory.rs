@@ -31,6 +31,16 @@ fn failed(doing: &str, path: &Path, error: &io::Error) -> Error {
     )
 }
 
+/// Creates the missing directories, and syncs each into its parent: a backup is only as durable as its path.
+fn create_directories(path: &Path) -> io::Result<()> {
+    let missing: Vec<&Path> = path.ancestors().take_while(|path| !path.exists()).collect();
+    let mut builder = fs::DirBuilder::new();
+    builder.recursive(true).mode(0o700).create(path)?;
+    let mut parents = missing.iter().filter_map(|path| path.parent());
+    // The parent of a relative name is empty.
+    parents.try_for_each(|parent| fs::File::open(Path::new(".").join(parent))?.sync_all())
+}
+
 impl Directory {
     /// Wraps a path without accessing it.
     pub fn new(path: impl Into<PathBuf>) -> Self {
@@ -47,9 +57,7 @@ impl Directory {
         let path = self.0.join(path);
         let unfinished = path.with_added_extension(&UNFINISHED[1..]);
         if let Some(parent) = path.parent() {
-            let mut builder = fs::DirBuilder::new();
-            let created = builder.recursive(true).mode(0o700).create(parent);
-            created.map_err(|error| failed("creating", parent, &error))?;
+            create_directories(parent).map_err(|error| failed("creating", parent, &error))?;
         }
         let mut options = fs::OpenOptions::new();
         let file = options

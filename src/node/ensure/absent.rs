@@ -67,7 +67,7 @@ pub(super) fn remove(
     }
     let place = root.at(path);
     atomic::sweep(&place);
-    match fs::remove_file(&place) {
+    match atomic::remove(&place) {
         Ok(()) => Ok(Outcome::Updated),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Outcome::NotNeeded),
         Err(error) => Err(Failed::io("removing", &place, &error)),

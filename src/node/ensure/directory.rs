@@ -78,6 +78,9 @@ pub(super) fn create(root: &Root, ledger: &Ledger, desired: &Directory) -> Resul
             .create(&path)
             .map_err(|error| Failed::io("creating", &path, &error))?;
         atomic::protect_directory(&path, ids, desired.mode)?;
+        atomic::sync_directory(&path)
+            .and_then(|()| atomic::sync_parent(&path))
+            .map_err(|error| Failed::io("creating", &path, &error))?;
         return Ok(Outcome::Added);
     };
     // The service cannot write to files that an operator restored as root.
@@ -162,5 +165,6 @@ pub(crate) fn create_parents(path: &Path) -> Result<(), Failed> {
             // Override the umask inherited from sudo.
             fs::set_permissions(parent, fs::Permissions::from_mode(0o755))
         })
+        .and_then(|()| atomic::sync_parent(parent))
         .map_err(|error| Failed::io("creating", parent, &error))
 }

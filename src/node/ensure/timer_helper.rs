@@ -48,6 +48,11 @@ pub(super) fn point(root: &Root) -> Result<Outcome, Failed> {
     if before.as_deref() == Some(Path::new(&directory)) {
         return Ok(Outcome::NotNeeded);
     }
+    // The link must not survive a power cut without its target, whose path the launch script does not sync.
+    let cached = root.at(&directory);
+    atomic::sync_directory(&cached)
+        .and_then(|()| atomic::sync_parent(&cached))
+        .map_err(|error| Failed::io("writing", &cached, &error))?;
     atomic::link(&current, &directory)?;
     Ok(if before.is_some() {
         Outcome::Updated
@@ -68,7 +73,7 @@ fn ensure_cached(root: &Root, own: &Path, path: &str) -> Result<(), Failed> {
     fs::copy(own, &scratch)
         .and_then(|_| fs::set_permissions(&scratch, Permissions::from_mode(0o755)))
         .and_then(|()| fs::File::open(&scratch)?.sync_all())
-        .and_then(|()| fs::rename(&scratch, &path))
+        .and_then(|()| atomic::rename(&scratch, &path))
         .map_err(|error| Failed::io("writing", &path, &error))
 }
 

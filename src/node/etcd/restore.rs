@@ -17,7 +17,7 @@ use store::Checked;
 use crate::{
     backup, disk_space,
     failure::Failed,
-    files::{atomic, ownership::Ids, root::Root},
+    files::{atomic, ownership::Ids, root::Root, tree::Tree},
     install::{self, Chunks},
     proto::{
         KeepSnapshotRequest, Outcome, RestoreDataRequest, RestoreDataResponse, StageHeader,
@@ -83,7 +83,7 @@ pub(crate) fn stage(
         let _ = fs::remove_file(&part);
     }
     let storage_version = checked?;
-    fs::rename(&part, &place).map_err(|error| failed(&error))?;
+    atomic::rename(&part, &place).map_err(|error| failed(&error))?;
     Ok(StageSnapshotResponse {
         outcome: Outcome::Added.into(),
         storage_version,
@@ -145,7 +145,7 @@ fn delete_previous(
     };
     for path in items.keys().filter(|path| is_former(path)) {
         let place = root.at(path);
-        match fs::remove_file(&place) {
+        match atomic::remove(&place) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                 return Err(Failed::io("removing", &place, &error));
             }
@@ -281,10 +281,18 @@ fn run_restore(
         clear()?;
     }
     restored?;
+    // etcdutl syncs its files, but not all of their directories.
+    let sync = |path: &str| Tree::open(Path::new(path))?.sync();
+    sync(&format!("{unfinished}/member/snap"))?;
+    sync(&format!("{unfinished}/member"))?;
+    sync(&wal)?;
     if has_separate_wal {
         // A WAL without a database is left over from an interrupted restore.
         as_user(&["rm", "-rf", "--", &request.wal_path])?;
         as_user(&["mv", "-T", "--", &wal, &request.wal_path])?;
+        // It may be on another disk, and `member` must not survive a power cut without it.
+        let wal = Path::new(&request.wal_path);
+        atomic::sync_parent(wal).map_err(|error| Failed::io("writing", wal, &error))?;
     }
     // Rename last, so that `member` is always complete and an interrupted restore starts over.
     as_user(&[
@@ -294,5 +302,6 @@ fn run_restore(
         &format!("{unfinished}/member"),
         &format!("{directory}/member"),
     ])?;
-    clear().map(|_| ())
+    clear()?;
+    sync(&directory)
 }

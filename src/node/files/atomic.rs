@@ -98,7 +98,35 @@ pub(crate) fn writer(found: &OsStr, name: &OsStr) -> Option<u32> {
 
 /// Makes renames in a directory durable.
 pub(crate) fn sync_directory(directory: &Path) -> io::Result<()> {
-    File::open(directory)?.sync_all()
+    // Without the flag, opening a FIFO that a service user has planted would block.
+    let flags = OFlags::DIRECTORY.bits().cast_signed();
+    let mut options = OpenOptions::new();
+    let directory = options.read(true).custom_flags(flags).open(directory)?;
+    directory.sync_all()
+}
+
+/// Makes the creation, renaming or removal of `path` durable.
+pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
+    path.parent().map_or(Ok(()), sync_directory)
+}
+
+/// Renames durably, within one directory.
+pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(from, to)?;
+    sync_parent(to)
+}
+
+/// Removes a file durably, so that it cannot return after the ledger has dropped it.
+pub(crate) fn remove(path: &Path) -> io::Result<()> {
+    fs::remove_file(path)?;
+    sync_parent(path)
+}
+
+/// Creates a directory and its missing parents durably.
+pub(crate) fn create_directories(path: &Path) -> io::Result<()> {
+    let missing: Vec<&Path> = path.ancestors().take_while(|path| !path.exists()).collect();
+    fs::create_dir_all(path)?;
+    missing.into_iter().try_for_each(sync_parent)
 }
 
 /// Sets a directory's ownership and mode, without following a symbolic link.

@@ -62,7 +62,8 @@ pub(crate) fn write<T: Serialize>(path: &Path, value: &T) -> Result<(), Failed> 
     let mut text = serde_json::to_vec_pretty(value).expect("plain data serializes to JSON");
     text.push(b'\n');
     if let Some(directory) = path.parent() {
-        fs::create_dir_all(directory).map_err(|error| Failed::io("creating", directory, &error))?;
+        atomic::create_directories(directory)
+            .map_err(|error| Failed::io("creating", directory, &error))?;
     }
     atomic::write(path, &text, root_ids(), 0o600)
 }

@@ -15,6 +15,7 @@ use crate::{
     ensure,
     failure::Failed,
     files::{
+        atomic,
         digest::{self, Identity},
         root::Root,
     },
@@ -278,9 +279,10 @@ fn move_into_place(
 ) -> std::io::Result<()> {
     if !directory.exists() {
         let parent = directory.parent().unwrap_or(directory);
-        fs::create_dir_all(parent)?;
+        atomic::create_directories(parent)?;
+        atomic::sync_directory(scratch)?;
         fs::rename(scratch, directory)?;
-        return crate::files::atomic::sync_directory(parent);
+        return atomic::sync_directory(parent);
     }
     for program in programs {
         let to = root.at(&program.path);
@@ -289,7 +291,7 @@ fn move_into_place(
             fs::rename(scratch.join(name), &to)?;
         }
     }
-    crate::files::atomic::sync_directory(directory)
+    atomic::sync_directory(directory)
 }
 
 /// A temporary directory on the target's file system. It is deleted on drop unless it was renamed.

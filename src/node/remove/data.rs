@@ -38,6 +38,8 @@ pub(crate) fn set_aside(
         let new_name = kept.unused(&base_name);
         match above.move_entry(name.as_ref(), &kept, new_name.as_ref()) {
             Ok(()) => {
+                kept.sync()?;
+                above.sync()?;
                 kept.private(&new_name)?.change_owner(record::root_ids())?;
                 return Ok(Some(format!("{parent}/{KEPT}/{new_name}")));
             }
@@ -62,6 +64,9 @@ pub(crate) fn set_aside(
         data.move_entry(&name, &aside, &name)
             .map_err(|error| failed(&error))?;
     }
+    [&aside, &kept, &data]
+        .into_iter()
+        .try_for_each(Tree::sync)?;
     aside.change_owner(record::root_ids())?;
     Ok(Some(format!("{path}/{KEPT}/{new_name}")))
 }
@@ -76,6 +81,7 @@ pub(super) fn remove(root: &Root, path: &str, made: bool) -> Result<(), Failed> 
             directory.remove(&name)?;
         }
     }
+    directory.sync()?;
     if made {
         remove_if_empty(root, path)?;
     }
@@ -86,7 +92,9 @@ pub(super) fn remove(root: &Root, path: &str, made: bool) -> Result<(), Failed> 
 pub(super) fn remove_if_empty(root: &Root, path: &str) -> Result<(), Failed> {
     let (parent, name) = split(path);
     match Tree::find(&root.at(parent))? {
-        Some(above) => above.remove_if_empty(name.as_ref()),
+        Some(above) => above
+            .remove_if_empty(name.as_ref())
+            .and_then(|()| above.sync()),
         None => Ok(()),
     }
 }

@@ -330,7 +330,7 @@ fn remove_shared_directory(path: &Path) -> Result<(), Failed> {
 
 fn remove_file(path: &Path) -> Result<(), Failed> {
     atomic::sweep(path);
-    match fs::remove_file(path) {
+    match atomic::remove(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             Err(Failed::io("removing", path, &error))
         }

@@ -14,6 +14,7 @@ use crate::{
     ensure::{self, DesiredFile, Sharing},
     failure::Failed,
     files::{
+        atomic,
         root::{Root, parents},
         tree::Tree,
     },
@@ -250,6 +251,7 @@ fn retire(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     // Mask a packaged unit, which an upgrade would reinstall.
     if !is_own(&path) && !matches!(fact.load_state.as_str(), "not-found" | "masked") {
         command::run("systemctl", &["mask", "--quiet", "--", unit])?;
+        unit::sync_links()?;
     }
     Ok(())
 }
@@ -265,9 +267,8 @@ fn rename_aside(root: &Root, path: &str) -> Result<(), Failed> {
         {
             Ok(())
         }
-        Ok(_) => {
-            fs::rename(&place, root.at(&format!("{path}.before"))).map_err(|error| failed(&error))
-        }
+        Ok(_) => atomic::rename(&place, &root.at(&format!("{path}.before")))
+            .map_err(|error| failed(&error)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(failed(&error)),
     }

@@ -105,7 +105,12 @@ pub(super) fn create(place: &Path, step: &str, stage: &Stage<'_>) -> Result<bool
     }
     fs::create_dir(&paths.unfinished).map_err(|error| failed(&paths.unfinished, &error))?;
     run_step(place, step, stage, &paths)?;
-    fs::rename(&paths.unfinished, &paths.complete)
+    // step does not sync its files. After a power cut, an empty key would be installed as complete.
+    ["key", "certificate"]
+        .iter()
+        .try_for_each(|name| fs::File::open(paths.unfinished.join(name))?.sync_all())
+        .and_then(|()| atomic::sync_directory(&paths.unfinished))
+        .and_then(|()| atomic::rename(&paths.unfinished, &paths.complete))
         .map_err(|error| failed(&paths.complete, &error))?;
     move_into_place(&paths)?;
     Ok(true)

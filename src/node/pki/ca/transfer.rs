@@ -192,6 +192,8 @@ fn preserve(path: &Path, kept: &Path) -> Result<(), Failed> {
         .mode(0o700)
         .create(directory);
     made.and_then(|()| fs::hard_link(path, kept))
+        // The link and the two directories above it may all be new.
+        .and_then(|()| kept.ancestors().take(3).try_for_each(atomic::sync_parent))
         .map_err(|error| Failed::io("keeping", path, &error))
 }
 

@@ -9,12 +9,12 @@ mod log_excerpt;
 mod start_failure;
 pub(crate) mod unit_file;
 
-use std::time::Duration;
+use std::{fs, io, path::Path, time::Duration};
 
 use super::command;
 use crate::{
     failure::Failed,
-    files::root::Root,
+    files::{atomic, root::Root},
     proto::{
         ControlUnitRequest, ControlUnitResponse, Outcome, UnitFact, control_unit_request::Verb,
         failure::Kind,
@@ -204,10 +204,32 @@ pub(crate) fn apply_verb(
             .hint(format!("Check `journalctl -u {unit}` on the host."))
             .output(&output.join("\n"))
     })?;
+    if matches!(verb, Verb::Enable | Verb::Disable) {
+        sync_links()?;
+    }
     if starts && !no_block && has_extension(unit, "timer") {
         check_scheduled(&one(unit)?)?;
     }
     Ok(Outcome::Updated)
+}
+
+/// Makes the links durable with which systemctl enables, disables and masks units. It does not sync them itself.
+pub(crate) fn sync_links() -> Result<(), Failed> {
+    let units = Path::new("/etc/systemd/system");
+    let entries = fs::read_dir(units).into_iter().flatten().flatten();
+    let directories = entries
+        .map(|entry| entry.path())
+        .filter(|path| path.extension().is_some_and(|end| end == "wants") && path.is_dir());
+    for directory in directories.chain([units.to_owned()]) {
+        match atomic::sync_directory(&directory) {
+            // A concurrent call may have disabled the last unit in it.
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                return Err(Failed::io("writing", &directory, &error));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// Starting a timer succeeds even if it has no date in the future.
@@ -259,7 +281,8 @@ pub(crate) fn reload() -> Result<(), Failed> {
 pub(crate) fn disable(units: &[String]) -> Result<(), Failed> {
     static DISABLE: Batch<()> = Batch::new();
     DISABLE.run(units, |all| {
-        for_all(&["disable", "--quiet", "--no-reload"], all, DEFAULT_TIMEOUT)
+        for_all(&["disable", "--quiet", "--no-reload"], all, DEFAULT_TIMEOUT)?;
+        sync_links()
     })
 }
 
