@@ -6,6 +6,7 @@
 mod absent;
 mod directory;
 mod file;
+mod label;
 mod link;
 mod mount;
 mod ownership;
@@ -27,6 +28,7 @@ pub(crate) use directory::{
     check_not_unmanaged_data, create_parents, is_populated, secure_preexisting,
 };
 pub(crate) use file::{DesiredFile, Sharing};
+pub(crate) use label::Written;
 pub(crate) use link::{create as create_link, track as track_link, version as program_version};
 pub(crate) use timer_helper::{CURRENT, version as timer_helper_version};
 
@@ -54,11 +56,18 @@ pub(crate) fn ensure(
     let recorded = ledger.clone();
     let mut outcomes = Vec::new();
     let mut units_changed = false;
+    let mut written = Written::missing(root, request.items.iter().map(label));
     for item in &request.items {
         let outcome = apply(root, &mut ledger, &request.owner, item)?;
         units_changed |= outcome != Outcome::NotNeeded && is_unit(&recorded, &request.owner, item);
+        if outcome == Outcome::Updated
+            && matches!(item.item, Some(Desired::File(_) | Desired::Link(_)))
+        {
+            written.add(label(item));
+        }
         outcomes.push(outcome.into());
     }
+    written.relabel(root);
     if ledger != recorded {
         ledger.save(root)?;
     }

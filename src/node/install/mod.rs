@@ -46,8 +46,12 @@ pub(crate) fn install(
         operator,
         LOCK_TIMEOUT,
     )?;
+    let links = header.programs.iter().flat_map(|program| &program.links);
+    let paths = links.map(|link| link.path.as_str());
+    let mut written = ensure::Written::missing(root, paths.chain([header.directory.as_str()]));
     if let Some(programs) = present(root, header)? {
         track(root, header, &programs, operator, |_| Ok(()))?;
+        written.relabel(root);
         let outcome = if permissions::repair(root, header)? {
             Outcome::Updated
         } else {
@@ -89,6 +93,11 @@ pub(crate) fn install(
     })?;
     let moved = move_into_place(root, &scratch.0, &directory, &programs);
     moved.map_err(|error| Failed::io("installing to", &directory, &error))?;
+    for program in &programs {
+        written.add(&program.path);
+    }
+    // Before their identities are recorded, because a new label changes a file's ctime.
+    written.relabel(root);
     confirm(root, header, &programs, operator)?;
     permissions::repair(root, header)?;
     let outcome = if existed {
