@@ -46,6 +46,7 @@ pub mod stage;
 pub mod suite;
 pub mod times;
 pub mod upstream;
+pub mod vm;
 pub mod workspace;
 pub mod workstation;
 

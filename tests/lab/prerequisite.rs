@@ -22,6 +22,16 @@ const HOSTS: [Prerequisite; 9] = [
     ("ssh-keygen", "openssh-client"),
     ("systemd-nspawn", "systemd-container"),
 ];
+/// For virtual machines and their images.
+const VMS: [Prerequisite; 7] = [
+    ("cpio", "cpio"),
+    ("depmod", "kmod"),
+    ("sfdisk", "fdisk"),
+    ("/usr/lib/grub/i386-pc/boot.img", "grub-pc-bin"),
+    ("qemu-img", "qemu-utils"),
+    ("qemu-system-aarch64", "qemu-system-arm"),
+    ("qemu-system-x86_64", "qemu-system-x86"),
+];
 /// For building the provider and its helper: a linker and C compiler for the crypto library, and protoc with the
 /// types that it knows for the build script of etcd-client. Debian's protobuf-compiler only recommends the latter.
 const BUILDS: [Prerequisite; 3] = [
@@ -80,6 +90,11 @@ pub enum Error {
 /// Checks that hosts can be created.
 pub fn for_hosts(home: &Home) -> Result<(), Error> {
     install(home, &HOSTS)
+}
+
+/// Checks that virtual machines can be created.
+pub(crate) fn for_vms(home: &Home) -> Result<(), Error> {
+    install(home, &VMS)
 }
 
 /// Checks that the workspace can be built.

@@ -9,3 +9,4 @@ mod new_vms;
 mod other_ca;
 mod random;
 mod releases;
+mod vms;

@@ -1,0 +1,8 @@
+//! Scenarios on virtual machines, for what containers cannot show.
+
+mod client;
+mod clocks;
+mod cloud_image;
+mod power_cuts;
+mod scene;
+mod selinux;
