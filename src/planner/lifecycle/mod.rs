@@ -2,6 +2,7 @@
 
 pub(crate) mod admission;
 pub mod check;
+pub mod clock;
 pub mod creation;
 pub(crate) mod finding;
 pub mod on_hosts;

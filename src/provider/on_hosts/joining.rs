@@ -4,6 +4,7 @@ use futures::future::join_all;
 use planner::{
     lifecycle::{
         check::Stage,
+        clock,
         on_hosts::{OnHosts as _, View},
     },
     observation::{facts::Fact, observed::Observed},
@@ -12,6 +13,7 @@ use tf_plugin::{Diagnostic, Diagnostics, Path};
 
 use super::{Kind, Target, observe::PROBE_TIMEOUT};
 use crate::{
+    common::now_ms,
     lifecycle::diagnostics,
     remote::facts::{Facts, from_response},
 };
@@ -39,7 +41,7 @@ pub(crate) async fn check_joining<K: Kind>(
         };
         (key, result)
     });
-    let mut facts = Facts::new();
+    let (mut facts, started_ms) = (Facts::new(), now_ms());
     for (key, result) in join_all(probes).await {
         match result {
             Ok(response) => {
@@ -65,6 +67,8 @@ pub(crate) async fn check_joining<K: Kind>(
         joining,
         ..View::of(view.desired.clone(), Observed::of(facts.clone()))
     };
+    let skew = clock::warn(&view.desired, &new_hosts.observed, &(started_ms..=now_ms()));
+    diagnostics.extend(diagnostics::problems(skew));
     let problems = K::Desired::check(Stage::PlanJoin, &new_hosts);
     diagnostics.extend(diagnostics::problems(problems));
     facts

@@ -4,6 +4,7 @@ use planner::{
     consent::Consent,
     lifecycle::{
         check::Stage,
+        clock,
         on_hosts::{OnHosts, View, departures},
     },
     observation::{facts::Fact, observed::Observed},
@@ -127,7 +128,9 @@ async fn observe<K: Kind>(
     let Target { hosts, desired, .. } = target;
     let owner = desired.owner();
     let request = |key: &_| K::request(desired, key, Stage::PlanCreation);
+    let started_ms = common::now_ms();
     let mut facts = probe(hosts, &owner, request, diagnostics).await;
+    let period_ms = started_ms..=common::now_ms();
     creation::drop_finished(hosts, &mut facts, &desired.creation_fingerprint());
     creation::take_ports(hosts, &desired.claimed_ports(), diagnostics);
     match creation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
@@ -135,6 +138,11 @@ async fn observe<K: Kind>(
         Err(protected) => return diagnostics.extend(protected),
     }
     view.observed = Observed::of(facts);
+    diagnostics.extend(diagnostics::problems(clock::warn(
+        desired,
+        &view.observed,
+        &period_ms,
+    )));
     K::ask(target, Stage::PlanCreation, view, config, diagnostics).await;
 }
 

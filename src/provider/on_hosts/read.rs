@@ -3,6 +3,7 @@
 use planner::{
     lifecycle::{
         check::Stage,
+        clock,
         on_hosts::{OnHosts, View},
     },
     observation::observed::Observed,
@@ -14,6 +15,7 @@ use tf_plugin::{
 
 use super::{Kind, Target, observe::warn_unseen, titled};
 use crate::{
+    common::now_ms,
     config::timeouts,
     context::{Setup, ready},
     lifecycle::{
@@ -36,13 +38,20 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
     target.desired = target.desired.clone().succeeding(&target.desired);
     let Target { hosts, desired, .. } = &target;
     let limit = timeouts::limit(&current.state, "read");
+    let started_ms = now_ms();
     let (mut facts, failures) = K::observe(&target, Stage::Read, limit).await;
+    let period_ms = started_ms..=now_ms();
     session::claim(hosts, &mut facts, &desired.owner(), desired.id()).await;
     let what = titled::<K::Desired>(desired.name().as_str());
     let mut diagnostics = warn_unseen(hosts, &facts, &failures, &what);
     let before = Observed::load(&current.private).ok().flatten();
     let before = before.unwrap_or_default();
     let view = View::of(desired.clone(), Observed::of(facts).remembering(&before));
+    diagnostics.extend(diagnostics::problems(clock::warn(
+        desired,
+        &view.observed,
+        &period_ms,
+    )));
     let problems = K::Desired::check(Stage::Read, &view);
     let is_refused = problems.has_errors();
     diagnostics.extend(diagnostics::problems(problems));
