@@ -41,6 +41,10 @@ impl fmt::Display for Role {
 /// created have no scope.
 const ROLES: &str = ".etcd.internal";
 
+/// etcd's administrator. While authentication is enabled, etcd guarantees that this user exists and has the role of the
+/// same name. Only the client certificates of members may have it as their common name.
+pub const ROOT_USER: &str = "root";
+
 /// Whether a name is below `etcd.internal`, where names grant access.
 pub fn is_reserved(name: &str) -> bool {
     format!(".{}", name.to_ascii_lowercase().trim_end_matches('.')).ends_with(ROLES)

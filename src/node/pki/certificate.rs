@@ -52,9 +52,11 @@ pub(crate) fn request(
 fn params(request: &CreateCertificateRequestRequest) -> Result<CertificateParams, Failed> {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
-    params
-        .distinguished_name
-        .push(DnType::CommonName, &request.common_name);
+    if !request.common_name.is_empty() {
+        params
+            .distinguished_name
+            .push(DnType::CommonName, &request.common_name);
+    }
     for name in &request.dns_names {
         let name = name.as_str().try_into().map_err(|error| {
             Failed::invalid(name, format!("{name} is not a valid DNS name: {error}"))

@@ -10,7 +10,7 @@ use crate::{
     etcd_cluster::is_reserved,
     host::paths,
     name::{Name, NodeKey},
-    pki::{issuer::Issuer, renewal::read_lifetime, trusted_roots::Roots},
+    pki::{common_name, issuer::Issuer, renewal::read_lifetime, trusted_roots::Roots},
     problem::Problems,
     system_user,
 };
@@ -39,6 +39,8 @@ pub struct Config {
     pub group: Option<String>,
     /// Permission bits of the key, octal.
     pub key_mode: Option<String>,
+    /// The common name; empty for none.
+    pub common_name: Option<String>,
     /// Additional subject alternative names.
     pub sans: Vec<String>,
     /// Lifetime as a Go duration.
@@ -77,6 +79,8 @@ pub struct Desired {
     pub group: String,
     /// Permission bits of the key.
     pub key_mode: u32,
+    /// The common name; empty for none.
+    pub common_name: String,
     /// Additional subject alternative names.
     pub sans: Vec<String>,
     /// Lifetime in seconds.
@@ -159,6 +163,7 @@ impl Desired {
             );
         }
         let key_mode = read_mode(config.key_mode.as_deref(), problems);
+        let common_name = common_name::read(config.common_name.as_deref(), &cluster.name, problems);
         node::check_sans(&["sans"], &config.sans, problems);
         for san in config.sans.iter().filter(|san| is_reserved(san)) {
             problems.error(
@@ -188,6 +193,7 @@ impl Desired {
             user,
             group,
             key_mode: key_mode?,
+            common_name,
             sans: config.sans.clone(),
             lifetime_s: lifetime_s?,
             has_timers: config.renewal_timers != Some(false),

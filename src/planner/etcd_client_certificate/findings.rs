@@ -105,6 +105,7 @@ fn certificate(desired: &Desired, host: &HostFacts) -> Option<String> {
     let expected = subject(desired);
     let sans = fact.dns_names.iter().chain(&fact.ip_addresses);
     let is_outdated = split_sans(sans.cloned()) != (expected.dns_names, expected.ip_addresses)
+        || fact.common_name != expected.common_name
         || has_other_lifetime(fact, desired.lifetime_s)
         || desired.replaced.contains(&fact.fingerprint);
     let group = host.files.get(key).map(|file| &file.group);

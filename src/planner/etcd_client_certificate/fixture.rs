@@ -79,6 +79,7 @@ pub(super) fn host(desired: &Desired) -> HostFacts {
     let expected = subject(desired);
     let certificate = CertificateFact {
         present: true,
+        common_name: expected.common_name,
         dns_names: expected.dns_names,
         ip_addresses: expected.ip_addresses,
         not_after_ms: i64::from(desired.lifetime_s) * 1000,

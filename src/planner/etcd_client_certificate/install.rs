@@ -2,7 +2,7 @@
 
 use super::desired::{DIRECTORY, Desired};
 use crate::{
-    etcd_cluster::{Role, Subject, common_name, names, split_sans},
+    etcd_cluster::{Subject, names, split_sans},
     host::{
         item::Item,
         paths::parents,
@@ -21,13 +21,12 @@ pub(super) const DIRECTORIES: [&str; 5] = [
     DIRECTORY,
 ];
 
-/// The certificate's subject. The common name is an etcd user that all clients of the cluster
-/// share.
+/// The certificate's subject.
 pub fn subject(desired: &Desired) -> Subject {
     let sans = std::iter::once(&desired.cluster.client_name).chain(&desired.sans);
     let (dns_names, ip_addresses) = split_sans(sans.cloned());
     Subject {
-        common_name: common_name(&desired.cluster.name, Role::Client),
+        common_name: desired.common_name.clone(),
         dns_names,
         ip_addresses,
     }

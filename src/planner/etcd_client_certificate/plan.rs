@@ -163,6 +163,20 @@ mod tests {
     }
 
     #[test]
+    fn reissues_the_certificate_for_another_common_name() {
+        let observed = seen(host(&desired()));
+        for name in ["patroni", ""] {
+            let desired = Desired {
+                common_name: name.to_owned(),
+                ..desired()
+            };
+            let (steps, _) = plan(&desired, &observed);
+            assert!(matches!(steps[..], [Step::Issue { .. }]), "{steps:?}");
+            assert_eq!(plan(&desired, &seen(host(&desired))).0, []);
+        }
+    }
+
+    #[test]
     fn another_group_and_edited_trust_are_drift() {
         let report = steps(|host| {
             host.files.get_mut(&desired().key_file).expect("it").group = "users".to_owned();

@@ -1,5 +1,6 @@
 //! Certificate issuers, trusted roots and renewal.
 
+pub mod common_name;
 pub mod issuer;
 pub(crate) mod renewal;
 pub mod trusted_roots;

@@ -2,7 +2,7 @@
 
 use planner::{
     etcd_client_certificate::{Cluster, Config, Desired, default_paths},
-    pki::trusted_roots,
+    pki::{common_name, trusted_roots},
     problem::Problems,
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
@@ -23,12 +23,13 @@ use crate::{
 const PATHS: [&str; 3] = ["ca_file", "certificate_file", "key_file"];
 
 /// Attributes that must be known before anything can be planned.
-const DECISIVE: [&str; 14] = [
+const DECISIVE: [&str; 15] = [
     "name",
     "cluster",
     "user",
     "group",
     "key_mode",
+    "common_name",
     "sans",
     "certificate_lifetime",
     "renewal_timers",
@@ -79,6 +80,9 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
         }),
         _ => None,
     };
+    if known.is_none() {
+        diagnostics.extend(check_common_name(values));
+    }
     let desired = known.and_then(|(cluster, issuer)| {
         let mut problems = Problems::default();
         let config = config(values, &nodes, &cluster, diagnostics);
@@ -100,6 +104,15 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
     }
 }
 
+/// Validates `common_name` as far as that is possible without the cluster.
+pub(super) fn check_common_name(values: &Value) -> Diagnostics {
+    let mut problems = Problems::default();
+    if let Some(name) = values.get("common_name").as_str() {
+        common_name::check(name, &mut problems);
+    }
+    diagnostics::problems(problems)
+}
+
 fn config(
     values: &Value,
     nodes: &Nodes,
@@ -114,6 +127,7 @@ fn config(
         user: text("user"),
         group: text("group"),
         key_mode: text("key_mode"),
+        common_name: text("common_name"),
         sans: texts(values, "sans"),
         certificate_lifetime: text("certificate_lifetime"),
         renewal_timers: values.get("renewal_timers").as_bool(),

@@ -5,15 +5,13 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::{Consumer, SignRequest};
-use planner::{
-    config::duration,
-    etcd_cluster::{Role, common_name},
-};
+use planner::{config::duration, pki::common_name, problem::Problems};
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
 use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value, provider::DataSource,
 };
 
+use super::{config::check_common_name, schema};
 use crate::{
     common::{self, text},
     config::{attributes::CLUSTER_REFERENCE, cluster_handle},
@@ -41,6 +39,7 @@ impl DataSource for EphemeralCertificate {
                 handle_type(),
                 &format!("The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"),
             ),
+            schema::common_name(),
             Attribute::optional(
                 "lifetime",
                 Type::String,
@@ -73,7 +72,9 @@ impl DataSource for EphemeralCertificate {
     }
 
     async fn validate(&self, config: &Value) -> Diagnostics {
-        lifetime_s(config).err().unwrap_or_default()
+        let mut diagnostics = check_common_name(config);
+        diagnostics.extend(lifetime_s(config).err().unwrap_or_default());
+        diagnostics
     }
 
     async fn read(&self, mut config: Value) -> (Value, Diagnostics) {
@@ -111,7 +112,15 @@ impl EphemeralCertificate {
             )
             .at(Path::attribute("cluster"))
         };
-        let (issuer, name) = (&handle.issuer, common_name(&cluster.name, Role::Client));
+        let (issuer, mut problems) = (&handle.issuer, Problems::default());
+        let name = common_name::read(
+            config.get("common_name").as_str(),
+            &cluster.name,
+            &mut problems,
+        );
+        if problems.has_errors() {
+            return Err(diagnostics::problems(problems));
+        }
         let (key, csr_pem) = new_key(&name, &cluster.client_name)
             .map_err(|error| failed(&format!("generating the private key failed: {error}"), ""))?;
         let request = SignRequest {
@@ -155,9 +164,11 @@ fn new_key(common_name: &str, dns_name: &str) -> Result<(KeyPair, String), rcgen
     let key = KeyPair::generate()?;
     let mut params = CertificateParams::new([dns_name.to_owned()])?;
     params.distinguished_name = DistinguishedName::new();
-    params
-        .distinguished_name
-        .push(DnType::CommonName, common_name);
+    if !common_name.is_empty() {
+        params
+            .distinguished_name
+            .push(DnType::CommonName, common_name);
+    }
     let request = params.serialize_request(&key)?.pem()?;
     Ok((key, request))
 }

@@ -29,6 +29,16 @@ pub(super) fn schema() -> Schema {
     }
 }
 
+pub(super) fn common_name() -> Attribute {
+    Attribute::optional(
+        "common_name",
+        Type::String,
+        "Common name of the certificate. If [authentication](../guides/rbac.md) is enabled, it is the client's etcd user. \
+         Set it to `\"\"` for a certificate without a common name, for a client that logs in with a password. `root` and other \
+         names under `etcd.internal` are reserved. Default: `<cluster>.client.etcd.internal`.",
+    )
+}
+
 pub(super) fn attributes() -> Vec<Attribute> {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
     let path = |name, what: &str, end: &str| {
@@ -74,6 +84,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
             "key_mode",
             "File mode of the private key: `0400`, `0440`, `0600` or `0640`. Default: `0400`.",
         ),
+        common_name(),
         Attribute::optional(
             "sans",
             Type::list(Type::String),

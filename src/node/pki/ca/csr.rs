@@ -45,7 +45,9 @@ fn rejection(request: &SignRequest, der: &[u8]) -> Option<String> {
         .iter_common_name()
         .filter_map(|name| name.as_str().ok())
         .collect();
-    if common_names != [request.common_name.as_str()] || subject.iter_attributes().count() != 1 {
+    let expected = [request.common_name.as_str()];
+    let expected = &expected[..usize::from(!request.common_name.is_empty())];
+    if common_names != expected || subject.iter_attributes().count() != expected.len() {
         return Some(format!("its subject is {subject}"));
     }
     let lists: Vec<_> = csr

@@ -2,12 +2,16 @@
 //!
 //! step-ca renews any certificate of its provisioners for whoever holds the key. The helper
 //! therefore signs these certificates itself, naming a provisioner that step-ca does not have.
+//!
+//! Certificates without a common name are signed here too, because step-ca cannot issue them. Unless they are
+//! short-lived, they name no provisioner, so step-ca renews them.
 
 use std::{error::Error, fs, path::Path};
 
+use formats::role::ROOT_USER;
 use rcgen::{
     CertificateParams, CustomExtension, DistinguishedName, DnType, ExtendedKeyUsagePurpose, Issuer,
-    KeyUsagePurpose, SubjectPublicKeyInfo,
+    KeyUsagePurpose, SanType, SubjectPublicKeyInfo,
 };
 use time::{Duration, OffsetDateTime};
 use x509_parser::{certification_request::X509CertificationRequest, pem::Pem, prelude::FromDer};
@@ -28,6 +32,10 @@ const BACKDATE: Duration = Duration::minutes(1);
 
 /// Signs a certificate for the caller's names. Only the public key is taken from the CSR.
 pub(super) fn sign(place: &Path, request: &SignRequest) -> Result<SignResponse, Failed> {
+    if request.common_name == ROOT_USER {
+        let message = "only members can have the common name root";
+        return Err(Failed::new(Kind::NamesRefused, ROOT_USER, message));
+    }
     let key = public_key(&request.csr_pem).ok_or_else(|| {
         Failed::invalid(
             &request.common_name,
@@ -61,9 +69,16 @@ fn certify(
     let intermediate = fs::read_to_string(place.join(INTERMEDIATE))?;
     let mut params = CertificateParams::new(request.dns_names.clone())?;
     params.distinguished_name = DistinguishedName::new();
-    params
-        .distinguished_name
-        .push(DnType::CommonName, &request.common_name);
+    if !request.common_name.is_empty() {
+        params
+            .distinguished_name
+            .push(DnType::CommonName, &request.common_name);
+    }
+    for address in &request.ip_addresses {
+        params
+            .subject_alt_names
+            .push(SanType::IpAddress(address.parse()?));
+    }
     let mut serial = [0; 16];
     aws_lc_rs::rand::fill(&mut serial)?;
     params.serial_number = Some(serial.to_vec().into());
@@ -73,10 +88,12 @@ fn certify(
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
     params.use_authority_key_identifier_extension = true;
-    params.custom_extensions = vec![CustomExtension::from_oid_content(
-        &PROVISIONER,
-        NO_PROVISIONER.to_vec(),
-    )];
+    if request.is_short_lived || !request.common_name.is_empty() {
+        params.custom_extensions = vec![CustomExtension::from_oid_content(
+            &PROVISIONER,
+            NO_PROVISIONER.to_vec(),
+        )];
+    }
     let leaf = params.signed_by(key, &Issuer::from_ca_cert_pem(&intermediate, signer)?)?;
     Ok(SignResponse {
         chain_pem: leaf.pem() + &intermediate,

@@ -70,6 +70,10 @@ pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignRespon
             format!("preparing the signing request was aborted: {error}"),
         )
     })??;
+    if request.common_name.is_empty() {
+        // step-ca takes the common name from the token's subject, which must not be empty.
+        return short_lived::sign(&root.checked_path(&request.ca_directory)?, &request);
+    }
     let (client, url) = loopback(&prepared.configuration, request.ca_port, &prepared.root_pem)?;
     let signed = post(&client, &url, &request, &prepared).await?;
     Ok(SignResponse {
