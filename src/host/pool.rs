@@ -37,6 +37,10 @@ const PAUSE: Duration = Duration::from_millis(100);
 const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 const REMEMBERED: Duration = Duration::from_mins(1);
 
+/// How often the short timeout applies only to the TCP connection. A slow host would otherwise never finish its key
+/// exchange again.
+const SLOW_RETRY_INTERVAL: Duration = Duration::from_secs(20);
+
 /// All connections of the process. Cheap to clone; clones are the same pool.
 #[derive(Clone)]
 pub struct Pool(Arc<dyn Connect>);
@@ -66,6 +70,8 @@ struct State {
     node: Option<Node>,
     /// The last failure and its time, for callers that were already waiting.
     failed: Option<(Instant, Error)>,
+    /// The end of the last attempt whose key exchange had the whole connect timeout.
+    last_full_attempt: Option<Instant>,
 }
 
 impl State {
@@ -156,10 +162,19 @@ impl Connect for Connections {
                 info!(host = target.host, "the connection is dead; reconnecting");
             }
             state.node = None;
-            let brief = state
-                .timed_out_recently()
-                .then(|| target.answering_within(SHORT_TIMEOUT));
-            match self.connect(brief.as_ref().unwrap_or(target)).await {
+            let is_due = state
+                .last_full_attempt
+                .is_none_or(|when| when.elapsed() >= SLOW_RETRY_INTERVAL);
+            let (limited, is_full) = match (state.timed_out_recently(), is_due) {
+                (false, _) => (target.clone(), true),
+                (true, true) => (target.accepting_within(SHORT_TIMEOUT), true),
+                (true, false) => (target.answering_within(SHORT_TIMEOUT), false),
+            };
+            let connected = self.connect(&limited).await;
+            if is_full {
+                state.last_full_attempt = Some(Instant::now());
+            }
+            match connected {
                 Ok(node) => {
                     state.failed = None;
                     state.node = Some(node.clone());

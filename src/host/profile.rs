@@ -38,6 +38,18 @@ impl Target {
             ..self.clone()
         }
     }
+
+    /// The same host, which must accept the TCP connection within `limit`. A slow host does that at once, and keeps the
+    /// whole connect timeout for the key exchange.
+    #[must_use]
+    pub fn accepting_within(&self, limit: Duration) -> Self {
+        let mut profile = (*self.profile).clone();
+        profile.timing.accept = Some(limit);
+        Self {
+            profile: Arc::new(profile),
+            ..self.clone()
+        }
+    }
 }
 
 /// How to log in to hosts.
@@ -156,6 +168,8 @@ pub struct Bastion {
 pub struct Timing {
     /// For name resolution, the TCP connection and the key exchange of one hop.
     pub connect: Duration,
+    /// A shorter deadline for the TCP connection alone.
+    pub accept: Option<Duration>,
     /// For the login: an agent may wait for a confirmation.
     pub login: Duration,
     /// For the first line of the helper, and for each 256 KiB of its upload.
@@ -170,6 +184,7 @@ impl Default for Timing {
     fn default() -> Self {
         Self {
             connect: Duration::from_secs(10),
+            accept: None,
             login: Duration::from_secs(30),
             start: Duration::from_secs(30),
             keepalive_interval: Duration::from_secs(10),

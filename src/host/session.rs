@@ -266,8 +266,9 @@ impl Hop<'_> {
                             host: self.host.to_owned(),
                             source,
                         })?;
-                let stream = dial(&addresses)
-                    .await
+                let stream = self
+                    .accepted(dial(&addresses))
+                    .await?
                     .map_err(|error| self.connect_error(error))?;
                 // The traffic is small requests and responses, which Nagle's algorithm would delay.
                 stream
@@ -276,16 +277,18 @@ impl Hop<'_> {
                 client::connect_stream(config, stream, peer).await
             }
             (Some((session, bastion)), _) => {
-                let channel = session
-                    .handle
-                    .channel_open_direct_tcpip(self.host, self.port.into(), "127.0.0.1", 0)
-                    .await
-                    .map_err(|error| Error::Forward {
-                        bastion: (*bastion).to_owned(),
-                        host: self.host.to_owned(),
-                        port: self.port,
-                        why: forward_text(&error),
-                    })?;
+                let open = session.handle.channel_open_direct_tcpip(
+                    self.host,
+                    self.port.into(),
+                    "127.0.0.1",
+                    0,
+                );
+                let channel = self.accepted(open).await?.map_err(|error| Error::Forward {
+                    bastion: (*bastion).to_owned(),
+                    host: self.host.to_owned(),
+                    port: self.port,
+                    why: forward_text(&error),
+                })?;
                 client::connect_stream(config, channel.into_stream(), peer).await
             }
         };
@@ -301,6 +304,16 @@ impl Hop<'_> {
                 port: self.port,
                 source: Arc::new(error),
             }),
+        }
+    }
+
+    /// Applies the deadline of the TCP connection, if there is one.
+    async fn accepted<T>(&self, connection: impl Future<Output = T>) -> Result<T, Error> {
+        match self.timing.accept {
+            Some(limit) => timeout(limit, connection)
+                .await
+                .map_err(|_| self.timeout(limit, "connecting")),
+            None => Ok(connection.await),
         }
     }
 

@@ -40,6 +40,7 @@ mod renewal;
 mod secrets;
 mod sharing;
 mod sight;
+mod slow_hosts;
 mod soak;
 mod ssh;
 mod standbys;

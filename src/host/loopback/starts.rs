@@ -294,6 +294,23 @@ async fn shortens_the_timeout_after_a_timeout_and_still_reconnects() {
 }
 
 #[tokio::test]
+async fn a_host_that_accepts_the_connection_keeps_the_whole_timeout() {
+    let sshd = Sshd::start().await;
+    let proxy = Proxy::start(sshd.port()).await;
+    proxy.stall();
+    let mut slow = target_with(&sshd, |profile| {
+        profile.timing.connect = Duration::from_secs(2);
+    });
+    slow.port = proxy.port();
+    let slow = slow.accepting_within(Duration::from_secs(1));
+    let error = pool(&sshd).node(&slow).await.expect_err("nothing answers");
+    assert!(
+        matches!(error, Error::Timeout { seconds: 2, .. }),
+        "{error:?}"
+    );
+}
+
+#[tokio::test]
 async fn stop_cancels_pending_connections() {
     let sshd = Sshd::start().await;
     let proxy = Proxy::start(sshd.port()).await;

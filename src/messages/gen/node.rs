@@ -267,7 +267,8 @@ pub struct EtcdQuery {
     pub certificate_path: ::prost::alloc::string::String,
     #[prost(string, tag = "4")]
     pub key_path: ::prost::alloc::string::String,
-    /// Timeout of each request. 0 means 2000.
+    /// Timeout of each request. 0 means 10000; an observation then tries 2000 first, and waits longer
+    /// only for a member that may be slow.
     #[prost(uint32, tag = "5")]
     pub timeout_ms: u32,
     /// The name to verify in the server certificate. If empty, the endpoint's host is verified.
@@ -728,6 +729,10 @@ pub struct EtcdFact {
     /// Whether a compaction would discard earlier revisions. Only set during a NOSPACE alarm.
     #[prost(bool, tag = "26")]
     pub has_history: bool,
+    /// Whether a request timed out, as opposed to being refused. Not set for a member that reports
+    /// that it has no leader.
+    #[prost(bool, tag = "40")]
+    pub timed_out: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

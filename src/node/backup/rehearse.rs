@@ -375,7 +375,7 @@ impl RestoreTest<'_> {
             certificate_path: self.job.tls.certificate_file.clone(),
             key_path: self.job.tls.key_file.clone(),
             server_name: self.job.server_name.clone(),
-            timeout_ms: 3000,
+            timeout_ms: 10_000,
             ..EtcdQuery::default()
         };
         let fact = loop {

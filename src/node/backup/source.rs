@@ -11,7 +11,6 @@ use crate::{
     proto::{EtcdFact, EtcdQuery, ReadSnapshotRequest, SnapshotSource, failure::Kind},
 };
 
-const PROBE_TIMEOUT_MS: u32 = 3000;
 /// The timeout for opening the stream. A member under heavy write load responds slowly.
 const STREAM_TIMEOUT_MS: u32 = 60_000;
 
@@ -80,7 +79,7 @@ async fn probe_members(root: &Root, request: &ReadSnapshotRequest) -> Vec<Source
         };
         Source {
             node: node.clone(),
-            fact: observe::member(root, &with_limit(PROBE_TIMEOUT_MS)).await,
+            fact: observe::member(root, &with_limit(0)).await,
             query: with_limit(STREAM_TIMEOUT_MS),
         }
     });

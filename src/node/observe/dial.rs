@@ -5,8 +5,8 @@ use std::{collections::HashMap, io::ErrorKind, time::Duration};
 use futures::future::join_all;
 use tokio::{net::TcpStream, time::timeout};
 
-/// Allows for one lost SYN, which the kernel retransmits after a second.
-const TIMEOUT: Duration = Duration::from_millis(1500);
+/// Allows for two lost SYNs, which the kernel retransmits after one and two more seconds.
+const TIMEOUT: Duration = Duration::from_secs(4);
 
 /// "address:port" pairs, grouped by the result of connecting.
 #[derive(Default)]

@@ -1,24 +1,26 @@
 //! Facts about an etcd member, from its API.
 
-use std::{io, time::Duration};
+use std::{
+    io,
+    time::{Duration, Instant},
+};
 
 use etcd_client::{
     AlarmAction, AlarmType, Certificate, ConnectOptions, GetOptions, Identity, TlsOptions,
 };
 use serde::Deserialize;
-use tokio::{net::TcpStream, time::timeout};
 
+use super::unresponsive;
 use crate::{
     failure::{Failed, chain},
     files::{bounded, root::Root},
     pki::ca,
     proto::{EtcdAlarm, EtcdFact, EtcdMember, EtcdQuery, failure::Kind},
+    system::latency::{SLOW_TIMEOUT, accepts},
 };
 
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The timeout for a loopback connection.
-const LOOPBACK_TIMEOUT: Duration = Duration::from_millis(200);
+/// The timeout of the first probe. A member without a leader blocks some requests for this long.
+const FIRST_TIMEOUT_MS: u32 = 2000;
 
 /// The timeout for hashing all keys. It must be shorter than the provider's timeout for observing a
 /// host.
@@ -83,7 +85,7 @@ async fn with_current_endpoint(root: &Root, query: &EtcdQuery) -> EtcdQuery {
         .any(|place| !place.is_empty() && *place != endpoint)
     {
         for place in candidates.into_iter().filter(|place| !place.is_empty()) {
-            if listens(place).await {
+            if accepts(place).await {
                 endpoint = place;
                 break;
             }
@@ -108,14 +110,6 @@ fn configured_endpoint(root: &Root, path: &str) -> Option<String> {
     Some(url.to_owned())
 }
 
-async fn listens(endpoint: &str) -> bool {
-    let address = endpoint
-        .rsplit_once("//")
-        .map_or("", |(_, address)| address);
-    let connected = timeout(LOOPBACK_TIMEOUT, TcpStream::connect(address)).await;
-    connected.is_ok_and(|connected| connected.is_ok())
-}
-
 /// The name that only this cluster's members have. Another cluster's member on this host, under the
 /// same CA, has the same addresses in its certificate and could answer while the port is free.
 fn server_name(query: &EtcdQuery) -> Option<&str> {
@@ -124,7 +118,7 @@ fn server_name(query: &EtcdQuery) -> Option<&str> {
 
 fn limit(query: &EtcdQuery) -> Duration {
     if query.timeout_ms == 0 {
-        DEFAULT_TIMEOUT
+        SLOW_TIMEOUT
     } else {
         Duration::from_millis(query.timeout_ms.into())
     }
@@ -188,14 +182,51 @@ fn is_denied(error: &etcd_client::Error) -> bool {
     .any(|part| text.contains(part))
 }
 
+/// Observes a member. Unless the query sets a timeout, a member that is slow to respond gets a second, longer probe.
 pub(crate) async fn fact(root: &Root, query: &EtcdQuery) -> EtcdFact {
     let query = &with_current_endpoint(root, query).await;
+    if query.timeout_ms != 0 {
+        return attempt(root, query).await;
+    }
+    let first = EtcdQuery {
+        timeout_ms: FIRST_TIMEOUT_MS,
+        ..query.clone()
+    };
+    let mut fact = attempt(root, &first).await;
+    if fact.timed_out && !unresponsive::contains(&query.endpoint) {
+        if accepts(&query.endpoint).await {
+            fact = attempt(root, query).await;
+        }
+        if fact.timed_out {
+            unresponsive::insert(&query.endpoint);
+        }
+    }
+    if spans_election(&fact) {
+        fact = attempt(root, query).await;
+    }
+    fact
+}
+
+/// Whether a leader was elected during the probe, so that its result is already out of date.
+fn spans_election(fact: &EtcdFact) -> bool {
+    fact.linearizable_error.contains("leader changed") || (fact.linearizable && fact.leader_id == 0)
+}
+
+async fn attempt(root: &Root, query: &EtcdQuery) -> EtcdFact {
+    let started = Instant::now();
     let mut fact = EtcdFact {
         endpoint: query.endpoint.clone(),
         ..EtcdFact::default()
     };
     if let Err(why) = Box::pin(probe(root, query, &mut fact)).await {
         fact.error = why;
+    }
+    let has_failed = !fact.error.is_empty() || !(fact.linearizable || fact.is_learner);
+    let is_leaderless = fact.reachable && fact.leader_id == 0;
+    // The HTTP client, the gRPC client and etcd each report a timeout in their own way.
+    fact.timed_out = has_failed && !is_leaderless && started.elapsed() >= limit(query);
+    if !fact.timed_out {
+        unresponsive::remove(&query.endpoint);
     }
     fact
 }

@@ -10,6 +10,7 @@ mod processes;
 mod resolve;
 mod served_certificate;
 mod space;
+mod unresponsive;
 
 use tokio::task::{self, JoinError};
 
@@ -70,10 +71,10 @@ pub(crate) async fn observe(
         tokio::join!(members, cas, issuers, host, units, local, dials, names);
     let mut response = local.map_err(|error| panicked(&error))??;
     // The error of the last renewal dry run may be fixed by now, so retry it. Only a refresh, which
-    // asks for issuers, waits for this.
+    // asks for issuers, waits for this, and only if the CA is reachable.
+    let reaches_ca = issuers.iter().any(|issuer| issuer.error.is_empty());
     let failing = response.certificates.iter_mut();
-    let failing =
-        failing.filter(|fact| !fact.renewal_error.is_empty() && !request.issuers.is_empty());
+    let failing = failing.filter(|fact| !fact.renewal_error.is_empty() && reaches_ca);
     futures::future::join_all(failing.map(|fact| renew::confirm(root, fact))).await;
     let (host, timer_helper_version) = host.map_err(|error| panicked(&error))?;
     response.host = Some(host);

@@ -4,7 +4,6 @@ use std::{
     collections::HashMap,
     net::{SocketAddr, TcpStream},
     sync::{Arc, Mutex, PoisonError},
-    time::Duration,
 };
 
 use rustls::{
@@ -14,10 +13,7 @@ use rustls::{
     pki_types::{CertificateDer, ServerName, UnixTime},
 };
 
-use crate::files::digest;
-
-/// The timeout for each step of the handshake.
-const TIMEOUT: Duration = Duration::from_secs(2);
+use crate::{files::digest, system::latency::SLOW_TIMEOUT};
 
 /// Records the server's certificate and then rejects it, which ends the handshake.
 #[derive(Debug)]
@@ -94,9 +90,9 @@ fn fingerprint(port: &str) -> Option<String> {
         .with_custom_certificate_verifier(Arc::clone(&recorder) as Arc<dyn ServerCertVerifier>)
         .with_no_client_auth();
     let mut connection = ClientConnection::new(config.into(), address.ip().into()).ok()?;
-    let mut stream = TcpStream::connect_timeout(&address, TIMEOUT).ok()?;
-    stream.set_read_timeout(Some(TIMEOUT)).ok()?;
-    stream.set_write_timeout(Some(TIMEOUT)).ok()?;
+    let mut stream = TcpStream::connect_timeout(&address, SLOW_TIMEOUT).ok()?;
+    stream.set_read_timeout(Some(SLOW_TIMEOUT)).ok()?;
+    stream.set_write_timeout(Some(SLOW_TIMEOUT)).ok()?;
     // The handshake always fails, normally after the certificate was recorded.
     let _ = connection.complete_io(&mut stream);
     let mut fingerprint = recorder

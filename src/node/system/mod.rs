@@ -2,6 +2,7 @@
 
 pub(crate) mod account;
 pub(crate) mod command;
+pub(crate) mod latency;
 pub(crate) mod name_service;
 pub(crate) mod port;
 pub(crate) mod unit;

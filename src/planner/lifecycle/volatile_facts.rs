@@ -76,6 +76,7 @@ fn steady(host: &HostFacts) -> HostFacts {
         etcd.database_size_bytes = 0;
         etcd.database_used_bytes = 0;
         etcd.revision = 0;
+        etcd.timed_out = false;
         etcd.cluster_version.clear();
         etcd.storage_version.clear();
     }

@@ -347,6 +347,9 @@ fn is_zero(number: &i64) -> bool {
 pub struct EtcdFact {
     /// Whether it responded.
     pub reachable: bool,
+    /// Whether a request timed out even with the long timeout for slow hosts, as opposed to being refused. Not stored.
+    #[serde(skip)]
+    pub timed_out: bool,
     pub error: String,
     pub cluster_id: u64,
     /// The member's own ID.

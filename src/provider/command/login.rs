@@ -9,6 +9,9 @@ use tf_plugin::Value;
 use super::arguments::LoginArguments;
 use crate::{config::ssh::Settings, etcd_status::HostAccess, remote::helper};
 
+/// How long the helper may wait for a slow or hung member. The host is not unreachable meanwhile.
+const SLOW_MEMBER: Duration = Duration::from_secs(25);
+
 /// Prepares connections to hosts. `--user` overrides the user of a node in the state.
 pub(super) fn host_access(arguments: &LoginArguments) -> Result<HostAccess, Box<dyn Error>> {
     let settings = ssh_settings(arguments)?;
@@ -23,7 +26,7 @@ pub(super) fn host_access(arguments: &LoginArguments) -> Result<HostAccess, Box<
                 ..node.clone()
             })
         }),
-        timeout: connect_timeout(arguments) * 2,
+        timeout: connect_timeout(arguments) * 2 + SLOW_MEMBER,
     })
 }
 

@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// The time limit for observing one host from a data source.
-const DATA_SOURCE_TIMEOUT: Duration = Duration::from_secs(20);
+const DATA_SOURCE_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Resolves the SSH settings of a node.
 type Route = dyn Fn(&NodeConfig) -> Result<Target, BadTarget> + Send + Sync;

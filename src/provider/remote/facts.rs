@@ -207,6 +207,7 @@ fn certificate(fact: proto::CertificateFact) -> (String, CertificateFact) {
 fn etcd(fact: proto::EtcdFact) -> EtcdFact {
     EtcdFact {
         reachable: fact.reachable,
+        timed_out: fact.timed_out,
         error: fact.error,
         cluster_id: fact.cluster_id,
         member_id: fact.member_id,

@@ -25,7 +25,7 @@ use crate::{
     remote::facts::{self, Facts},
 };
 
-/// The connect timeout for a host that a resource can do without. It allows for two lost packets.
+/// The TCP connect timeout for a host that a resource can do without. It allows for two lost packets.
 const SPARED: Duration = Duration::from_secs(3);
 
 /// How long a host may be unreachable during a change before the change fails.
@@ -119,7 +119,7 @@ impl Hosts {
     pub(crate) fn hurry(&mut self, can_spare: impl Fn(&NodeKey) -> bool) {
         let spared = self.targets.iter_mut().filter(|(key, _)| can_spare(key));
         for (_, target) in spared {
-            *target = target.answering_within(SPARED);
+            *target = target.accepting_within(SPARED);
         }
     }
 

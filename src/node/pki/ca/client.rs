@@ -13,10 +13,13 @@ use rustls::{
 };
 
 use super::configuration::Configuration;
-use crate::failure::{Failed, chain};
+use crate::{
+    failure::{Failed, chain},
+    system::latency::SLOW_TIMEOUT,
+};
 
-/// Hosts on one site accept a connection within milliseconds, or not at all.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// This includes the TLS handshake, which a busy server delays.
+const CONNECT_TIMEOUT: Duration = SLOW_TIMEOUT;
 /// The default timeout of a whole request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 

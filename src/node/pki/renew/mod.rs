@@ -43,6 +43,7 @@ use crate::{
         audit_log, ledger,
         lock::{self, Lock},
     },
+    system::latency::{ACCEPT_TIMEOUT, SLOW_TIMEOUT, accepts},
 };
 
 const FORMAT: u32 = 1;
@@ -262,7 +263,8 @@ fn urls(root: &Root, issuer: &IssuerFile) -> Vec<String> {
     urls
 }
 
-/// Allows for two lost packets, which are retransmitted after one and two more seconds.
+/// How long to wait for a CA whose port does not accept connections. Allows for two lost packets,
+/// which are retransmitted after one and two more seconds.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Checks that a renewal could reach the CA of an issuer file. A missing or corrupt file is
@@ -282,21 +284,7 @@ async fn probe(root: &Root, issuer: &IssuerFile, name: Option<&str>) -> Result<(
     let client = ca::client(&issuer.root_pem, None, name).map_err(|failed| failed.to_string())?;
     let mut probes: FuturesUnordered<_> = urls(root, issuer)
         .into_iter()
-        .map(|url| {
-            let health = client.get(format!("{}/health", url.trim_end_matches('/')));
-            async move {
-                let answer = health.timeout(PROBE_TIMEOUT).send().await;
-                let answer = answer.and_then(reqwest::Response::error_for_status);
-                match answer {
-                    Ok(_) => Ok(()),
-                    Err(error) if error.is_timeout() => Err(format!(
-                        "{url} did not respond within {} s",
-                        PROBE_TIMEOUT.as_secs()
-                    )),
-                    Err(error) => Err(format!("{url}: {}", chain(&error.without_url()))),
-                }
-            }
-        })
+        .map(|url| check_health(&client, url))
         .collect();
     let mut errors = Vec::new();
     while let Some(answer) = probes.next().await {
@@ -308,6 +296,25 @@ async fn probe(root: &Root, issuer: &IssuerFile, name: Option<&str>) -> Result<(
     // Keep the message deterministic.
     errors.sort();
     Err(errors.join("; "))
+}
+
+async fn check_health(client: &reqwest::Client, url: String) -> Result<(), String> {
+    let late = |limit: Duration| format!("{url} did not respond within {} s", limit.as_secs());
+    let health = client.get(format!("{}/health", url.trim_end_matches('/')));
+    let accepts_later = async {
+        tokio::time::sleep(PROBE_TIMEOUT.saturating_sub(ACCEPT_TIMEOUT)).await;
+        accepts(&url).await
+    };
+    let answer = tokio::select! {
+        biased;
+        answer = health.timeout(SLOW_TIMEOUT).send() => answer,
+        false = accepts_later => return Err(late(PROBE_TIMEOUT)),
+    };
+    match answer.and_then(reqwest::Response::error_for_status) {
+        Ok(_) => Ok(()),
+        Err(error) if error.is_timeout() => Err(late(SLOW_TIMEOUT)),
+        Err(error) => Err(format!("{url}: {}", chain(&error.without_url()))),
+    }
 }
 
 /// The CA's reserved name, if it has ever presented it.

@@ -31,6 +31,7 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
     loopback::warn(desired, observed, problems);
     resolution::warn(desired, observed, problems);
     unrenewable(desired, observed, &what, problems);
+    hung(desired, observed, &what, problems);
     for member in unknown_members(desired, observed) {
         if let Some(added) = as_added(desired, observed, member) {
             let summary = format!("{what}: an unfinished apply added {}", called(member));
@@ -114,6 +115,31 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
     }
 }
 
+/// Warns about members that run but do not respond. An apply only waits for them, because a restart could hurt one
+/// that is merely overloaded. Without a quorum, a starting member does not respond either.
+fn hung(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
+    if observed.members().is_none() {
+        return;
+    }
+    for (key, node) in &desired.nodes {
+        let etcd = observed.host(key).and_then(|host| host.etcd.as_ref());
+        if !etcd.is_some_and(|etcd| etcd.timed_out) || observed.origin(key).is_some() {
+            continue;
+        }
+        let unit = names::unit(&desired.name, key);
+        problems.warning(
+            &[],
+            format!("{what}: requests to the member on {} time out", node.host),
+            format!(
+                "The member is still starting, is hung, or its host is overloaded. It does not count as healthy, and \
+                 an apply waits for it.\nHint: Check the load and `journalctl -u {unit}` on {}. If the member is \
+                 hung, run `systemctl restart {unit}` there.",
+                node.host
+            ),
+        );
+    }
+}
+
 /// Warns about hosts that cannot reach the CA. This is not drift: an apply cannot open a port, and
 /// it can still issue certificates for these hosts through the provider.
 fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
@@ -173,7 +199,9 @@ mod tests {
 
     use super::*;
     use crate::{
-        etcd_cluster::fixture::{desired, etcd_mut, host_mut, lose, observed, unit_mut, warned},
+        etcd_cluster::fixture::{
+            desired, etcd_mut, host_mut, lose, observed, silence, unit_mut, warned,
+        },
         observation::facts::{MemberFact, UnitFact},
     };
 
@@ -188,6 +216,22 @@ mod tests {
     fn no_warnings_for_a_converged_cluster_or_an_unobserved_host() {
         check(|_| {}, &expect![""]);
         check(|observed| lose(observed, "2"), &expect![""]);
+    }
+
+    #[test]
+    fn warns_about_a_member_that_times_out_but_not_one_that_refuses() {
+        check(|observed| silence(observed, "2"), &expect![""]);
+        let hang = |observed: &mut Observed| {
+            silence(observed, "2");
+            etcd_mut(observed, "2").timed_out = true;
+        };
+        check(
+            hang,
+            &expect![[r#"
+                Cluster k8s: requests to the member on 10.0.1.12 time out
+                The member is still starting, is hung, or its host is overloaded. It does not count as healthy, and an apply waits for it.
+                Hint: Check the load and `journalctl -u etcd-k8s-2.service` on 10.0.1.12. If the member is hung, run `systemctl restart etcd-k8s-2.service` there."#]],
+        );
     }
 
     #[test]

@@ -43,7 +43,7 @@ const START_STAGGER: Duration = Duration::from_secs(1);
 const QUERY_TIMEOUT_MS: u32 = 400;
 
 /// The timeout once the member is late. A busy host or a slow disk cannot respond within the short one.
-const LATE_QUERY_TIMEOUT_MS: u32 = 2000;
+const LATE_QUERY_TIMEOUT_MS: u32 = 10_000;
 
 /// A member that systemd has restarted this often will not recover by itself.
 const MAX_CRASHES: u32 = 3;
