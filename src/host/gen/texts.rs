@@ -35,6 +35,13 @@ impl Sent for proto::ObserveResponse {
         self.refused.make_printable();
         self.unresolved.make_printable();
         self.port_conflicts.make_printable();
+        self.firewall.make_printable();
+    }
+}
+impl Sent for proto::FirewallFact {
+    fn make_printable(&mut self) {
+        self.zone.make_printable();
+        self.chains.make_printable();
     }
 }
 impl Sent for proto::PortConflict {

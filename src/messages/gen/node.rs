@@ -217,6 +217,9 @@ pub struct ObserveRequest {
     /// Members whose addresses no other service may use.
     #[prost(message, repeated, tag = "19")]
     pub listeners: ::prost::alloc::vec::Vec<ListenerQuery>,
+    /// An address of this host. If set, the response names the host firewall in front of it.
+    #[prost(string, tag = "40")]
+    pub firewall_address: ::prost::alloc::string::String,
 }
 /// The listen addresses of a member.
 #[allow(clippy::all)]
@@ -372,6 +375,74 @@ pub struct ObserveResponse {
     pub unresolved: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(message, repeated, tag = "35")]
     pub port_conflicts: ::prost::alloc::vec::Vec<PortConflict>,
+    /// Not set if no firewall was detected, or if none was requested.
+    #[prost(message, optional, tag = "40")]
+    pub firewall: ::core::option::Option<FirewallFact>,
+}
+/// The firewall that filters incoming connections.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FirewallFact {
+    #[prost(enumeration = "firewall_fact::Kind", tag = "1")]
+    pub kind: i32,
+    /// The firewalld zone of the interface that has the address; empty for the default zone.
+    #[prost(string, tag = "2")]
+    pub zone: ::prost::alloc::string::String,
+    /// The nftables input chains that drop or reject packets, each as "family table chain".
+    #[prost(string, repeated, tag = "3")]
+    pub chains: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Nested message and enum types in `FirewallFact`.
+pub mod firewall_fact {
+    #[allow(clippy::all)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Kind {
+        Unknown = 0,
+        Firewalld = 1,
+        Ufw = 2,
+        Nftables = 3,
+        Iptables = 4,
+        Ip6tables = 5,
+    }
+    impl Kind {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unknown => "UNKNOWN",
+                Self::Firewalld => "FIREWALLD",
+                Self::Ufw => "UFW",
+                Self::Nftables => "NFTABLES",
+                Self::Iptables => "IPTABLES",
+                Self::Ip6tables => "IP6TABLES",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "UNKNOWN" => Some(Self::Unknown),
+                "FIREWALLD" => Some(Self::Firewalld),
+                "UFW" => Some(Self::Ufw),
+                "NFTABLES" => Some(Self::Nftables),
+                "IPTABLES" => Some(Self::Iptables),
+                "IP6TABLES" => Some(Self::Ip6tables),
+                _ => None,
+            }
+        }
+    }
 }
 /// Another service that uses the addresses of a member, or will at boot.
 #[allow(clippy::all)]

@@ -5,6 +5,7 @@ mod conflict;
 mod dial;
 mod etcd;
 mod file;
+mod firewall;
 mod host;
 mod processes;
 mod resolve;
@@ -65,6 +66,10 @@ pub(crate) async fn observe(
         let (root, request) = (root.clone(), request.clone());
         move || local_facts(&root, &request, &ledger)
     });
+    let firewall = task::spawn_blocking({
+        let (root, address) = (root.clone(), request.firewall_address.clone());
+        move || firewall::fact(&root, &address)
+    });
     let dials = dial::all(&request.dials);
     let names = resolve::unresolved(root, &request.names);
     let (etcd, cas, issuers, host, units, local, dials, unresolved) =
@@ -80,6 +85,7 @@ pub(crate) async fn observe(
     response.host = Some(host);
     response.timer_helper_version = timer_helper_version;
     (response.units, response.port_conflicts) = units.map_err(|error| panicked(&error))??;
+    response.firewall = firewall.await.map_err(|error| panicked(&error))?;
     response.etcd = etcd;
     response.cut_off = dials.cut_off;
     response.accepted = dials.accepted;

@@ -66,11 +66,11 @@ pub fn diagnose(desired: &Desired, observed: &Observed, dependents: &[Dependent]
         hosts(desired, observed).filter_map(|(key, host)| unit_failure(desired, key, host)),
     );
     let keys: Vec<&NodeKey> = desired.nodes.keys().collect();
-    findings.extend(
-        cut_off(desired, observed, &keys)
-            .into_iter()
-            .map(|sentence| warning(format!("{sentence}: {}", way_to_peers(desired)), None)),
-    );
+    let blocked = cut_off(desired, observed, &keys);
+    if !blocked.is_empty() {
+        let hint = way_to_peers(desired, observed);
+        findings.push(warning(format!("{}: {hint}", blocked.join("; ")), None));
+    }
     for (key, host) in hosts(desired, observed) {
         findings.extend(slow_disk(desired, key, host));
         findings.extend(unreachable_ca(desired, key, host));
@@ -235,7 +235,7 @@ mod tests {
               Some(PlanAndApply)
             warning: node 2 (10.0.1.12): etcd-k8s-2.service logged: wal: max entry size limit exceeded
               Some(Inspect { host: "10.0.1.12", command: "journalctl -u etcd-k8s-2.service -n 50 --no-pager" })
-            warning: 10.0.1.13:2380 cannot be reached from 10.0.1.11 (timed out): open TCP port 2380 between all hosts of the cluster, in both host and network firewalls.
+            warning: 10.0.1.13:2380 cannot be reached from 10.0.1.11 (timed out): open TCP port 2380 between all hosts of the cluster. No host firewall was detected on 10.0.1.13, so check the security group or network firewall.
               None
             warning: node 1 (10.0.1.11): WAL fsync takes up to 64 ms; etcd recommends less than 10 ms
               Some(Inspect { host: "10.0.1.11", command: "iostat -x 5 2" })

@@ -2,6 +2,7 @@
 
 pub mod disk_space;
 pub(crate) mod drop_in;
+pub(crate) mod firewall;
 pub mod item;
 pub(crate) mod paths;
 pub(crate) mod permissions;

@@ -42,6 +42,8 @@ fn steady(host: &HostFacts) -> HostFacts {
     host.accounts.clear();
     host.processes.clear();
     host.ca_error.clear();
+    host.ca_firewalls.clear();
+    host.firewall = None;
     for file in host.files.values_mut() {
         file.modified_ms = 0;
         // Renewal changes the bytes of certificates and keys. Their relevant properties are

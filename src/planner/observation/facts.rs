@@ -88,6 +88,9 @@ pub struct HostFacts {
     /// Dialled ports that refused it. Never stored.
     #[serde(skip)]
     pub refused: Vec<String>,
+    /// The host firewall, if it was requested and detected. Not stored.
+    #[serde(skip)]
+    pub firewall: Option<Firewall>,
     /// Advertised names of other members that do not resolve on this host.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unresolved: Vec<String>,
@@ -98,6 +101,9 @@ pub struct HostFacts {
     /// stored.
     #[serde(skip)]
     pub ca_error: String,
+    /// The firewalls on the CA's hosts, by host. Only observed after a `ca_error`. Not stored.
+    #[serde(skip)]
+    pub ca_firewalls: BTreeMap<String, Firewall>,
     /// Every running etcd, managed or not. Not stored, because it matters only before a takeover.
     #[serde(skip)]
     pub processes: Vec<Process>,
@@ -116,6 +122,23 @@ pub struct PortConflict {
     pub service: String,
     /// The address on which it listens now; `None` if it is only enabled.
     pub held_address: Option<String>,
+}
+
+/// The firewall that filters a host's incoming connections.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
+pub enum Firewall {
+    /// `zone` is that of the node's interface; empty for the default zone.
+    Firewalld {
+        zone: String,
+    },
+    Ufw,
+    /// The base chains that discard packets, each as family, table and name. A packet must pass all of them.
+    Nftables {
+        chains: Vec<String>,
+    },
+    Iptables,
+    Ip6tables,
 }
 
 /// A running etcd process.

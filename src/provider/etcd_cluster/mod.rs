@@ -1,6 +1,7 @@
 //! `etcd_cluster`: a cluster on one or more hosts.
 
 mod abandoned;
+mod ca_firewalls;
 mod certify;
 mod config;
 mod final_snapshot;
@@ -103,7 +104,10 @@ impl Kind for EtcdCluster {
         stage: Stage,
         limit: Duration,
     ) -> (Facts, Vec<HostError>) {
-        observe::all(&target.hosts, &target.desired, limit, stage == Stage::Read).await
+        let (mut facts, failures) =
+            observe::all(&target.hosts, &target.desired, limit, stage == Stage::Read).await;
+        ca_firewalls::add(&target.ca, &mut facts).await;
+        (facts, failures)
     }
 
     async fn ask(

@@ -187,6 +187,7 @@ pub(super) fn leftover(reach: &Reach) -> ObserveRequest {
 pub(super) fn first(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     ObserveRequest {
         dials: peer_ports(desired, key),
+        firewall_address: desired.nodes[key].address.to_string(),
         ..request(desired, key)
     }
 }
@@ -199,6 +200,7 @@ pub(super) fn diagnose_start(desired: &Desired, key: &NodeKey) -> ObserveRequest
         reasons: vec![unit],
         names: desired.peer_names(key),
         dials: peer_ports(desired, key),
+        firewall_address: desired.nodes[key].address.to_string(),
         ..ObserveRequest::default()
     }
 }
@@ -222,6 +224,7 @@ pub(super) fn places(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         ports: desired.ports().into_iter().map(u32::from).collect(),
         names: desired.peer_names(key),
         dials: peer_ports(desired, key),
+        firewall_address: desired.nodes[key].address.to_string(),
         ..ObserveRequest::default()
     }
 }
@@ -262,13 +265,17 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         .flat_map(|stem| [format!("{stem}.timer"), format!("{stem}.service")]);
     let [defragmentation, _] = defragmentation_units(&desired.name);
     let others = desired.nodes.iter().filter(|(other, _)| *other != key);
-    let dials = if desired.change.former_places.is_empty() {
-        Vec::new()
+    let (dials, firewall_address) = if desired.change.former_places.is_empty() {
+        (Vec::new(), String::new())
     } else {
-        peer_ports(desired, key)
+        (
+            peer_ports(desired, key),
+            desired.nodes[key].address.to_string(),
+        )
     };
     ObserveRequest {
         dials,
+        firewall_address,
         names: desired.peer_names(key),
         listeners: vec![listeners(desired, key)],
         files: file_queries(desired, key),

@@ -32,6 +32,7 @@ pub(super) fn merge(parts: &[Part]) -> ObserveRequest {
         reasons,
         listeners,
         names,
+        firewall_address,
         ..
     } in parts.iter().map(|part| part.request.clone())
     {
@@ -48,6 +49,9 @@ pub(super) fn merge(parts: &[Part]) -> ObserveRequest {
         let is_new = |one: &_| !merged.certificates.contains(one);
         let certificates: Vec<_> = certificates.into_iter().filter(is_new).collect();
         merged.certificates.extend(certificates);
+        if merged.firewall_address.is_empty() {
+            merged.firewall_address = firewall_address;
+        }
         merged.etcd.extend(etcd);
         merged.cas.extend(cas);
         extend_unique(&mut merged.units, units);

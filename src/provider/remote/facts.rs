@@ -6,10 +6,10 @@ use std::{
     path::Path,
 };
 
-use host::proto::{self, ObserveResponse, file_fact::Kind};
+use host::proto::{self, ObserveResponse, file_fact::Kind, firewall_fact};
 use planner::observation::facts::{
-    AccountFact, CaFact, CertificateFact, EtcdFact, FileFact, FileKind, HostFacts, JournalFact,
-    MemberFact, OwnerFact, PortConflict, PortFact, Process, SpaceFact, UnitFact,
+    AccountFact, CaFact, CertificateFact, EtcdFact, FileFact, FileKind, Firewall, HostFacts,
+    JournalFact, MemberFact, OwnerFact, PortConflict, PortFact, Process, SpaceFact, UnitFact,
 };
 
 use crate::{download::Architecture, pki::root_certificate, remote::session};
@@ -40,6 +40,8 @@ pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts
         cut_off: response.cut_off.into_iter().collect(),
         accepted: response.accepted,
         refused: response.refused,
+        firewall: response.firewall.and_then(firewall),
+        ca_firewalls: BTreeMap::new(),
         unresolved: response.unresolved,
         loopback_names: host.loopback_names.into_iter().collect(),
         files: response.files.into_iter().filter_map(file).collect(),
@@ -127,6 +129,19 @@ pub(crate) fn process(process: proto::EtcdProcess) -> Process {
 fn addresses(reported: Vec<String>) -> Vec<String> {
     let is_address = |text: &String| text.parse::<IpAddr>().is_ok();
     reported.into_iter().filter(is_address).collect()
+}
+
+fn firewall(fact: proto::FirewallFact) -> Option<Firewall> {
+    match fact.kind() {
+        firewall_fact::Kind::Unknown => None,
+        firewall_fact::Kind::Firewalld => Some(Firewall::Firewalld { zone: fact.zone }),
+        firewall_fact::Kind::Ufw => Some(Firewall::Ufw),
+        firewall_fact::Kind::Nftables => Some(Firewall::Nftables {
+            chains: fact.chains,
+        }),
+        firewall_fact::Kind::Iptables => Some(Firewall::Iptables),
+        firewall_fact::Kind::Ip6tables => Some(Firewall::Ip6tables),
+    }
 }
 
 fn account(fact: &proto::UserFact) -> (String, AccountFact) {

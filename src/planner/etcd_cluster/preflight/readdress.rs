@@ -83,7 +83,7 @@ fn connectivity_problem(desired: &Desired, observed: &Observed) -> Option<String
     let all: Vec<&NodeKey> = desired.nodes.keys().collect();
     let sentences = cut_off(desired, observed, &all);
     (!sentences.is_empty()).then(|| {
-        let hint = firewall_hint(desired).replacen('o', "O", 1);
+        let hint = firewall_hint(desired, observed).replacen('o', "O", 1);
         format!("{}.\nHint: {hint}", sentences.join("; "))
     })
 }

@@ -17,7 +17,7 @@ use crate::{
             status::{raised, raiser},
         },
     },
-    host::drop_in,
+    host::{drop_in, firewall},
     observation::observed::Observed,
     pki::renewal::check_interval_minutes,
     problem::Problems,
@@ -144,13 +144,22 @@ fn hung(desired: &Desired, observed: &Observed, what: &str, problems: &mut Probl
 /// it can still issue certificates for these hosts through the provider.
 fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
     let without_ca = without_ca(desired, observed);
-    let Some((_, why)) = without_ca.first() else {
+    let Some((first, why)) = without_ca.first() else {
         return;
     };
     let nodes: Vec<String> = without_ca
         .iter()
         .map(|(key, _)| desired.called(key))
         .collect();
+    let advice = match observed.host(first).map(|host| &host.ca_firewalls) {
+        Some(firewalls) if !firewalls.is_empty() => {
+            let hosts = firewalls
+                .iter()
+                .map(|(host, found)| (host.as_str(), Some(found)));
+            format!(" {}", firewall::advice(hosts, desired.issuer.port))
+        }
+        _ => String::new(),
+    };
     problems.warning(
         &["issuer"],
         format!(
@@ -160,7 +169,7 @@ fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mu
         ),
         format!(
             "Certificates on these hosts cannot be renewed automatically: {why}.\nHint: Check \
-             that step-ca is running and that its port is open to these hosts."
+             that step-ca is running and that its port is open to these hosts.{advice}"
         ),
     );
 }

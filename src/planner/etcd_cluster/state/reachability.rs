@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, net::IpAddr};
 use crate::{
     config::{address::host_port, node::Node},
     etcd_cluster::change::Desired,
+    host::firewall,
     name::NodeKey,
     observation::observed::Observed,
     problem::Problems,
@@ -51,7 +52,7 @@ pub(crate) fn rejected_move(desired: &Desired, observed: &Observed) -> Option<St
         format!(
             "{}; {}",
             sentences.join("; "),
-            firewall_hint(desired).trim_end_matches('.')
+            firewall_hint(desired, observed).trim_end_matches('.')
         )
     })
 }
@@ -115,11 +116,17 @@ fn blocked_connections<'a>(desired: &'a Desired, observed: &'a Observed) -> Bloc
     blocked_connections
 }
 
-/// The hint for blocked peer connections.
-pub fn firewall_hint(desired: &Desired) -> String {
+/// The hint for blocked peer connections, with the command for the firewall of each host that cannot be reached.
+pub fn firewall_hint(desired: &Desired, observed: &Observed) -> String {
+    let blocked = blocked_connections(desired, observed).into_keys();
+    let hosts = blocked.map(|key| {
+        let detected = observed.host(key).and_then(|host| host.firewall.as_ref());
+        (&*desired.nodes[key].host, detected)
+    });
     format!(
-        "open TCP port {} between all hosts of the cluster, in both host and network firewalls.",
-        desired.peer_port
+        "open TCP port {} between all hosts of the cluster. {}",
+        desired.peer_port,
+        firewall::advice(hosts, desired.peer_port)
     )
 }
 
@@ -134,7 +141,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
             format!(
                 "{}. No member will be started until this is fixed.\nHint: {}",
                 sentences.join("; "),
-                firewall_hint(desired).replacen('o', "O", 1)
+                firewall_hint(desired, observed).replacen('o', "O", 1)
             ),
         );
     }
@@ -152,6 +159,7 @@ mod tests {
             preflight::admission::admit,
         },
         lifecycle::on_hosts::OnHosts as _,
+        observation::facts::Firewall,
     };
 
     #[test]
@@ -168,13 +176,14 @@ mod tests {
         close("1", "10.0.1.13:2380");
         close("2", "10.0.1.13:2380");
         close("3", "10.0.1.12:2380");
+        host_mut(&mut facts, "3").firewall = Some(Firewall::Ufw);
         let mut problems = Problems::default();
         admit(&desired, &facts, None, &mut problems);
         let reported = problems.0.pop().expect("a warning");
         assert!(problems.0.is_empty() && !reported.is_error);
         expect![[r#"
             10.0.1.12:2380 cannot be reached from 10.0.1.13 (no answer); 10.0.1.13:2380 cannot be reached from 10.0.1.11, 10.0.1.12 (no answer). No member will be started until this is fixed.
-            Hint: Open TCP port 2380 between all hosts of the cluster, in both host and network firewalls."#]].assert_eq(&reported.detail);
+            Hint: Open TCP port 2380 between all hosts of the cluster. No host firewall was detected on 10.0.1.12, so check the security group or network firewall. On 10.0.1.13, ufw is active: run `ufw allow 2380/tcp` as root."#]].assert_eq(&reported.detail);
         let about = |node: &str| cut_off(&desired, &facts, &[&key(node)]);
         assert_eq!(
             about("1"),
@@ -213,7 +222,7 @@ mod tests {
         assert_eq!(rejected_move(&desired, &facts), None);
         host_mut(&mut facts, "2").accepted.push(port);
         expect![[r#"
-            blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the member listens, but a firewall rejects the connection); open TCP port 2480 between all hosts of the cluster, in both host and network firewalls
+            blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the member listens, but a firewall rejects the connection); open TCP port 2480 between all hosts of the cluster. No host firewall was detected on 10.0.1.12, so check the security group or network firewall
         "#]].assert_eq(&planned(&desired, &facts));
     }
 }

@@ -198,13 +198,16 @@ impl ClusterWork<'_> {
             return refusal.into();
         }
         let mut cut_off = cluster::cut_off(self.desired, &observed, &[key]);
+        let mut firewall_hint = String::new();
         if !cut_off.is_empty() {
             // A member that started listening between two probes looks like a firewall, so probe again.
             let (facts, _) = self
                 .hosts
                 .observe_all(&self.owner(), OBSERVE_TIMEOUT, look)
                 .await;
-            cut_off = cluster::cut_off(self.desired, &Observed::of(facts), &[key]);
+            let again = Observed::of(facts);
+            cut_off = cluster::cut_off(self.desired, &again, &[key]);
+            firewall_hint = cluster::way_to_peers(self.desired, &again);
         }
         if cut_off.is_empty() && !is_over {
             return HostError::NotYet(lacks);
@@ -213,7 +216,7 @@ impl ClusterWork<'_> {
         if !cut_off.is_empty() {
             return HostError::Refused {
                 why: format!("{}; {lacks}", cut_off.join("; ")),
-                hint: cluster::way_to_peers(self.desired),
+                hint: firewall_hint,
             };
         }
         let reason = unit_fact.map_or("", |unit| &unit.reason);
