@@ -300,7 +300,7 @@ impl HostKeyError {
                     format!(" Keys of other types are known ({}).", others.join("; "))
                 };
                 format!(
-                    "compare the fingerprint with what `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` prints on the console of {host} (`ssh-keyscan` uses the same network, so it does not verify the key). If they match, add this line to {place}: {line}{others}\nFor machines that this configuration creates, set host_key on the node, or trust_on_first_use = true in the ssh block",
+                    "compare the fingerprint with what `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` prints on the console of {host} (`ssh-keyscan` uses the same network, so it does not verify the key). If they match, add this line to {place}: {line}{others}\nFor machines that this configuration creates, set host_key on the node, or trust_on_first_use = true in the ssh block. That setting applies only to the nodes of a resource that stores their keys, so the hosts of a CA are pinned by its etcd_step_ca",
                     key_file(line),
                 )
             }

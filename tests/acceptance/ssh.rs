@@ -151,6 +151,63 @@ resource "etcd_snapshot" "first" {{
     site.down()
 }
 
+#[test]
+fn a_cluster_does_not_trust_the_hosts_of_its_ca_on_first_use() -> Outcome {
+    let site = Site::new("ca-key", vec![HostSpec::new(Release::Bookworm); 2])?;
+    let [authority, member] = site.hosts() else {
+        return Err("two hosts".into());
+    };
+    let key = format!(
+        "private_key_file = \"{}\"",
+        authority.private_key_file().display()
+    );
+    let trusting = format!("{key}\nknown_hosts_file = \"/dev/null\"\ntrust_on_first_use = true");
+    let resources = format!(
+        r#"
+variable "ca_pins" {{ default = false }}
+provider "etcd" {{
+  alias = "ca"
+  ssh {{
+    {key}
+    user               = "root"
+    known_hosts_file   = "{}"
+    trust_on_first_use = var.ca_pins
+  }}
+  download {{ mirror = "{}" }}
+}}
+resource "etcd_step_ca" "main" {{
+  provider    = etcd.ca
+  name        = "main"
+  nodes       = {{ "1" = {{ host = "{}" }} }}
+  active_node = "1"
+}}
+resource "etcd_cluster" "shop" {{
+  name   = "shop"
+  issuer = etcd_step_ca.main.issuer
+  nodes  = {{ "1" = {{ host = "{}" }} }}
+}}
+"#,
+        authority.known_hosts_file().display(),
+        site.archives().display(),
+        authority.address(),
+        member.address()
+    );
+    site.write("main.tf", &(provider(&site, &trusting) + &resources))?;
+    site.init()?;
+    let apply = site.apply()?;
+    assert_eq!(apply.code, 1, "{apply}");
+    apply.expect_says(&format!(
+        "the host key of {} is unknown",
+        authority.address()
+    ));
+
+    site.set(&json!({"ca_pins": true}))?;
+    site.apply()?.expect_ok();
+    let issuer = &site.state("etcd_cluster.shop")?["issuer"];
+    assert_eq!(issuer["nodes"][0]["host_key"], host_key(authority)?);
+    site.down()
+}
+
 /// Runs a command of the provider binary in the working directory, which is also its home.
 fn command(site: &Site, arguments: &[&str]) -> Result<Run, Box<dyn std::error::Error>> {
     let mut command = Command::new(tests::desk::provider(&Home::open()?)?.binary);

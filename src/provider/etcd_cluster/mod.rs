@@ -193,7 +193,7 @@ impl Kind for EtcdCluster {
         if target.desired.change.former_issuer.is_none() {
             return certify::enter(&target.ca, &target.desired).await;
         }
-        match Hosts::new(context, &handle.nodes) {
+        match Hosts::known(context, &handle.nodes) {
             Ok(ca) => {
                 let desired = target.desired.with(|next| next.issuer = handle.issuer);
                 certify::forget(&ca, &desired).await

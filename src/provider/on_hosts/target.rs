@@ -46,7 +46,8 @@ impl<D: OnHosts> Target<D> {
         hosts.hurry(|key| desired.can_spare(key));
         Ok(Self {
             hosts,
-            ca: Hosts::new(context, issuer.map_or(&none, |handle| &handle.nodes))?,
+            // Only the CA stores the keys of its hosts, and passes them on in `issuer`.
+            ca: Hosts::known(context, issuer.map_or(&none, |handle| &handle.nodes))?,
             desired,
         })
     }
