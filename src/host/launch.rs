@@ -208,7 +208,8 @@ impl Launch<'_> {
             ("root", _) => String::new(),
             (_, None) => "sudo -n -- ".to_owned(),
             // -k: with cached credentials, sudo would leave the password on stdin for the next reader.
-            (_, Some(_)) => format!("sudo -S -k -p {prompt} -- "),
+            // --stdin: `env` of uutils 0.0.30 takes -S for its own option, even after the command.
+            (_, Some(_)) => format!("sudo --stdin -k -p {prompt} -- "),
         };
         let mut command = format!(
             "env LC_ALL=C {sudo}sh -c '{SCRIPT}' etcd-node {nonce} {} {}",
