@@ -23,6 +23,8 @@ pub enum Refusal {
     SudoBroken,
     /// Binaries in /opt cannot be executed, or sudo prevents commands from executing others.
     Noexec,
+    /// An application allowlist, such as fapolicyd, denies the helper.
+    NotAllowlisted,
     /// /opt cannot be written.
     ReadOnly,
     /// The file system of /opt is full.
@@ -82,6 +84,15 @@ fn recommended_user(text: &str) -> Option<&str> {
     (name != "NONE").then_some(name)
 }
 
+/// Whether executing or hashing the helper failed with `EPERM`, which is how a denial through fanotify(7) arrives. A
+/// `noexec` mount and `SELinux` give `EACCES`. `text` is in lower case.
+fn is_denied_by_allowlist(text: &str) -> bool {
+    text.lines().any(|line| {
+        let is_use = line.starts_with("etcd-node: ") && line.contains("/etcd-node: ");
+        (is_use || line.starts_with("sha256sum: ")) && line.contains("operation not permitted")
+    })
+}
+
 impl Refusal {
     /// `text` is all that was printed on both streams, `gave_password` whether sudo got one.
     pub(crate) fn recognise(text: &str, end: End, user: &str, gave_password: bool) -> Self {
@@ -96,6 +107,9 @@ impl Refusal {
         }
         if has(&["etcd-node-fail-tool"]) {
             return Self::ToolMissing;
+        }
+        if is_denied_by_allowlist(&text) {
+            return Self::NotAllowlisted;
         }
         if has(&[
             "etcd-node-fail-sum",
@@ -239,6 +253,7 @@ impl Refusal {
     pub(crate) fn holds(self, host: &str) -> String {
         match self {
             Self::Noexec
+            | Self::NotAllowlisted
             | Self::WrongArchitecture
             | Self::Killed
             | Self::Silent
@@ -282,6 +297,9 @@ impl Refusal {
             ),
             Self::Noexec => format!(
                 "mount the file system of /opt on {host} without noexec; if it is not noexec, remove the NOEXEC tag from the sudoers line of {user}, and check that no security module forbids it."
+            ),
+            Self::NotAllowlisted => format!(
+                "if {host} runs fapolicyd, put \"allow perm=any all : dir=/opt/etcd-node/,/opt/etcd/,/opt/step/,/opt/step-ca/\" into /etc/fapolicyd/rules.d/35-etcd.rules there, and run `systemctl restart fapolicyd`. Otherwise, allow these directories in the security software of the host."
             ),
             Self::ReadOnly => {
                 format!("make /opt on {host} writable; the helper is kept in /opt/etcd-node.")
@@ -334,6 +352,7 @@ impl fmt::Display for Refusal {
             Self::SudoMissing => "sudo is not installed",
             Self::SudoBroken => "sudo cannot become root",
             Self::Noexec => "binaries in /opt cannot be executed",
+            Self::NotAllowlisted => "a security policy such as fapolicyd denies it",
             Self::ReadOnly => "/opt is read-only",
             Self::DiskFull => "no space is left on the device",
             Self::ToolMissing => "a required tool is missing",
@@ -350,5 +369,26 @@ impl fmt::Display for Refusal {
             Self::Chatty => "the login printed more than 64 KiB before it",
             Self::Unknown => "the cause is unknown",
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn distinguishes_an_allowlist_from_a_noexec_mount() {
+        let refusal = |text: &str| Refusal::recognise(text, End::Exit(126), "root", false);
+        let helper = "/opt/etcd-node/cache/ab/etcd-node";
+        for denied in [
+            format!("etcd-node: 1: exec: {helper}: Operation not permitted"),
+            format!("etcd-node: line 1: {helper}: Operation not permitted"),
+            "sha256sum: /opt/etcd-node/cache/.new-1: Operation not permitted\nETCD-NODE-FAIL-SUM"
+                .to_owned(),
+        ] {
+            assert_eq!(refusal(&denied), Refusal::NotAllowlisted, "{denied}");
+        }
+        let noexec = format!("etcd-node: 1: exec: {helper}: Permission denied");
+        assert_eq!(refusal(&noexec), Refusal::Noexec);
     }
 }
