@@ -1,8 +1,17 @@
 use super::*;
 use crate::etcd_cluster::{
-    fixture::{desired, id, key, lose, lose_data, observed, relist, unlist, without_quorum},
+    change::ca_rotation::QuorumExceptions,
+    fixture::{
+        desired, etcd_mut, id, key, lose, lose_data, observed, relist, silence, unlist,
+        without_quorum,
+    },
     spec::restore::Restore,
+    state::{
+        cluster::ClusterState,
+        safety::{may_disrupt, may_leave},
+    },
 };
+use crate::name::NodeKey;
 
 /// The violations of a plan with these steps, for three healthy members after `change`.
 fn violations(change: impl Fn(&mut Observed), steps: Vec<Step>) -> Vec<String> {
@@ -15,6 +24,10 @@ fn violations(change: impl Fn(&mut Observed), steps: Vec<Step>) -> Vec<String> {
     };
     let found = lint(&desired, &observed, &plan);
     found.into_iter().map(|violation| violation.0).collect()
+}
+
+fn rule(desired: &Desired, observed: &Observed, step: &Step) -> Option<&'static str> {
+    broken_rule(Evidence { desired, observed }, step)
 }
 
 fn restart() -> Step {
@@ -65,7 +78,9 @@ fn no_member_is_disrupted_without_quorum() {
     let lost = violations(|observed| lose(observed, "3"), vec![to]);
     assert_eq!(
         lost,
-        ["move leadership from node 1 to node 3: node 3 is not known to be healthy"]
+        [
+            "move leadership from node 1 to node 3: the member that it relies on is not known to be healthy"
+        ]
     );
 }
 
@@ -103,7 +118,7 @@ fn one_learner_at_a_time() {
 fn member_ids_must_be_in_the_member_list() {
     assert_eq!(
         violations(|_| {}, vec![promote(0)]),
-        ["promote node 2 when it has caught up: node 2 is not in the list"]
+        ["promote node 2 when it has caught up: its member is not in the list"]
     );
     assert_eq!(violations(|_| {}, vec![promote(id(&key("2")))]), [""; 0]);
     assert_eq!(
@@ -120,7 +135,7 @@ fn a_voter_without_data_is_not_started() {
     let lost = |observed: &mut Observed| lose_data(&desired(3), observed, "2");
     assert_eq!(
         violations(lost, vec![start]),
-        ["start nodes 1, 2: node 2 is a voter and has no data"]
+        ["start nodes 1, 2: a voter would start without its data"]
     );
 }
 
@@ -155,7 +170,7 @@ fn restore_violation(
         ..Restore::default()
     });
     change(&mut desired, &mut observed);
-    broken(&ClusterState::new(&desired, &observed), step)
+    rule(&desired, &observed, step).map(str::to_owned)
 }
 
 #[test]
@@ -226,4 +241,197 @@ fn a_new_cluster_is_forced_only_when_quorum_cannot_return() {
             "members that may still have their data could form a quorum",
         ]
     );
+}
+
+/// Every cluster of up to five nodes in which each member is healthy, down, a learner, or removed but still responding.
+/// Node 1 is a voter.
+fn small_clusters() -> Vec<(Desired, Observed)> {
+    let cluster = |size: usize, mut digits: usize| {
+        let desired = desired(size);
+        let mut facts = observed(&desired);
+        for node in desired.nodes.keys() {
+            match (digits % 4, node.as_str()) {
+                (0, _) => {}
+                (1, node) | (_, node @ "1") => silence(&mut facts, node),
+                (2, node) => unlist(&mut facts, node),
+                (_, name) => {
+                    relist(&mut facts, |members| {
+                        for member in members {
+                            member.is_learner |= member.id == id(node);
+                        }
+                    });
+                    etcd_mut(&mut facts, name).is_learner = true;
+                }
+            }
+            digits /= 4;
+        }
+        (desired, facts)
+    };
+    let sizes = (1..=5).flat_map(|size| (0..1 << (2 * size)).map(move |digits| (size, digits)));
+    let sizes = sizes.filter(|(_, digits)| digits % 4 < 2);
+    sizes.map(|(size, digits)| cluster(size, digits)).collect()
+}
+
+fn remove_first() -> Step {
+    Step::RemoveMember {
+        why: Removal::Lost,
+        node: key("1"),
+        member_id: id(&key("1")),
+    }
+}
+
+/// A wrong rule in `state/safety.rs` fails this test, and so does one in the linter.
+#[test]
+fn the_planner_and_the_linter_allow_the_same_disruptions() {
+    let (node, mut verdicts) = (key("1"), std::collections::BTreeSet::new());
+    for (index, (desired, observed)) in small_clusters().iter().enumerate() {
+        let state = ClusterState::new(desired, observed);
+        let planner = [
+            may_disrupt(&state, &node).is_ok(),
+            may_leave(&state, &node, id(&node)).is_ok(),
+        ];
+        let linter =
+            [restart(), remove_first()].map(|step| rule(desired, observed, &step).is_none());
+        assert_eq!(planner, linter, "cluster {index}: {:?}", observed.members());
+        verdicts.insert(linter);
+    }
+    assert_eq!(verdicts.len(), 4, "each combination occurs");
+}
+
+#[test]
+fn plausible_but_wrong_rules_are_caught() {
+    type Rule = fn(&ClusterState<'_>) -> bool;
+    fn count(state: &ClusterState<'_>, counts: impl Fn(&NodeKey) -> bool) -> usize {
+        state.nodes().filter(|key| counts(key)).count()
+    }
+    let wrong: [(&str, Rule); 4] = [
+        ("counts the disrupted member", |state| {
+            state.quorum().is_met_by(state.voters().healthy())
+        }),
+        ("takes half for a quorum", |state| {
+            state.is_healthy(&key("1"))
+                && (state.voters().healthy() - 1) * 2 >= state.quorum().voters()
+        }),
+        ("counts learners", |state| {
+            let learns = |node: &NodeKey| {
+                state
+                    .observed
+                    .member(node)
+                    .is_some_and(|etcd| etcd.is_learner)
+            };
+            state.is_healthy(&key("1"))
+                && state
+                    .quorum()
+                    .is_met_by(state.voters().healthy() - 1 + count(state, learns))
+        }),
+        ("counts removed members", |state| {
+            let serves = |node: &NodeKey| *node != key("1") && state.is_healthy(node);
+            state.quorum().is_met_by(count(state, serves))
+        }),
+    ];
+    let clusters = small_clusters();
+    for (flaw, allows) in wrong {
+        let is_caught = clusters.iter().any(|(desired, observed)| {
+            allows(&ClusterState::new(desired, observed))
+                && rule(desired, observed, &restart()).is_some()
+        });
+        assert!(is_caught, "a rule that {flaw} passes the linter");
+    }
+}
+
+#[test]
+fn the_linter_imports_no_rule_of_the_planner() {
+    let sources = [
+        include_str!("../lint.rs"),
+        include_str!("availability.rs"),
+        include_str!("data.rs"),
+        include_str!("evidence.rs"),
+        include_str!("membership.rs"),
+        include_str!("recovery.rs"),
+    ];
+    for name in [
+        "phases::",
+        "findings::",
+        "safety::",
+        "corruption::",
+        "voters::",
+        "ClusterState",
+        "allows_disruption",
+    ] {
+        assert!(
+            sources.iter().all(|source| !source.contains(name)),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn an_outage_needs_a_rotation_and_must_be_stated() {
+    let mut facts = observed(&desired(3));
+    lose(&mut facts, "3");
+    let rotating = |skipped: &str| {
+        desired(3).with(|next| {
+            next.change.exceptions = Some(QuorumExceptions {
+                without: [key(skipped)].into(),
+                is_together: false,
+            });
+        })
+    };
+    let outage = restart().with_tolerance(None);
+    assert_eq!(rule(&rotating("3"), &facts, &outage), None);
+    for (desired, step) in [
+        (desired(3), &outage),
+        (rotating("2"), &outage),
+        (rotating("3"), &restart()),
+    ] {
+        assert_eq!(
+            rule(&desired, &facts, step),
+            Some("the other voters are not known to be a quorum")
+        );
+    }
+    let all = Step::RestartTogether {
+        nodes: vec![key("1"), key("2")],
+    };
+    assert_eq!(
+        rule(&rotating("3"), &facts, &all),
+        Some("a quorum is serving clients")
+    );
+    without_quorum(&mut facts);
+    assert_eq!(rule(&rotating("3"), &facts, &all), None);
+    assert_eq!(
+        rule(&desired(3), &facts, &all),
+        Some("the CA is not being rotated")
+    );
+}
+
+#[test]
+fn only_a_member_that_differs_from_a_quorum_is_corrupt() {
+    let passes = |hashes: [&str; 3], step: &Step| {
+        let mut facts = observed(&desired(3));
+        for (node, hash) in ["1", "2", "3"].into_iter().zip(hashes) {
+            let etcd = etcd_mut(&mut facts, node);
+            hash.clone_into(&mut etcd.data_hash);
+            etcd.alarms = vec![(0, "CORRUPT".to_owned())];
+        }
+        rule(&desired(3), &facts, step).is_none()
+    };
+    let remove = Step::RemoveMember {
+        why: Removal::Corrupt,
+        node: key("3"),
+        member_id: id(&key("3")),
+    };
+    let disarm = Step::DisarmCorrupt { node: key("1") };
+    for (hashes, expected) in [
+        (["a", "a", "b"], [true, false]),
+        (["a", "a", "a"], [false, true]),
+        (["a", "b", "b"], [false, false]),
+        (["a", "b", "c"], [false, false]),
+        (["a", "a", ""], [false, false]),
+    ] {
+        assert_eq!(
+            [&remove, &disarm].map(|step| passes(hashes, step)),
+            expected,
+            "{hashes:?}"
+        );
+    }
 }

@@ -10,7 +10,7 @@ use crate::{
         change::Desired,
         state::{
             cluster::ClusterState,
-            membership::{called, listed_former, unknown_members},
+            membership::{Standing, called, listed_former, unknown_members},
             status::{status, why_not_healthy},
             voters::healthy_ids,
         },
@@ -69,7 +69,7 @@ fn check_quorum_without(
     let voters = state.quorum().voters();
     let others = state.nodes().filter(|key| *key != node);
     let (healthy, rest): (Vec<&NodeKey>, Vec<&NodeKey>) =
-        others.partition(|key| state.is_healthy(key) || recovering.contains(key));
+        others.partition(|key| is_healthy_voter(state, key) || recovering.contains(key));
     // Count by member ID: one member may answer for two nodes, including the one being disrupted.
     let known = |key: &NodeKey| state.observed.member(key).map(|etcd| etcd.member_id);
     let own = known(node);
@@ -107,7 +107,16 @@ fn check_quorum_without(
     }
     let mut reasons: Vec<String> = rest
         .iter()
-        .map(|key| why_not_healthy(state.desired, &state.observed, key))
+        .map(|key| {
+            if state.is_healthy(key) {
+                format!(
+                    "{} is not a voter in the member list",
+                    state.desired.called(key)
+                )
+            } else {
+                why_not_healthy(state.desired, &state.observed, key)
+            }
+        })
         .collect();
     let unknown_members = unknown_members(state.desired, &state.observed);
     let voting = unknown_members.iter().filter(|member| !member.is_learner);
@@ -120,6 +129,11 @@ fn check_quorum_without(
         needed: state.quorum().size(),
         reasons: reasons.join("; "),
     })
+}
+
+/// A member that was removed a moment ago can still have responded with quorum, because hosts are not observed atomically.
+fn is_healthy_voter(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    state.is_healthy(key) && matches!(state.standing(key), Standing::Voter(_) | Standing::Unknown)
 }
 
 fn healthy_former<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = u64> + 'a {
@@ -169,6 +183,13 @@ pub(crate) fn check_single_leader(state: &ClusterState<'_>) -> Result<(), Unsafe
 pub(crate) fn may_leave(state: &ClusterState<'_>, key: &NodeKey, id: u64) -> Result<(), Unsafe> {
     let mut healthy = healthy_ids(state.desired, &state.observed);
     healthy.remove(&id);
+    if let Some(listed) = state.observed.members() {
+        healthy.retain(|id| {
+            listed
+                .iter()
+                .any(|member| member.id == *id && !member.is_learner)
+        });
+    }
     let left = state.quorum().voters().saturating_sub(1);
     if healthy.len() < Quorum::of(left).size() {
         return Err(Unsafe::NoQuorum {
