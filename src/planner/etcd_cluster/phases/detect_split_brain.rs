@@ -6,15 +6,13 @@ use crate::etcd_cluster::{
     state::{
         cluster::ClusterState,
         reachability::rejected_move,
-        split_brain::{excluded_majority, outnumbered, outvoted, split_brain},
+        split_brain::{outvoted, split_brain},
     },
 };
 
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let (desired, observed) = (state.desired, &*state.observed);
     let blocker = split_brain(desired, observed)
-        .or_else(|| outnumbered(desired, observed))
-        .or_else(|| excluded_majority(desired, observed))
         .map(|diagnosis| Blocker::SplitBrain { diagnosis })
         .or_else(|| {
             outvoted(desired, observed).map(|diagnosis| Blocker::UnstartedVoter { diagnosis })

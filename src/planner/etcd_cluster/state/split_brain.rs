@@ -7,15 +7,30 @@ use crate::{
         blocker::Location,
         change::Desired,
         names,
-        state::membership::{absent, called, is_of_node},
+        state::{
+            configuration_file::written,
+            membership::{absent, called, is_of_node},
+        },
     },
     name::NodeKey,
-    observation::{facts::EtcdFact, observed::Observed},
+    observation::{
+        facts::{EtcdFact, FileFact},
+        observed::Observed,
+    },
 };
+
+/// Describes a split brain: nodes whose data belongs to different clusters, each of which may have acknowledged writes.
+/// The plan, `status`, `drift` and `doctor` all use this.
+pub(crate) fn split_brain(desired: &Desired, observed: &Observed) -> Option<String> {
+    both_serve(desired, observed)
+        .or_else(|| outnumbered(desired, observed))
+        .or_else(|| excluded_majority(desired, observed))
+        .or_else(|| forced_and_stopped(desired, observed))
+}
 
 /// Detects members that belong to different quorums, for example after one was restored on its own. Both sides
 /// acknowledge writes, and planning from either member list would move the other side's data aside.
-pub(crate) fn split_brain(desired: &Desired, observed: &Observed) -> Option<String> {
+fn both_serve(desired: &Desired, observed: &Observed) -> Option<String> {
     let healthy = desired.nodes.keys().filter(|key| observed.is_healthy(key));
     let healthy: Vec<(&NodeKey, &EtcdFact)> = healthy
         .filter_map(|key| Some((key, observed.member(key)?)))
@@ -56,7 +71,7 @@ fn separate(desired: &Desired, observed: &Observed, key: &NodeKey, others: &str)
 
 /// Detects a split brain while the larger side has no quorum, for example during a reboot. That side may have newer
 /// writes.
-pub(crate) fn outnumbered(desired: &Desired, observed: &Observed) -> Option<String> {
+fn outnumbered(desired: &Desired, observed: &Observed) -> Option<String> {
     let keys = || desired.nodes.keys();
     let serving = keys().find(|key| observed.is_healthy(key))?;
     let other = keys().find(|key| observed.is_outdated(key))?;
@@ -72,7 +87,7 @@ pub(crate) fn outnumbered(desired: &Desired, observed: &Observed) -> Option<Stri
 /// snapshot restore on one member, and the other side may have newer writes even if none of its members responds.
 ///
 /// `force-new-cluster` keeps the cluster ID, and revisions of two histories cannot be compared, so only the member list reveals it.
-pub(crate) fn excluded_majority(desired: &Desired, observed: &Observed) -> Option<String> {
+fn excluded_majority(desired: &Desired, observed: &Observed) -> Option<String> {
     let serving = desired.nodes.keys().find(|key| observed.is_healthy(key))?;
     let voters = observed
         .members()?
@@ -107,8 +122,8 @@ pub(crate) fn excluded_majority(desired: &Desired, observed: &Observed) -> Optio
     if outside.iter().all(was_removed) {
         return None;
     }
-    // The provider itself shrinks a cluster to one voter only from two nodes, or while it removes nodes.
-    let is_alone = voters == 1 && quorum.voters() > 2 && desired.change.former.is_empty();
+    // The provider itself shrinks a cluster to one voter only while it removes nodes.
+    let is_alone = voters == 1 && desired.change.former.is_empty();
     let first = outside.first()?;
     if !is_alone && !quorum.is_met_by(outside.len() + unobserved) {
         return None;
@@ -117,14 +132,6 @@ pub(crate) fn excluded_majority(desired: &Desired, observed: &Observed) -> Optio
         .iter()
         .map(|key| Location::of(desired, key).to_string())
         .collect();
-    let discard = |key: &NodeKey| {
-        let data = observed.located(desired, key).paths(key).data;
-        let unit = names::unit(&desired.name, key);
-        format!(
-            "`systemctl stop {unit} && mv {data} {data}.before` on {}",
-            Location::of(desired, key)
-        )
-    };
     Some(format!(
         "split brain: {} serves as a separate cluster with {voters} of {} members, and its member list excludes {}, whose data \
          may have newer writes. Decide which side to keep, move the data of every member of the other side aside, and apply. \
@@ -132,9 +139,45 @@ pub(crate) fn excluded_majority(desired: &Desired, observed: &Observed) -> Optio
         Location::of(desired, serving),
         quorum.voters(),
         others.join(", "),
-        discard(first),
-        discard(serving)
+        discard(desired, observed, first),
+        discard(desired, observed, serving)
     ))
+}
+
+/// A member is down, and an operator has set `force-new-cluster` in its configuration file. If it has run with that option,
+/// its data lists no other member, and starting it creates a second cluster even without the option.
+fn forced_and_stopped(desired: &Desired, observed: &Observed) -> Option<String> {
+    let is_forced = |key: &&NodeKey| {
+        let path = names::configuration(&desired.name, key);
+        let file = observed.host(key).and_then(|host| host.files.get(&path));
+        let option = written(desired, observed, key, "force-new-cluster");
+        file.is_some_and(FileFact::is_edited)
+            && option.is_some_and(|value| value.trim_start().starts_with("true"))
+            && observed.member(key).is_none()
+            && observed.has_data(desired, key)
+    };
+    let forced = desired.nodes.keys().find(is_forced)?;
+    let mut others = desired.nodes.keys().filter(|key| *key != forced);
+    others.any(|key| observed.has_data(desired, key)).then(|| {
+        format!(
+            "split brain: {} is down and has force-new-cluster in {}, so it may start as a separate cluster. To discard its \
+             data, run {} and apply. To keep only its data, move the data of all other members aside and apply. If it never \
+             started with that option, remove the line and apply",
+            Location::of(desired, forced),
+            names::configuration(&desired.name, forced),
+            discard(desired, observed, forced)
+        )
+    })
+}
+
+/// The command that gives up the data of a node.
+fn discard(desired: &Desired, observed: &Observed, key: &NodeKey) -> String {
+    let data = observed.located(desired, key).paths(key).data;
+    let unit = names::unit(&desired.name, key);
+    format!(
+        "`systemctl stop {unit} && mv {data} {data}.before` on {}",
+        Location::of(desired, key)
+    )
 }
 
 /// The only member waits for a second voter that never started. etcd refuses such an addition in larger clusters.
@@ -156,192 +199,4 @@ pub(crate) fn outvoted(desired: &Desired, observed: &Observed) -> Option<String>
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{
-        etcd_cluster::{
-            fixture::{
-                desired, etcd_mut, host_mut, key, lose, lose_data, observed, planned, stop, unlist,
-                without_quorum,
-            },
-            spec::restore::Restored,
-            step::Step,
-        },
-        etcd_status::{Cluster, Health},
-        lifecycle::on_hosts::OnHosts as _,
-        observation::facts::MemberFact,
-    };
-
-    #[test]
-    fn a_split_brain_blocks_the_plan_and_is_critical() {
-        let cluster = desired(3);
-        for node in ["1", "2", "3"] {
-            let mut facts = observed(&cluster);
-            let etcd = etcd_mut(&mut facts, node);
-            let own = etcd.member_id;
-            etcd.members.retain(|member| member.id == own);
-            (etcd.members[0].id, etcd.member_id, etcd.leader_id) = (7, 7, 7);
-            let sentence = split_brain(&cluster, &facts).expect("a split");
-            assert!(sentence.starts_with(&format!("node {node} ")), "{sentence}");
-            assert_eq!(planned(&cluster, &facts), format!("blocked: {sentence}\n"));
-            assert_eq!(cluster.drift(&facts), [sentence]);
-            assert_ne!(cluster.status(&facts), "ready");
-            assert_eq!(Cluster::new(&cluster, &facts, &[]).health, Health::Critical);
-        }
-    }
-
-    #[test]
-    fn an_election_or_a_stale_member_list_is_not_a_split_brain() {
-        let (mut election, mut lag) = (observed(&desired(3)), observed(&desired(3)));
-        etcd_mut(&mut election, "2").leader_id += 1;
-        etcd_mut(&mut lag, "2").members.pop();
-        assert_eq!(
-            [election, lag].map(|facts| split_brain(&desired(3), &facts)),
-            [None, None]
-        );
-    }
-
-    #[test]
-    fn a_voter_that_never_started_is_not_waited_for() {
-        let mut facts = observed(&desired(1));
-        without_quorum(&mut facts);
-        assert_eq!(crate::etcd_cluster::plan(&desired(1), &facts).blocked, []);
-        let members = &mut etcd_mut(&mut facts, "1").members;
-        members.push(MemberFact {
-            name: String::new(),
-            peer_urls: Vec::new(),
-            ..members[0].clone()
-        });
-        assert!(planned(&desired(1), &facts).contains("\"member:1\""));
-    }
-
-    #[test]
-    fn one_member_does_not_take_over_from_a_majority_that_is_down() {
-        let mut facts = observed(&desired(3));
-        let alone = etcd_mut(&mut facts, "1");
-        alone.members.truncate(1);
-        alone.cluster_id += 1;
-        etcd_mut(&mut facts, "2").linearizable = false;
-        lose(&mut facts, "3");
-        let plan = planned(&desired(3), &facts);
-        assert!(
-            plan.starts_with("blocked: ") && plan.contains("may have newer writes"),
-            "{plan}"
-        );
-    }
-
-    /// Member 1 was started with `force-new-cluster`, and the others are stopped.
-    fn forced() -> Observed {
-        let mut facts = observed(&desired(3));
-        etcd_mut(&mut facts, "1").members.truncate(1);
-        for node in ["2", "3"] {
-            stop(&mut facts, node);
-        }
-        facts
-    }
-
-    #[test]
-    fn data_of_a_stopped_majority_is_not_moved_aside() {
-        let (cluster, mut observed) = (desired(3), forced());
-        let diagnosis = excluded_majority(&cluster, &observed).expect("a split brain");
-        assert!(
-            diagnosis.contains("mv /var/lib/etcd/etcd-k8s-2 "),
-            "{diagnosis}"
-        );
-        assert_eq!(
-            planned(&cluster, &observed),
-            format!("blocked: {diagnosis}\n")
-        );
-        // One remaining copy can have the newer writes too.
-        lose_data(&cluster, &mut observed, "3");
-        assert!(excluded_majority(&cluster, &observed).is_some());
-        lose_data(&cluster, &mut observed, "2");
-        let plan = crate::etcd_cluster::plan(&cluster, &observed);
-        assert_eq!(plan.blocked, []);
-        assert!(
-            plan.steps.contains(&Step::AddLearner { node: key("2") }),
-            "{plan:?}"
-        );
-    }
-
-    #[test]
-    fn unreachable_hosts_count_towards_the_excluded_majority() {
-        let (cluster, mut facts) = (desired(5), observed(&desired(5)));
-        for node in ["4", "5"] {
-            stop(&mut facts, node);
-            unlist(&mut facts, node);
-        }
-        assert_eq!(
-            excluded_majority(&cluster, &facts),
-            None,
-            "a majority serves"
-        );
-        lose(&mut facts, "3");
-        unlist(&mut facts, "3");
-        assert!(excluded_majority(&cluster, &facts).is_some());
-    }
-
-    #[test]
-    fn hosts_that_a_restore_block_gave_up_rejoin() {
-        let (cluster, mut observed) = (desired(3), forced());
-        let mark = |observed: &mut Observed, node: &str| {
-            let mut manifest = observed.manifest(&key(node)).expect("a manifest");
-            manifest.restored = Some(Restored {
-                trigger: Some("fire".to_owned()),
-                backup: "member:1".to_owned(),
-                revision_bump: 0,
-                is_done: true,
-            });
-            host_mut(observed, node)
-                .owner
-                .as_mut()
-                .expect("an owner")
-                .manifest = manifest.to_json();
-        };
-        mark(&mut observed, "1");
-        assert_eq!(excluded_majority(&cluster, &observed), None);
-        // A member that joined after that restore is protected again.
-        mark(&mut observed, "2");
-        assert!(excluded_majority(&cluster, &observed).is_some());
-    }
-
-    #[test]
-    fn data_left_by_a_failed_scale_up_is_no_split_brain() {
-        let growing = desired(3).with(|next| next.change.new_nodes = vec![key("2"), key("3")]);
-        assert_eq!(excluded_majority(&growing, &forced()), None);
-    }
-
-    #[test]
-    fn a_reverted_scale_down_is_no_split_brain() {
-        use crate::etcd_cluster::{fixture::id, notes_before};
-
-        let record = |step: &Step, target: &Desired, facts: &mut Observed| {
-            for (node, manifest) in notes_before(step, target, facts, |_| false) {
-                let owner = host_mut(facts, node.as_str()).owner.as_mut();
-                owner.expect("an owner").manifest = manifest.to_json();
-            }
-        };
-        let (cluster, mut facts) = (desired(3), observed(&desired(3)));
-        for node in ["3", "2"] {
-            let retire = Step::RetireMember {
-                node: key(node),
-                host: cluster.nodes[&key(node)].host.clone(),
-                member_id: id(&key(node)),
-                members: 1,
-                tolerance: 0,
-            };
-            record(&retire, &desired(1), &mut facts);
-            assert_eq!(cluster.drift(&facts).is_empty(), node == "3");
-            stop(&mut facts, node);
-            unlist(&mut facts, node);
-        }
-        assert_eq!(excluded_majority(&cluster, &facts), None);
-        let join = Step::AddLearner { node: key("2") };
-        let plan = crate::etcd_cluster::plan(&cluster, &facts);
-        assert_eq!(plan.blocked, []);
-        assert!(plan.steps.contains(&join), "{plan:?}");
-        // The data that a node gets after it joins again is protected.
-        record(&join, &cluster, &mut facts);
-        assert!(excluded_majority(&cluster, &facts).is_some());
-    }
-}
+mod tests;
