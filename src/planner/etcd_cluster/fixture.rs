@@ -9,12 +9,10 @@ use crate::{
         change::Desired,
         lint::lint,
         names,
-        phases::{
-            plan::{plan, plan_with},
-            transitions::stage::Forecast,
-        },
+        phases::plan::plan,
         plan::Plan,
         preflight::warnings::warnings,
+        preview::outlook,
         render::{
             certificate::{CERTIFICATE_MODE, subject},
             defragmentation,
@@ -28,7 +26,7 @@ use crate::{
     },
     fixture::{nodes, written},
     host::rendered_file::sha256,
-    lifecycle::on_hosts::Outlook,
+    lifecycle::on_hosts::{Outlook, View},
     name::NodeKey,
     observation::{
         facts::{
@@ -436,16 +434,7 @@ pub(crate) fn lines(desired: &Desired, observed: &Observed, plan: &Plan) -> Stri
     text
 }
 
-/// What a transition announces.
-pub(crate) fn forecast(
-    announce: fn(&Desired, &Observed, &mut Forecast),
-    desired: &Desired,
-    observed: &Observed,
-) -> Outlook {
-    let mut forecast = Forecast {
-        outlook: Outlook::default(),
-        plan: plan_with,
-    };
-    announce(desired, observed, &mut forecast);
-    forecast.outlook
+/// What a plan announces.
+pub(crate) fn forecast(desired: &Desired, observed: &Observed) -> Outlook {
+    outlook(&View::of(desired.clone(), observed.clone()))
 }

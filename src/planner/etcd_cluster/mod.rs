@@ -6,6 +6,7 @@ mod change;
 mod findings;
 #[cfg(test)]
 pub(crate) mod fixture;
+mod forecast;
 mod lint;
 pub mod names;
 mod phases;

@@ -2,29 +2,38 @@
 
 use crate::{
     etcd_cluster::{
-        change::Desired,
-        phases::{
-            plan::{plan_with, transition},
-            table::SPLIT,
-            transitions::stage::Forecast,
-        },
-        state::root_certificate::reissued,
+        blocker::sentences, change::Desired, forecast::Forecast, phases::table::SPLIT,
+        preflight::unapplied::not_applied, refusal::Refusal, state::root_certificate::reissued,
+        step::Step,
     },
     lifecycle::on_hosts::{Outlook, View},
 };
 
 pub(crate) fn outlook(view: &View<Desired>) -> Outlook {
-    let mut forecast = Forecast {
-        outlook: Outlook::default(),
-        plan: plan_with,
-    };
+    let mut outlook = Outlook::default();
     let before = view.before.as_ref();
     if let Some((summary, detail)) = before.and_then(|before| reissued(before, &view.desired)) {
-        forecast.outlook.refusal = Some(("issuer", summary, detail));
-        return forecast.outlook;
+        outlook.refusal = Some(("issuer", summary, detail));
+        return outlook;
     }
     for update in (SPLIT.views)(view) {
-        (transition(&update.desired).preview)(&update, &mut forecast);
+        let forecast = Forecast::of(&update);
+        if let Some(Refusal { why, hint }) = forecast.no_version_path {
+            let summary = format!("Cannot change to etcd {} now", view.desired.version);
+            let detail = format!("{why}. Nothing is changed until then.\nHint: {hint}");
+            outlook.refusal = Some(("version", summary, detail));
+            break;
+        }
+        outlook.steps.extend(forecast.lines);
+        outlook
+            .consent
+            .extend(forecast.steps.iter().filter_map(Step::grant).collect());
+        outlook.blocked.extend(sentences(&forecast.blocked));
+        if let Some(before) = before {
+            outlook
+                .blocked
+                .extend(not_applied(before, &update.desired, &update.observed));
+        }
     }
-    forecast.outlook
+    outlook
 }

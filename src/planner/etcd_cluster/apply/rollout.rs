@@ -1,7 +1,5 @@
 //! The stages of one apply: the provider asks for a task, performs it, and asks again.
 
-use std::collections::VecDeque;
-
 use semver::Version;
 
 use crate::{
@@ -10,9 +8,9 @@ use crate::{
         apply::run::Run,
         change::Desired,
         phases::{
-            plan::transition,
+            plan::stages,
             table::ROLLBACKS,
-            transitions::stage::{Failure, Halt, Progress, Stage, Target, Task},
+            transitions::stage::{Failure, Halt, Next, Progress, Stages, Target, Task},
         },
     },
     lifecycle::on_hosts::View,
@@ -25,7 +23,7 @@ pub struct Rollout<'a> {
     view: &'a View<Desired>,
     /// `None` for a creation, which needs no consent.
     consent: Option<Consent>,
-    stages: VecDeque<Stage>,
+    stages: Stages,
     /// The machines that the nodes were observed on.
     machines: Observed,
     /// The target of the current task, if it has one.
@@ -39,7 +37,7 @@ impl<'a> Rollout<'a> {
         Self {
             view,
             consent,
-            stages: [Stage::decide(transition(desired).stages, desired)].into(),
+            stages: stages(desired),
             machines: view.known.clone(),
             target: None,
             has_failed: false,
@@ -49,25 +47,19 @@ impl<'a> Rollout<'a> {
     /// The next task, given the latest observation; `None` when the apply is finished.
     pub fn next_task(&mut self, observed: &Observed) -> Option<Result<Task, Halt>> {
         self.target = None;
-        loop {
-            match self.stages.pop_front()? {
-                Stage::Perform(task) => {
-                    if let Task::Converge(target) = &task {
-                        self.remember_machines(&target.desired, observed);
-                        self.target = Some(target.clone());
-                    }
-                    return Some(Ok(task));
-                }
-                Stage::Decide(decision, desired) => {
-                    match decision(&self.progress(observed), &desired) {
-                        Ok(stages) => {
-                            self.stages = stages.into_iter().chain(self.stages.drain(..)).collect();
-                        }
-                        Err(halt) => return Some(Err(halt)),
-                    }
-                }
+        let progress = progress(self.view, self.consent.as_ref(), observed);
+        let task = loop {
+            match self.stages.advance(&progress)? {
+                Next::Task(task) => break task,
+                Next::Halt(halt) => return Some(Err(halt)),
+                Next::Note(_) => {}
             }
+        };
+        if let Task::Converge(target) = &task {
+            self.remember_machines(&target.desired, observed);
+            self.target = Some(target.clone());
         }
+        Some(Ok(task))
     }
 
     /// The guards for the waves of the current task.
@@ -91,15 +83,14 @@ impl<'a> Rollout<'a> {
         if std::mem::replace(&mut self.has_failed, true) {
             return;
         }
-        let (progress, mut stages) = (self.progress(observed), VecDeque::new());
-        if let Some(target) = &self.target {
-            stages.extend(
-                ROLLBACKS
-                    .iter()
-                    .flat_map(|rollback| rollback(&progress, target, failure)),
-            );
-        }
-        self.stages = stages;
+        let progress = &progress(self.view, self.consent.as_ref(), observed);
+        let undo = |target: &Target| -> Vec<_> {
+            ROLLBACKS
+                .iter()
+                .flat_map(|rollback| rollback(progress, target, failure))
+                .collect()
+        };
+        self.stages = self.target.as_deref().into_iter().flat_map(undo).collect();
     }
 
     /// The version that the current task rolls a member back to, if it is such a rollback.
@@ -109,14 +100,6 @@ impl<'a> Rollout<'a> {
             .as_ref()
             .filter(|target| target.rollback.is_some())?;
         Some(target.desired.version.clone())
-    }
-
-    fn progress<'b>(&'b self, observed: &'b Observed) -> Progress<'b> {
-        Progress {
-            view: self.view,
-            observed,
-            is_creation: self.consent.is_none(),
-        }
     }
 
     fn remember_machines(&mut self, desired: &Desired, observed: &Observed) {
@@ -135,6 +118,19 @@ impl<'a> Rollout<'a> {
         self.machines
             .hosts
             .extend(observed.map(|(key, fact)| (key.clone(), fact.clone())));
+    }
+}
+
+fn progress<'a>(
+    view: &'a View<Desired>,
+    consent: Option<&'a Consent>,
+    observed: &'a Observed,
+) -> Progress<'a> {
+    Progress {
+        view,
+        observed,
+        is_creation: consent.is_none(),
+        consent,
     }
 }
 

@@ -156,6 +156,12 @@ impl Desired {
         })
     }
 
+    /// Whether a CA rotation cannot restart the members one at a time.
+    pub(crate) fn restarts_together(&self) -> bool {
+        let exceptions = self.change.exceptions.as_ref();
+        exceptions.is_some_and(|exceptions| exceptions.is_together)
+    }
+
     /// Whether the issuer is being rotated out, and must no longer be contacted.
     pub(crate) fn is_leaving_its_ca(&self) -> bool {
         let overlap = self.change.overlap.as_ref();

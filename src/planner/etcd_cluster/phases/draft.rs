@@ -5,6 +5,7 @@ use std::rc::Rc;
 use crate::{
     etcd_cluster::{
         blocker::Blocker,
+        change::Desired,
         findings::{Findings, Remedy},
         plan::Plan,
         state::cluster::ClusterState,
@@ -19,6 +20,17 @@ pub(crate) enum Ca {
     Available,
     /// Only what needs no signature is planned.
     Unavailable,
+}
+
+impl Ca {
+    /// The CA that a cluster is leaving is never asked to sign, because it may be lost.
+    pub(crate) fn of(desired: &Desired) -> Self {
+        if desired.is_leaving_its_ca() {
+            Self::Unavailable
+        } else {
+            Self::Available
+        }
+    }
 }
 
 /// Which phases are planned after a gate.

@@ -6,7 +6,7 @@ use crate::{
         phases::{
             draft::{Ca, Draft, Flow, Phase, When},
             table::{PHASES, REPAIRS, TRANSITIONS},
-            transitions::stage::Transition,
+            transitions::stage::{Stage, Stages},
         },
         plan::Plan,
         state::cluster::ClusterState,
@@ -36,12 +36,13 @@ pub(crate) fn plan_with(desired: &Desired, observed: &Observed, ca: Ca) -> Plan 
     draft.finish()
 }
 
-/// The first transition of the table that applies to a change.
-pub(crate) fn transition(desired: &Desired) -> &'static Transition {
-    let found = TRANSITIONS
+/// The stages of the first transition in the table that applies to a change.
+pub(crate) fn stages(desired: &Desired) -> Stages {
+    let transition = TRANSITIONS
         .iter()
         .find(|transition| (transition.applies)(desired));
-    found.expect("the last transition applies to every change")
+    let first = transition.map(|transition| Stage::decide(transition.stages, desired));
+    first.into_iter().collect()
 }
 
 fn walk(phases: &[Phase], draft: &mut Draft<'_>) -> Flow {

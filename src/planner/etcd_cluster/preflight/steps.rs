@@ -6,9 +6,13 @@ use semver::Version;
 use crate::{
     etcd_cluster::{
         change::Desired,
+        forecast::{Forecast, projection::as_planned},
         phases::{
             plan::plan,
-            transitions::{change_version::at_version, reconfigure::Preview},
+            transitions::{
+                change_version::{at_version, version_path},
+                reconfigure::target,
+            },
         },
         plan::Plan,
         state::{
@@ -16,29 +20,25 @@ use crate::{
             permission::{GRANT_CAVEAT, denied},
             status::{status, why_not_healthy},
             versions::running,
-            voters::{Voters, later_restart, tolerance},
+            voters::{Voters, tolerance},
         },
         step::{Removal, Step},
     },
     lifecycle::on_hosts::{OnHosts as _, View},
+    observation::observed::Observed,
     problem::Problems,
     release::version,
 };
 
 /// Runs all checks of the planned steps.
 pub(crate) fn check(view: &View<Desired>, problems: &mut Problems) {
-    let (desired, observed) = (&view.desired, &view.observed);
+    let desired = &view.desired;
     if desired.change.former_issuer.is_some() || desired.change.was_kept {
-        // A CA rotation restarts every member, unless they trust the new CA already.
-        let keys = desired.nodes.keys();
-        let restarts = keys.map(|key| later_restart(desired, observed, key, None));
-        if !desired.trusted_roots.is_set() {
-            warn_no_tolerance(view, &restarts.collect::<Vec<_>>(), problems);
-        }
+        warn_no_tolerance(view, &Forecast::of(view).steps, problems);
         return;
     }
     // The outlook reports a version that cannot be reached.
-    let Ok(preview) = Preview::of(view) else {
+    let Some(preview) = Preview::of(view) else {
         return;
     };
     let plan = preview.plan();
@@ -252,7 +252,26 @@ fn warn_no_tolerance(view: &View<Desired>, steps: &[Step], problems: &mut Proble
     }
 }
 
+/// The inputs from which the first version hop of a change is planned.
+#[derive(Clone)]
+struct Preview {
+    desired: Desired,
+    observed: Observed,
+    /// The etcd versions that the change passes through; never empty.
+    path: Vec<Version>,
+}
+
 impl Preview {
+    /// `None` if the desired version cannot be reached now.
+    fn of(view: &View<Desired>) -> Option<Self> {
+        let desired = target(view, &view.desired, &view.observed);
+        Some(Self {
+            path: version_path(&desired, &view.observed).ok()?,
+            observed: as_planned(view),
+            desired,
+        })
+    }
+
     /// The plan for the first version of the path.
     fn plan(&self) -> Plan {
         plan(&at_version(&self.desired, &self.path[0]), &self.observed)

@@ -54,20 +54,6 @@ impl Voters {
         }
     }
 
-    /// The voters in a later stage of a change: earlier stages have repaired every member whose host is reachable.
-    fn repaired(desired: &Desired, observed: &Observed) -> Self {
-        let nodes = desired.nodes.keys().map(|key| {
-            let is_down = is_unreachable(observed, key) || is_left_out(desired, key);
-            (key.clone(), !is_down)
-        });
-        let unmanaged = unknown_members(desired, observed).into_iter();
-        let unmanaged = unmanaged.filter(|member| !member.is_learner);
-        Self {
-            nodes: nodes.collect(),
-            others: unmanaged.map(|member| (member.id, false)).collect(),
-        }
-    }
-
     /// Assumes that `step` has succeeded.
     pub(crate) fn apply(&mut self, step: &Step) {
         match step {
@@ -134,22 +120,6 @@ pub(crate) fn is_unreachable(observed: &Observed, key: &NodeKey) -> bool {
 fn is_left_out(desired: &Desired, key: &NodeKey) -> bool {
     let exceptions = desired.change.exceptions.as_ref();
     exceptions.is_some_and(|exceptions| exceptions.without.contains(key))
-}
-
-/// A restart in a later stage of a change, which is announced before that stage can be planned.
-pub(crate) fn later_restart(
-    desired: &Desired,
-    observed: &Observed,
-    key: &NodeKey,
-    version: Option<String>,
-) -> Step {
-    let left = Voters::repaired(desired, observed).tolerance_without(key);
-    Step::RestartMember {
-        node: key.clone(),
-        tolerance: tolerance(desired).min(left),
-        user: None,
-        version,
-    }
 }
 
 /// Failures that a healthy cluster tolerates while one member is down; `None` if the others are no quorum. This is an

@@ -29,7 +29,9 @@ pub(crate) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
     while let Some(task) = rollout.next_task(&apply.observed) {
         let outcome = match task {
             Ok(task) => Box::pin(apply.perform(task, rollout.guards())).await,
-            Err(Halt::Refused(refusal)) => Err(Error::Observe(refusal.into())),
+            Err(Halt::Refused(refusal) | Halt::NoVersionPath(refusal)) => {
+                Err(Error::Observe(refusal.into()))
+            }
             Err(Halt::Blocked(blocker)) => Err(Error::Blocked(vec![blocker.to_string()])),
         };
         if let Err(error) = &outcome {

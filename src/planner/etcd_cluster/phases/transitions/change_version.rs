@@ -10,12 +10,9 @@ use semver::Version;
 use crate::{
     etcd_cluster::{
         change::Desired,
-        phases::transitions::stage::{Forecast, Halt, Progress, Stage, Target, Task},
+        phases::transitions::stage::{Halt, Progress, Stage, Target, Task},
         refusal::Refusal,
-        state::{
-            safety::is_unavailable, unobserved::why_unobserved, versions::running,
-            voters::later_restart,
-        },
+        state::{safety::is_unavailable, unobserved::why_unobserved, versions::running},
     },
     observation::{facts::EtcdFact, observed::Observed},
     release::version::{self, Line},
@@ -26,7 +23,7 @@ pub(crate) fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<S
     let path = if progress.is_creation {
         vec![desired.version.clone()]
     } else {
-        version_path(desired, progress.observed).map_err(Halt::Refused)?
+        version_path(desired, progress.observed).map_err(Halt::NoVersionPath)?
     };
     let converge = |version: &Version, awaits: Option<&Version>, hop_of: Option<&Desired>| {
         Stage::Perform(Task::Converge(Box::new(Target {
@@ -36,25 +33,20 @@ pub(crate) fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<S
             rollback: None,
         })))
     };
-    let previous = std::iter::once(None).chain(path.iter().map(Some));
-    let hops = path
-        .iter()
-        .zip(previous)
-        .map(|(version, previous)| converge(version, previous, Some(desired)));
-    let last = &desired.version;
-    let settle =
-        changes_minor(desired, progress.observed).then(|| converge(last, Some(last), None));
-    Ok(hops.chain(settle).collect())
-}
-
-/// Announces a hop other than the first.
-pub(crate) fn announce_hop(desired: &Desired, observed: &Observed, forecast: &mut Forecast) {
-    let version = desired.version.to_string();
-    forecast.note(format!(
-        "continue to etcd {version} in the same way once all members run the previous version"
-    ));
-    let keys = desired.nodes.keys();
-    forecast.announce(keys.map(|key| later_restart(desired, observed, key, Some(version.clone()))));
+    let (mut stages, mut previous) = (Vec::new(), None);
+    for version in &path {
+        if previous.is_some() {
+            stages.push(Stage::Note(format!(
+                "continue to etcd {version} in the same way once all members run the previous version"
+            )));
+        }
+        stages.push(converge(version, previous, Some(desired)));
+        previous = Some(version);
+    }
+    if changes_minor(desired, progress.observed) {
+        stages.push(converge(&desired.version, previous, None));
+    }
+    Ok(stages)
 }
 
 /// Whether a member works as the minor version `line`, such as `3.6`, and stores its data in that format.

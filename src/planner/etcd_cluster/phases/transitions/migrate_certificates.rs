@@ -7,34 +7,35 @@ use crate::{
         blocker::Blocker,
         change::Desired,
         names,
-        phases::{
-            draft::Ca,
-            transitions::{
-                change_version,
-                stage::{Forecast, Halt, Progress, Stage, Task, Transition},
-            },
+        phases::transitions::{
+            change_version,
+            stage::{Halt, Progress, Stage, Task, Transition},
         },
         spec::trust::{self, Trust},
-        state::voters::later_restart,
     },
     host::item::Item,
-    lifecycle::on_hosts::View,
     name::NodeKey,
     observation::observed::Observed,
 };
 
 pub(crate) const TRANSITION: Transition = Transition {
     applies: |desired| desired.change.was_kept,
-    preview,
     stages,
 };
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    let mut stages = Vec::new();
+    let (mut stages, issuer) = (Vec::new(), &desired.issuer.name);
     for next in stages_to_issuer(desired, progress.observed) {
-        if next.trust == desired.trust {
+        if next.trust == Trust::Both {
+            stages.push(Stage::Note(format!(
+                "configure all members to present certificates from {issuer}"
+            )));
+        } else {
             stages.push(Stage::decide(require_new_certificates, desired));
+            stages.push(Stage::Note(format!(
+                "configure all members to accept only certificates from {issuer}"
+            )));
         }
         stages.push(Stage::decide(change_version::stages, &next));
     }
@@ -55,28 +56,6 @@ fn require_new_certificates(
         return Err(Halt::Blocked(Box::new(Blocker::CertificatesNotMigrated)));
     }
     Ok(Vec::new())
-}
-
-fn preview(view: &View<Desired>, forecast: &mut Forecast) {
-    announce(&view.desired, &view.observed.without_leader(), forecast);
-}
-
-pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Forecast) {
-    let issuer = &desired.issuer.name;
-    for stage in stages_to_issuer(desired, observed) {
-        if stage.trust == Trust::Both {
-            forecast.note(format!(
-                "configure all members to present certificates from {issuer}"
-            ));
-            forecast.phases(&stage, observed, Ca::Available);
-        } else {
-            forecast.note(format!(
-                "configure all members to accept only certificates from {issuer}"
-            ));
-            let keys = desired.nodes.keys();
-            forecast.announce(keys.map(|key| later_restart(desired, observed, key, None)));
-        }
-    }
 }
 
 /// The configuration of each stage. First, all members present certificates from their CA and accept both kinds. Then

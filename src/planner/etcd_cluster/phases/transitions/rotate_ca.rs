@@ -20,24 +20,18 @@ use crate::{
         },
         findings::has_intact_certificate,
         names,
-        phases::{
-            draft::Ca,
-            transitions::{
-                change_version,
-                stage::{Forecast, Halt, Progress, Stage, Task, Transition},
-            },
+        phases::transitions::{
+            change_version,
+            stage::{Halt, Progress, Stage, Task, Transition},
         },
         refusal::Refusal,
         render::install::prepared,
         state::{
             membership::{Standing, standing},
             safety::is_unavailable,
-            voters::later_restart,
         },
-        step::Step,
     },
     host::item::Item,
-    lifecycle::on_hosts::View,
     name::NodeKey,
     observation::{
         facts::{Fact, HostFacts},
@@ -48,7 +42,6 @@ use crate::{
 
 pub(crate) const TRANSITION: Transition = Transition {
     applies: |desired| desired.change.former_issuer.is_some(),
-    preview,
     stages,
 };
 
@@ -78,11 +71,15 @@ fn refuse_cutting_off(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn rotate(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    let mut stages = Vec::new();
-    for (index, next) in configurations(desired, progress.observed)
-        .into_iter()
-        .enumerate()
-    {
+    let (observed, issuer) = (progress.observed, &desired.issuer.name);
+    let skip = |key| {
+        let called = desired.called(key);
+        Stage::Note(format!(
+            "skip node {called}, which is unreachable: it gets certificates from {issuer} when it is back"
+        ))
+    };
+    let mut stages: Vec<Stage> = unreachable_nodes(desired, observed).map(skip).collect();
+    for (index, next) in configurations(desired, observed).into_iter().enumerate() {
         if let Some(overlap) = next.change.overlap.as_ref().filter(|_| index > 0) {
             stages.push(Stage::decide(require_both_roots, desired));
             // A host may have become reachable since the previous stage.
@@ -90,6 +87,7 @@ fn rotate(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
                 overlap.clone(),
             ))));
         }
+        stages.extend(purpose(&next, observed).map(Stage::Note));
         stages.push(Stage::decide(change_version::stages, &next));
         if next.issuer == desired.issuer {
             // Before any member stops trusting the former CA.
@@ -97,6 +95,33 @@ fn rotate(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
         }
     }
     Ok(stages)
+}
+
+/// What a stage achieves. The step that restarts all members at once explains itself.
+fn purpose(stage: &Desired, observed: &Observed) -> Option<String> {
+    let issuer = &stage.issuer.name;
+    Some(match &stage.change.overlap {
+        Some(Overlap { former, next }) if stage.is_leaving_its_ca() => {
+            format!(
+                "configure all members to trust both {} and {}",
+                next.name, former.name
+            )
+        }
+        Some(_) => format!("reissue all certificates from {issuer}, without a restart"),
+        None if stage.trusted_roots.is_set() => {
+            format!("reissue all certificates from {issuer}, which the members already trust")
+        }
+        None if stage.restarts_together() && !trusts_only_next(stage, observed) => return None,
+        None => format!("configure all members to trust only {issuer}"),
+    })
+}
+
+/// Whether members may be serving although the refresh could not query them: it uses the root of the former CA, and they
+/// may present certificates from the next one already.
+pub(crate) fn may_hide_members(stage: &Desired, observed: &Observed) -> bool {
+    stage.change.exceptions.is_some()
+        && !stage.is_leaving_its_ca()
+        && (!stage.restarts_together() || trusts_only_next(stage, observed))
 }
 
 /// No member gets a certificate from the next CA while another one would reject it.
@@ -124,71 +149,6 @@ pub(crate) fn clean_up(progress: &Progress<'_>, desired: &Desired) -> Result<Vec
     Ok(vec![Stage::Perform(Task::CleanUp(
         answering.map(items).collect(),
     ))])
-}
-
-fn preview(view: &View<Desired>, forecast: &mut Forecast) {
-    announce(&view.desired, &view.observed.without_leader(), forecast);
-}
-
-pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Forecast) {
-    let next = &desired.issuer.name;
-    let unreachable: Vec<&NodeKey> = unreachable_nodes(desired, observed).collect();
-    for key in &unreachable {
-        let called = desired.called(key);
-        forecast.note(format!(
-            "skip node {called}, which is unreachable: it gets certificates from {next} when it is back"
-        ));
-    }
-    for (index, stage) in configurations(desired, observed).iter().enumerate() {
-        match &stage.change.overlap {
-            Some(overlap) if stage.is_leaving_its_ca() => {
-                let former = &overlap.former.name;
-                forecast.note(format!(
-                    "configure all members to trust both {next} and {former}"
-                ));
-                let blockers = forecast.phases(stage, observed, Ca::Unavailable);
-                forecast.report(&blockers);
-            }
-            Some(_) => {
-                if index == 0 {
-                    forecast.phases(stage, observed, Ca::Available);
-                } else {
-                    announce_repairs(desired, stage, observed, forecast);
-                }
-                forecast.note(format!(
-                    "reissue all certificates from {next}, without a restart"
-                ));
-            }
-            None if stage.trusted_roots.is_set() => {
-                forecast.note(format!(
-                    "reissue all certificates from {next}, which the members already trust"
-                ));
-                let blockers = forecast.phases(stage, observed, Ca::Available);
-                forecast.report(&blockers);
-            }
-            None => {
-                let exceptions = stage.change.exceptions.as_ref();
-                let is_together = exceptions.is_some_and(|exceptions| exceptions.is_together);
-                if is_together {
-                    forecast.phases(stage, observed, Ca::Available);
-                }
-                // A refresh queries members with a certificate from the old CA. Members that no longer trust it may
-                // still be serving.
-                if !is_together || trusts_only_next(desired, observed) {
-                    forecast.note(format!("configure all members to trust only {next}"));
-                    let others = stage.nodes.keys().filter(|key| !unreachable.contains(key));
-                    let mut restarts: Vec<Step> = others
-                        .map(|key| later_restart(stage, observed, key, None))
-                        .collect();
-                    if index == 0 && !is_together {
-                        forecast.phases(stage, observed, Ca::Available);
-                        restarts.retain(|step| !forecast.permits(step));
-                    }
-                    forecast.announce(restarts);
-                }
-            }
-        }
-    }
 }
 
 /// The configuration of each remaining stage, based on the roots that members are configured to trust. The last one is
@@ -291,19 +251,6 @@ fn stranded_nodes<'a>(
             is_half_repaired || lacks_certificate(desired, observed, key)
         })
     })
-}
-
-/// Announces how the second stage repairs the members that the first one leaves out.
-fn announce_repairs(
-    desired: &Desired,
-    stage: &Desired,
-    observed: &Observed,
-    forecast: &mut Forecast,
-) {
-    let stranded: Vec<&NodeKey> = stranded_nodes(desired, observed).collect();
-    let mut steps = (forecast.plan)(stage, observed, Ca::Available).steps;
-    steps.retain(|step| step.node().is_some_and(|node| stranded.contains(&node)));
-    forecast.announce(steps);
 }
 
 /// Whether quorum is impossible with the members' current certificates and trusted roots.

@@ -1,27 +1,26 @@
-//! What a transition consists of: stages for the apply, and announcements for the preview.
+//! What a transition consists of: a list of stages, which the preview and the apply both follow.
+
+use std::collections::VecDeque;
 
 use semver::Version;
 
 use crate::{
     consent::Consent,
     etcd_cluster::{
-        blocker::{Blocker, sentences},
+        blocker::Blocker,
         change::{Desired, ca_rotation::Overlap},
-        phases::draft::Ca,
-        plan::Plan,
         refusal::Refusal,
         step::Step,
     },
     host::item::Item,
-    lifecycle::on_hosts::{Outlook, View},
+    lifecycle::on_hosts::View,
     name::NodeKey,
     observation::observed::Observed,
 };
 
-/// A kind of change, with its preview and its apply.
+/// A kind of change.
 pub(crate) struct Transition {
     pub(crate) applies: fn(&Desired) -> bool,
-    pub(crate) preview: fn(&View<Desired>, &mut Forecast),
     pub(crate) stages: Decision,
 }
 
@@ -37,17 +36,53 @@ pub(crate) struct Progress<'a> {
     pub(crate) view: &'a View<Desired>,
     pub(crate) observed: &'a Observed,
     pub(crate) is_creation: bool,
+    /// What the plan announced; `None` in a preview and in a creation.
+    pub(crate) consent: Option<&'a Consent>,
 }
 
 /// One stage of an apply. It begins when the stage before it has succeeded.
 pub(crate) enum Stage {
     Perform(Task),
     Decide(Decision, Box<Desired>),
+    /// A line of `change_plan` that explains the stages after it.
+    Note(String),
 }
 
 impl Stage {
     pub(crate) fn decide(decision: Decision, desired: &Desired) -> Self {
         Self::Decide(decision, Box::new(desired.clone()))
+    }
+}
+
+/// The remaining stages of an update.
+pub(crate) struct Stages(VecDeque<Stage>);
+
+/// A stage after all decisions before it have been made.
+pub(crate) enum Next {
+    Task(Task),
+    Note(String),
+    Halt(Halt),
+}
+
+impl Stages {
+    /// Makes the decisions that are due, and removes the stage after them.
+    pub(crate) fn advance(&mut self, progress: &Progress<'_>) -> Option<Next> {
+        loop {
+            match self.0.pop_front()? {
+                Stage::Perform(task) => return Some(Next::Task(task)),
+                Stage::Note(line) => return Some(Next::Note(line)),
+                Stage::Decide(decision, desired) => match decision(progress, &desired) {
+                    Ok(stages) => self.0 = stages.into_iter().chain(self.0.drain(..)).collect(),
+                    Err(halt) => return Some(Next::Halt(halt)),
+                },
+            }
+        }
+    }
+}
+
+impl FromIterator<Stage> for Stages {
+    fn from_iter<I: IntoIterator<Item = Stage>>(stages: I) -> Self {
+        Self(stages.into_iter().collect())
     }
 }
 
@@ -86,6 +121,8 @@ pub struct Target {
 pub enum Halt {
     /// An operator has to act.
     Refused(Refusal),
+    /// The desired etcd version cannot be reached now.
+    NoVersionPath(Refusal),
     /// The stage before did not reach all members.
     Blocked(Box<Blocker>),
 }
@@ -99,56 +136,4 @@ pub enum Failure {
     Deadline,
     /// The task was blocked, refused or cancelled.
     Other,
-}
-
-/// The preview of a change while it is written.
-pub(crate) struct Forecast {
-    pub(crate) outlook: Outlook,
-    /// Walks the phase table, which imports the transitions and so cannot be imported by them.
-    pub(crate) plan: fn(&Desired, &Observed, Ca) -> Plan,
-}
-
-impl Forecast {
-    /// Adds a line that explains the steps and permits nothing.
-    pub(crate) fn note(&mut self, line: String) {
-        self.outlook.steps.push(line);
-    }
-
-    /// Announces the steps of a later stage, which cannot be planned yet.
-    pub(crate) fn announce(&mut self, steps: impl IntoIterator<Item = Step>) {
-        let steps: Vec<Step> = steps.into_iter().collect();
-        self.outlook.steps.extend(sentences(&steps));
-        self.permit(&steps);
-    }
-
-    /// Announces the steps that the phases plan, and returns what blocks them.
-    pub(crate) fn phases(
-        &mut self,
-        desired: &Desired,
-        observed: &Observed,
-        ca: Ca,
-    ) -> Vec<Blocker> {
-        let plan = (self.plan)(desired, observed, ca);
-        self.outlook.steps.extend(plan.sentences());
-        self.permit(&plan.steps);
-        plan.blocked
-    }
-
-    pub(crate) fn report(&mut self, blockers: &[Blocker]) {
-        self.outlook.blocked.extend(sentences(blockers));
-    }
-
-    /// Whether a step was announced already, with no more than its fault tolerance.
-    pub(crate) fn permits(&self, step: &Step) -> bool {
-        step.grant().is_some_and(|needed| {
-            let granted = self.outlook.consent.grant(&needed.disruption);
-            granted.is_some_and(|granted| granted.tolerance <= needed.tolerance)
-        })
-    }
-
-    fn permit(&mut self, steps: &[Step]) {
-        self.outlook
-            .consent
-            .extend(steps.iter().filter_map(Step::grant).collect());
-    }
 }

@@ -10,6 +10,7 @@ use crate::{
         lint::lint,
         phases::plan::{plan, plan_without_ca},
         preflight::ca_rotation::{check_roots, is_ahead, warn},
+        step::Step,
     },
     name::Name,
     problem::Problems,
@@ -34,22 +35,43 @@ fn members_trust_both_before_the_first_certificate_changes() {
     let facts = observed(&desired(3));
     expect![[r#"
         configure all members to trust both next and main
-        restart nodes 2, 3, 1 one at a time, the leader last
+        restart nodes 1, 2, 3 one at a time, the leader last
+        write configuration and units on node 1
+        restart node 1; 0 further failures tolerated meanwhile
+        wait until node 1 is healthy
         write configuration and units on node 2
         restart node 2; 0 further failures tolerated meanwhile
         wait until node 2 is healthy
         write configuration and units on node 3
         restart node 3; 0 further failures tolerated meanwhile
         wait until node 3 is healthy
+        reissue all certificates from next, without a restart
+        prepare the host of node 1
+        issue the peer certificate of node 1
+        issue the server certificate of node 1
+        issue the client certificate of node 1
         write configuration and units on node 1
-        move leadership from node 1 to node 2
+        prepare the host of node 2
+        issue the peer certificate of node 2
+        issue the server certificate of node 2
+        issue the client certificate of node 2
+        write configuration and units on node 2
+        prepare the host of node 3
+        issue the peer certificate of node 3
+        issue the server certificate of node 3
+        issue the client certificate of node 3
+        write configuration and units on node 3
+        configure all members to trust only next
+        restart nodes 1, 2, 3 one at a time, the leader last
+        write configuration and units on node 1
         restart node 1; 0 further failures tolerated meanwhile
         wait until node 1 is healthy
-        reissue all certificates from next, without a restart
-        configure all members to trust only next
-        restart node 1; 0 further failures tolerated meanwhile
+        write configuration and units on node 2
         restart node 2; 0 further failures tolerated meanwhile
-        restart node 3; 0 further failures tolerated meanwhile"#]]
+        wait until node 2 is healthy
+        write configuration and units on node 3
+        restart node 3; 0 further failures tolerated meanwhile
+        wait until node 3 is healthy"#]]
     .assert_eq(&announced(&configured, &facts));
     let roots = "/etc/etcd/ssl/main-next-roots.crt";
     let [prepared, issued, last] = &configurations(&configured, &facts)[..] else {
@@ -85,7 +107,7 @@ fn an_interrupted_rotation_resumes() {
 
 /// The announced steps, and a line for each blocker.
 fn announced(desired: &Desired, observed: &Observed) -> String {
-    let outlook = forecast(announce, desired, observed);
+    let outlook = forecast(desired, observed);
     let blocked = outlook.blocked.into_iter();
     let blocked = blocked.map(|reason| format!("blocked: {reason}"));
     outlook
@@ -127,18 +149,32 @@ fn a_rotation_skips_a_lost_host() {
     expect![[r#"
         skip node 3 (10.0.1.13), which is unreachable: it gets certificates from next when it is back
         configure all members to trust both next and main
-        restart nodes 2, 1 one at a time, the leader last
+        restart nodes 1, 2 one at a time, the leader last
+        write configuration and units on node 1
+        restart node 1; the cluster is unavailable meanwhile
+        wait until node 1 is healthy
         write configuration and units on node 2
         restart node 2; the cluster is unavailable meanwhile
         wait until node 2 is healthy
+        reissue all certificates from next, without a restart
+        prepare the host of node 1
+        issue the peer certificate of node 1
+        issue the server certificate of node 1
+        issue the client certificate of node 1
         write configuration and units on node 1
-        move leadership from node 1 to node 2
+        prepare the host of node 2
+        issue the peer certificate of node 2
+        issue the server certificate of node 2
+        issue the client certificate of node 2
+        write configuration and units on node 2
+        configure all members to trust only next
+        restart nodes 1, 2 one at a time, the leader last
+        write configuration and units on node 1
         restart node 1; the cluster is unavailable meanwhile
         wait until node 1 is healthy
-        reissue all certificates from next, without a restart
-        configure all members to trust only next
-        restart node 1; the cluster is unavailable meanwhile
-        restart node 2; the cluster is unavailable meanwhile"#]]
+        write configuration and units on node 2
+        restart node 2; the cluster is unavailable meanwhile
+        wait until node 2 is healthy"#]]
     .assert_eq(&announced(&configured, &facts));
     assert_eq!(
         warned(&configured, &facts),
@@ -155,7 +191,7 @@ fn a_rotation_skips_a_lost_host() {
     let (configured, mut facts) = (moving_with(5), observed(&desired(5)));
     lose(&mut facts, "3");
     assert_eq!(warned(&configured, &facts), [""; 0]);
-    assert_eq!(forecast(announce, &configured, &facts).blocked, [""; 0]);
+    assert_eq!(forecast(&configured, &facts).blocked, [""; 0]);
 }
 
 #[test]
@@ -163,18 +199,32 @@ fn a_two_member_cluster_rotates_with_brief_outages() {
     let (configured, facts) = (moving_with(2), observed(&desired(2)));
     expect![[r#"
         configure all members to trust both next and main
-        restart nodes 2, 1 one at a time, the leader last
+        restart nodes 1, 2 one at a time, the leader last
+        write configuration and units on node 1
+        restart node 1; the cluster is unavailable meanwhile
+        wait until node 1 is healthy
         write configuration and units on node 2
         restart node 2; the cluster is unavailable meanwhile
         wait until node 2 is healthy
+        reissue all certificates from next, without a restart
+        prepare the host of node 1
+        issue the peer certificate of node 1
+        issue the server certificate of node 1
+        issue the client certificate of node 1
         write configuration and units on node 1
-        move leadership from node 1 to node 2
+        prepare the host of node 2
+        issue the peer certificate of node 2
+        issue the server certificate of node 2
+        issue the client certificate of node 2
+        write configuration and units on node 2
+        configure all members to trust only next
+        restart nodes 1, 2 one at a time, the leader last
+        write configuration and units on node 1
         restart node 1; the cluster is unavailable meanwhile
         wait until node 1 is healthy
-        reissue all certificates from next, without a restart
-        configure all members to trust only next
-        restart node 1; the cluster is unavailable meanwhile
-        restart node 2; the cluster is unavailable meanwhile"#]]
+        write configuration and units on node 2
+        restart node 2; the cluster is unavailable meanwhile
+        wait until node 2 is healthy"#]]
     .assert_eq(&announced(&configured, &facts));
     assert_eq!(warned(&configured, &facts).len(), 1);
     // A member restarts only while the other one is serving.
@@ -472,7 +522,7 @@ fn member_with_a_damaged_certificate_is_left_to_the_second_stage() {
 fn rejoin_of_a_wiped_host_is_announced() {
     let (configured, mut facts) = (moving(), observed(&desired(3)));
     *host_mut(&mut facts, "3") = bare(&configured, &key("3"));
-    let outlook = forecast(announce, &configured, &facts);
+    let outlook = forecast(&configured, &facts);
     assert_eq!(outlook.blocked, [""; 0]);
     let join = Step::AddLearner { node: key("3") };
     let needed = join.grant().expect("a disruption").disruption;
@@ -509,7 +559,7 @@ fn resumed_rotation_announces_other_repairs() {
             etcd.has_history = true;
         }
         assert_eq!(configurations(&configured, &facts).len(), remaining);
-        let outlook = forecast(announce, &configured, &facts);
+        let outlook = forecast(&configured, &facts);
         let grant = outlook.consent.grant(&crate::consent::Disruption::Compact);
         assert!(grant.is_some(), "{:?}", outlook.steps);
     }

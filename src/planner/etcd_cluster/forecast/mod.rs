@@ -1,0 +1,160 @@
+//! Follows the stages of one update as an apply would, on expected facts instead of observed ones.
+
+pub(crate) mod projection;
+
+use crate::{
+    etcd_cluster::{
+        blocker::Blocker,
+        change::Desired,
+        forecast::projection::{as_planned, converged, reached_by, rejected, serving},
+        phases::{
+            draft::Ca,
+            plan::{plan_with, stages},
+            transitions::{
+                rotate_ca::may_hide_members,
+                stage::{Halt, Next, Progress, Task},
+            },
+        },
+        plan::Plan,
+        refusal::Refusal,
+        state::membership::{Standing, standing},
+        step::Step,
+    },
+    lifecycle::on_hosts::View,
+    name::NodeKey,
+    observation::observed::Observed,
+};
+
+/// What an update is expected to do.
+#[derive(Default)]
+pub(crate) struct Forecast {
+    /// The steps of all stages.
+    pub(crate) steps: Vec<Step>,
+    /// The lines of `change_plan`: the steps, and the notes between them.
+    pub(crate) lines: Vec<String>,
+    /// What blocks the first stage that is blocked.
+    pub(crate) blocked: Vec<Blocker>,
+    /// Why the desired version cannot be reached.
+    pub(crate) no_version_path: Option<Refusal>,
+}
+
+impl Forecast {
+    pub(crate) fn of(view: &View<Desired>) -> Self {
+        let (mut forecast, mut stages) = (Self::default(), stages(&view.desired));
+        // The last configuration that the cluster was brought to, and the facts expected then.
+        let mut reached: Option<(Desired, Observed)> = None;
+        loop {
+            let progress = Progress {
+                view,
+                observed: reached.as_ref().map_or(&view.observed, |(_, facts)| facts),
+                is_creation: false,
+                consent: None,
+            };
+            let stage = match stages.advance(&progress) {
+                Some(Next::Task(Task::Converge(target))) => target.desired,
+                Some(Next::Note(line)) => {
+                    forecast.lines.push(line);
+                    continue;
+                }
+                // Other tasks have no steps, and other halts depend on what only an apply can observe.
+                Some(Next::Task(_) | Next::Halt(Halt::Refused(_) | Halt::Blocked(_))) => continue,
+                Some(Next::Halt(Halt::NoVersionPath(refusal))) => {
+                    forecast.no_version_path = Some(refusal);
+                    return forecast;
+                }
+                None => return forecast,
+            };
+            let facts = match reached.take() {
+                // This stage only waits for the version to settle.
+                Some((previous, expected)) if previous == stage => expected,
+                Some((_, expected)) => {
+                    forecast.walk(&stage, &expected);
+                    expected
+                }
+                None => {
+                    let refreshed = as_planned(view);
+                    forecast.walk_first(&stage, &refreshed);
+                    refreshed
+                }
+            };
+            let expected = converged(&stage, &facts, &reached_by(&stage, &facts));
+            reached = Some((stage, expected));
+        }
+    }
+
+    /// Adds the steps that the phase table plans for a stage.
+    fn walk(&mut self, stage: &Desired, facts: &Observed) {
+        let mut plan = plan_with(stage, facts, Ca::of(stage));
+        // The expected facts do not model what these steps install, so the table would plan them in every stage.
+        plan.steps
+            .retain(|step| !(prepares_host(step) && self.steps.contains(step)));
+        if self.blocked.is_empty() {
+            self.blocked = std::mem::take(&mut plan.blocked);
+        }
+        self.add(plan.steps);
+    }
+
+    /// Like [`Self::walk`], for the facts of the refresh. In a CA rotation the apply queries members with other credentials.
+    fn walk_first(&mut self, stage: &Desired, facts: &Observed) {
+        if stage.restarts_together() {
+            self.walk(stage, &rejected(stage, facts));
+            // The table stops at that restart. Members without data rejoin after it.
+            let is_restarted = |key: &&NodeKey| {
+                facts.has_data(stage, key)
+                    && matches!(
+                        standing(stage, facts, key),
+                        Standing::Voter(_) | Standing::Unknown
+                    )
+            };
+            let restarted: Vec<&NodeKey> = stage.nodes.keys().filter(is_restarted).collect();
+            if !restarted.is_empty() && self.blocked.is_empty() {
+                self.add_missing(stage, &converged(stage, facts, &restarted), |_| true);
+            }
+        } else {
+            self.walk(stage, facts);
+        }
+        if may_hide_members(stage, facts) {
+            self.blocked.clear();
+            let all = serving(stage, facts, &reached_by(stage, facts));
+            self.add_missing(stage, &all, |step| {
+                matches!(step, Step::RestartMember { .. })
+            });
+        }
+    }
+
+    /// Adds the selected steps that the table plans for these facts, unless they are announced already.
+    fn add_missing(&mut self, stage: &Desired, facts: &Observed, is_selected: fn(&Step) -> bool) {
+        let mut steps = plan_with(stage, facts, Ca::Available).steps;
+        steps.retain(|step| is_selected(step) && !self.covers(step));
+        self.add(steps);
+    }
+
+    /// Whether a step was announced, with no more than its fault tolerance.
+    fn covers(&self, step: &Step) -> bool {
+        let Some(needed) = step.grant() else {
+            return self.steps.contains(step);
+        };
+        let mut granted = self.steps.iter().filter_map(Step::grant);
+        granted.any(|grant| {
+            grant.disruption == needed.disruption && grant.tolerance <= needed.tolerance
+        })
+    }
+
+    fn add(&mut self, steps: Vec<Step>) {
+        let plan = Plan {
+            steps,
+            blocked: Vec::new(),
+        };
+        self.lines.extend(plan.sentences());
+        self.steps.extend(plan.steps);
+    }
+}
+
+/// Whether a step only installs something on a host. Files are an exception, because each stage renders its own.
+fn prepares_host(step: &Step) -> bool {
+    !step.ends_wave() && !matches!(step, Step::WriteFiles { .. })
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests;

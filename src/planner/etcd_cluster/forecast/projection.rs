@@ -1,0 +1,226 @@
+//! The facts that a preview plans from: those of the refresh, and those expected once a stage has converged.
+//!
+//! `ClusterState::after` covers the steps within one walk of the table. The next stage has another configuration, and
+//! derives its findings from these facts. An apply observes the hosts instead, so no safety decision depends on them.
+
+use formats::role::Role;
+use semver::Version;
+
+use crate::{
+    etcd_cluster::{
+        change::{Desired, nodes::joining},
+        findings::Findings,
+        names,
+        render::files::{InitialState, files, fingerprint},
+        spec::restore::Restored,
+        state::{
+            cluster::ClusterState,
+            manifest::{Manifest, Noted},
+            membership::{Standing, standing, unknown_members},
+            versions::running,
+        },
+    },
+    host::rendered_file::sha256,
+    lifecycle::on_hosts::View,
+    name::NodeKey,
+    observation::{
+        facts::{EtcdFact, Fact, FileFact, FileKind, HostFacts, MemberFact, OwnerFact, UnitFact},
+        observed::Observed,
+    },
+};
+
+/// The leader's ID in expected facts. It matches no member, because any may lead by then.
+const ANY_LEADER: u64 = u64::MAX;
+
+/// The facts of the refresh, without those that a plan must not depend on.
+pub(crate) fn as_planned(view: &View<Desired>) -> Observed {
+    let mut observed = view.observed.without_leader();
+    if let Some(before) = &view.before {
+        // A host that is created in the same apply has nothing yet.
+        for key in joining(before, &view.desired).nodes.keys() {
+            if !view.joining.contains(key) {
+                observed
+                    .hosts
+                    .insert(key.clone(), Fact::Known(HostFacts::default()));
+            }
+        }
+    }
+    observed
+}
+
+/// The nodes that a stage brings to its configuration. Without a CA, those are the ones with valid certificates.
+pub(crate) fn reached_by<'a>(stage: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
+    if stage.is_leaving_its_ca() {
+        return Findings::without_ca(&ClusterState::new(stage, observed))
+            .nodes()
+            .collect();
+    }
+    stage
+        .nodes
+        .keys()
+        .filter(|key| observed.host(key).is_some())
+        .collect()
+}
+
+/// The same facts as a client of the next CA observes them, while all members still depend on the former one.
+pub(crate) fn rejected(stage: &Desired, observed: &Observed) -> Observed {
+    let mut observed = observed.clone();
+    for (key, fact) in &mut observed.hosts {
+        if let Fact::Known(host) = fact {
+            host.etcd = None;
+            mark_certificates(stage, key, host, true);
+        }
+    }
+    observed
+}
+
+/// The same facts, if the members of `nodes` were healthy voters and former members had left.
+pub(crate) fn serving(stage: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Observed {
+    let entries = entries(stage, observed, nodes);
+    let listed = entries.iter().map(|(_, entry)| entry);
+    let members: Vec<MemberFact> = listed
+        .chain(unknown_members(stage, observed))
+        .cloned()
+        .collect();
+    let mut expected = observed.clone();
+    expected
+        .hosts
+        .retain(|key, _| stage.nodes.contains_key(key));
+    for (key, fact) in &mut expected.hosts {
+        let Fact::Known(host) = fact else { continue };
+        let entry = entries.iter().find(|(node, _)| *node == key);
+        let entry = entry.filter(|_| nodes.contains(&key) || observed.is_healthy(key));
+        let version = running(stage, observed, key).unwrap_or_else(|| stage.version.clone());
+        host.etcd = entry.map(|(_, entry)| healthy(entry.id, &version, &members));
+    }
+    expected
+}
+
+/// The facts once the members of `nodes` are healthy voters that run with the configuration of `stage`.
+pub(crate) fn converged(stage: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Observed {
+    let mut expected = serving(stage, observed, nodes);
+    for key in nodes {
+        if let Some(Fact::Known(host)) = expected.hosts.get_mut(*key) {
+            write_files(stage, key, host);
+            start_member(stage, key, host);
+            mark_certificates(stage, key, host, stage.is_leaving_its_ca());
+        }
+    }
+    expected
+}
+
+/// The nodes' entries in the member list. An ID that is not known yet is made up, and no step shows it.
+fn entries<'a>(
+    stage: &'a Desired,
+    observed: &Observed,
+    voters: &[&NodeKey],
+) -> Vec<(&'a NodeKey, MemberFact)> {
+    let entry = |((key, node), number): ((&'a NodeKey, _), u64)| {
+        let voter = |id| MemberFact {
+            id,
+            name: names::member(&stage.name, key),
+            peer_urls: vec![stage.peer_url(node)],
+            is_learner: false,
+        };
+        let may_have_data = observed.host(key).is_none() || observed.has_data(stage, key);
+        let entry = match (standing(stage, observed, key), voters.contains(&key)) {
+            (Standing::Voter(entry) | Standing::Learner(entry), true) => voter(entry.id),
+            (Standing::Voter(entry) | Standing::Learner(entry), false) => entry.clone(),
+            (Standing::Absent | Standing::Unknown, true) => voter(ANY_LEADER - number),
+            (Standing::Unknown, false) if may_have_data => voter(ANY_LEADER - number),
+            (Standing::Absent | Standing::Unknown, false) => return None,
+        };
+        Some((key, entry))
+    };
+    stage.nodes.iter().zip(1..).filter_map(entry).collect()
+}
+
+fn healthy(member_id: u64, version: &Version, members: &[MemberFact]) -> EtcdFact {
+    let minor = Version::new(version.major, version.minor, 0).to_string();
+    EtcdFact {
+        reachable: true,
+        linearizable: true,
+        member_id,
+        leader_id: ANY_LEADER,
+        members: members.to_vec(),
+        version: version.to_string(),
+        cluster_version: minor.clone(),
+        storage_version: minor,
+        ..EtcdFact::default()
+    }
+}
+
+fn write_files(stage: &Desired, key: &NodeKey, host: &mut HostFacts) {
+    let owner = names::owner(&stage.name);
+    for file in files(stage, key, &stage.nodes[key], InitialState::Existing) {
+        let hash = sha256(file.content.as_bytes());
+        let fact = FileFact {
+            sha256: hash.clone(),
+            recorded_sha256: hash,
+            content: Some(file.content),
+            mode: file.mode,
+            user: file.user.to_owned(),
+            group: file.group.to_owned(),
+            owner: owner.clone(),
+            ..FileFact::default()
+        };
+        host.files.insert(file.path, fact);
+    }
+    let paths = stage.paths(key);
+    for path in paths.directories().into_iter().chain(paths.contents()) {
+        let fact = FileFact {
+            kind: FileKind::Directory,
+            mode: 0o700,
+            user: stage.user.clone(),
+            group: names::GROUP.to_owned(),
+            owner: owner.clone(),
+            populated: true,
+            ..FileFact::default()
+        };
+        host.files.insert(path, fact);
+    }
+    host.files.remove(&names::joining(&stage.name, key));
+}
+
+fn start_member(stage: &Desired, key: &NodeKey, host: &mut HostFacts) {
+    let unit = UnitFact {
+        load_state: "loaded".to_owned(),
+        active_state: "active".to_owned(),
+        unit_file_state: "enabled".to_owned(),
+        user: stage.user.clone(),
+        runs_as: stage.user.clone(),
+        ..UnitFact::default()
+    };
+    host.units.insert(names::unit(&stage.name, key), unit);
+    if let Some(etcd) = &mut host.etcd {
+        *etcd = healthy(etcd.member_id, &stage.version, &etcd.members);
+    }
+    let restored = stage.restore.as_ref().map(|restore| Restored {
+        is_done: true,
+        ..Restored::begin(Some(restore), restore.from.clone(), 0)
+    });
+    let noted = Noted {
+        started_with: fingerprint(stage, key, &stage.nodes[key]),
+        restart_trigger: stage.restart_trigger.clone(),
+        bootstrapped: true,
+        restored,
+        ..Noted::default()
+    };
+    host.owner = Some(OwnerFact {
+        id: stage.id.clone(),
+        manifest: Manifest::new(stage, key, &noted).to_json(),
+    });
+}
+
+/// Sets the result of verifying a member's certificates against the CA that the cluster ends up with.
+fn mark_certificates(stage: &Desired, key: &NodeKey, host: &mut HostFacts, is_from_former: bool) {
+    for role in Role::ALL {
+        let stem = names::certificate_stem(&stage.name, key, role.as_str());
+        if let Some(fact) = host.certificates.get_mut(&format!("{stem}.crt")) {
+            fact.chain_error.clear();
+            if is_from_former {
+                fact.chain_error.push_str("issued by the former CA");
+            }
+        }
+    }
+}

@@ -1,0 +1,138 @@
+use expect_test::expect;
+use semver::Version;
+
+use super::*;
+use crate::{
+    etcd_cluster::{
+        fixture::{bare, desired, host_mut, key, lose_data, observed, silence, stop},
+        phases::transitions::change_version::at_version,
+        spec::restore::Restore,
+    },
+    lifecycle::on_hosts::OnHosts as _,
+    name::Name,
+};
+
+fn running(members: usize, version: &str) -> Desired {
+    desired(members).with(|next| next.version = Version::parse(version).expect("a version"))
+}
+
+fn forecast(before: &Desired, after: Desired, facts: Observed) -> Forecast {
+    Forecast::of(&View {
+        before: Some(before.clone()),
+        known: facts.clone(),
+        ..View::of(after.succeeding(before), facts)
+    })
+}
+
+/// The lines from the second version hop on.
+fn later_hops(forecast: &Forecast) -> String {
+    let lines = forecast.lines.iter().map(String::as_str);
+    let lines = lines.skip_while(|line| !line.starts_with("continue to"));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+#[test]
+fn a_later_upgrade_hop_is_planned_by_the_table() {
+    let before = running(3, "3.5.35");
+    let forecast = forecast(&before, running(3, "3.7.3"), observed(&before));
+    expect![[r#"
+        continue to etcd 3.7.3 in the same way once all members run the previous version
+        restart nodes 1, 2, 3 one at a time, the leader last
+        install etcd 3.7.3 on node 1
+        install etcd 3.7.3 on node 2
+        install etcd 3.7.3 on node 3
+        take a snapshot before changing to etcd 3.7.3, and store it on node 1
+        write configuration and units on node 1
+        restart node 1 as etcd 3.7.3; 0 further failures tolerated meanwhile
+        wait until node 1 is healthy
+        write configuration and units on node 2
+        restart node 2 as etcd 3.7.3; 0 further failures tolerated meanwhile
+        wait until node 2 is healthy
+        write configuration and units on node 3
+        restart node 3 as etcd 3.7.3; 0 further failures tolerated meanwhile
+        wait until node 3 is healthy"#]]
+    .assert_eq(&later_hops(&forecast));
+    assert_eq!(forecast.blocked, []);
+}
+
+#[test]
+fn a_later_downgrade_hop_enables_its_downgrade() {
+    let before = running(1, "3.7.3");
+    let forecast = forecast(&before, running(1, "3.5.35"), observed(&before));
+    expect![[r#"
+        continue to etcd 3.5.35 in the same way once all members run the previous version
+        install etcd 3.5.35 on node 1
+        take a snapshot before changing to etcd 3.5.35, and store it on node 1
+        enable the downgrade to etcd 3.5
+        write configuration and units on node 1
+        restart node 1 as etcd 3.5.35; the cluster is unavailable meanwhile
+        wait until node 1 is healthy"#]]
+    .assert_eq(&later_hops(&forecast));
+}
+
+#[test]
+fn a_later_hop_repeats_no_repair_and_no_restore() {
+    let before = running(3, "3.5.35");
+    let clean = later_hops(&forecast(&before, running(3, "3.7.3"), observed(&before)));
+    let faults: [fn(&Desired, &mut Observed); 3] = [
+        |_, facts| stop(facts, "2"),
+        |before, facts| lose_data(before, facts, "2"),
+        |before, facts| *host_mut(facts, "2") = bare(before, &key("2")),
+    ];
+    for fault in faults {
+        let mut facts = observed(&before);
+        fault(&before, &mut facts);
+        assert_eq!(
+            later_hops(&forecast(&before, running(3, "3.7.3"), facts)),
+            clean
+        );
+    }
+    let restoring = running(3, "3.7.3").with(|next| {
+        next.restore = Some(Restore {
+            from: "latest".to_owned(),
+            trigger: Some("now".to_owned()),
+            ..Restore::default()
+        });
+    });
+    assert_eq!(
+        later_hops(&forecast(&before, restoring, observed(&before))),
+        clean
+    );
+}
+
+/// Fails if a new kind of finding is missing from the expected facts.
+#[test]
+fn the_expected_facts_plan_like_those_that_an_apply_leaves() {
+    let (before, last) = (running(3, "3.5.35"), running(3, "3.7.3"));
+    let (hop, facts) = (
+        at_version(&last, &Version::new(3, 6, 16)),
+        observed(&before),
+    );
+    let expected = converged(&hop, &facts, &reached_by(&hop, &facts));
+    assert_eq!(
+        plan_with(&last, &expected, Ca::Available),
+        plan_with(&last, &observed(&hop).without_leader(), Ca::Available)
+    );
+}
+
+#[test]
+fn a_resumed_rotation_announces_the_restarts_of_members_that_the_refresh_cannot_query() {
+    let before = desired(3);
+    let after = before.with(|next| next.issuer.name = Name::parse("next").expect("a name"));
+    let rotation = after.clone().succeeding(&before);
+    let stages = crate::etcd_cluster::phases::transitions::rotate_ca::configurations(
+        &rotation,
+        &observed(&before),
+    );
+    let mut facts = observed(&stages[1]);
+    *host_mut(&mut facts, "1") = host_mut(&mut observed(&stages[2]), "1").clone();
+    for node in ["1", "2", "3"] {
+        silence(&mut facts, node);
+    }
+    let forecast = forecast(&before, after, facts);
+    let restarted = forecast.steps.iter().filter_map(Step::outage);
+    let mut restarted: Vec<_> = restarted.collect();
+    restarted.sort();
+    assert_eq!(restarted, [(&key("2"), Some(0)), (&key("3"), Some(0))]);
+    assert_eq!(forecast.blocked, []);
+}
