@@ -136,6 +136,22 @@ mod soak {
     }
 
     #[test]
+    fn more_ca_rotations_survive_random_faults() {
+        run_seeds(300, cluster::rotate_ca);
+    }
+
+    #[test]
+    fn more_takeovers_survive_random_faults() {
+        run_seeds(300, cluster::take_over);
+    }
+
+    #[test]
+    fn more_interrupted_rotations_and_takeovers_are_resumed() {
+        run_seeds(20, cluster::interrupt_rotation);
+        run_seeds(20, cluster::interrupt_takeover);
+    }
+
+    #[test]
     fn more_interrupted_changes_are_resumed() {
         run_seeds(10, cluster::interrupt_changes);
     }

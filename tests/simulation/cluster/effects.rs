@@ -132,8 +132,8 @@ impl World {
         if !votes || self.is_excused() || self.is_recovering() {
             return Ok(());
         }
-        if self.is_rotating_ca() && !self.serves(key) {
-            // Without quorum, a rotation restarts all members at once. That interrupts nothing.
+        if self.is_rotating_ca() && (self.is_outage_announced || !self.serves(key)) {
+            // Without a quorum that could reconnect, a rotation restarts all members at once.
             return Ok(());
         }
         // A rotation needs an outage if only a bare quorum has certificates, and the plan warns of it.

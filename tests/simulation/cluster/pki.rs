@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use super::{
     config::Takeover,
     names,
-    world::{CallResult, Host, Process, World, failed, violation},
+    world::{CallResult, Host, Process, World, failed, quorum, violation},
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -266,17 +266,33 @@ impl World {
         groups.max_by_key(size).unwrap_or_default()
     }
 
+    fn lacks_certificate(&self, key: &NodeKey) -> bool {
+        Role::ALL.into_iter().any(|role| {
+            let certificate = self.hosts[key]
+                .certificates
+                .get(&names::certificate(key, role));
+            !certificate.is_some_and(Certificate::is_usable)
+        })
+    }
+
     /// The number of nodes that lack a usable certificate.
     pub(super) fn nodes_without_certificates(&self) -> usize {
-        let lacks = |key: &&NodeKey| {
-            Role::ALL.into_iter().any(|role| {
-                let certificate = self.hosts[*key]
-                    .certificates
-                    .get(&names::certificate(key, role));
-                !certificate.is_some_and(Certificate::is_usable)
-            })
+        let keys = self.desired.nodes.keys();
+        keys.filter(|key| self.lacks_certificate(key)).count()
+    }
+
+    /// Reads the steps of a plan as its user would. A rotation may stop a serving cluster only if it says so, and only if too
+    /// few members were left with usable certificates.
+    pub(super) fn review_plan(&mut self, steps: &str) {
+        let is_equipped = |key: &&NodeKey| {
+            let host = &self.hosts[*key];
+            host.is_reachable && host.is_powered && !self.lacks_certificate(key)
         };
-        self.desired.nodes.keys().filter(lacks).count()
+        let equipped = self.desired.nodes.keys().filter(is_equipped).count();
+        let lacks = equipped < quorum(self.desired.nodes.len());
+        self.lacked_certificates = self.is_rotating_ca() && (self.lacked_certificates || lacks);
+        self.is_outage_announced =
+            self.lacked_certificates && steps.contains("restart all members together");
     }
 
     /// Installs a certificate. That must not make the other members reject a voter.
@@ -296,7 +312,7 @@ impl World {
         let was_unusable = path == names::certificate(key, Role::Peer)
             && replaced.is_some_and(|old| !old.is_usable());
         let after = self.voting().len() + usize::from(was_unusable);
-        if had_quorum && after < before && !self.is_excused() {
+        if had_quorum && after < before && !self.is_excused() && !self.is_outage_announced {
             return violation(format!("installing {path} on {key} disconnects a voter"));
         }
         self.check_ownership()

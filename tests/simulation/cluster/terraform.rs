@@ -198,6 +198,7 @@ impl Terraform {
         let steps = steps.into_iter().flatten().filter_map(Value::as_str);
         let steps = steps.collect::<Vec<_>>().join("; ");
         locked(&self.world).log(format!("apply: {steps}"));
+        locked(&self.world).review_plan(&steps);
         let (planned, is_new) = (change.planned.clone(), self.state.is_null());
         let work = async {
             if is_new {

@@ -268,6 +268,10 @@ pub(crate) struct World {
     pub(crate) transfer_ends_ms: i64,
     /// The voter that the provider stopped or restarted, until it serves again or a fault hits it.
     pub(crate) disrupted: Option<NodeKey>,
+    /// Whether a plan of the current CA rotation has found fewer than a quorum with usable certificates.
+    pub(crate) lacked_certificates: bool,
+    /// Whether the current plan restarts all members at once, and has that reason for it.
+    pub(crate) is_outage_announced: bool,
     /// The first violated invariant.
     pub(crate) violation: Option<String>,
     /// Printed when the run fails.
@@ -351,6 +355,8 @@ impl World {
             next_id: 0x1000,
             transfer_ends_ms: 0,
             disrupted: None,
+            lacked_certificates: false,
+            is_outage_announced: false,
             violation: None,
             log: Vec::new(),
         };

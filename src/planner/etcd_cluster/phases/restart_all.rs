@@ -1,9 +1,11 @@
 //! Restarts all members at once, when peers reject the certificates that they run with.
 
+use formats::quorum::Quorum;
+
 use crate::{
     etcd_cluster::{
         phases::draft::{Draft, Flow},
-        state::{cluster::ClusterState, safety::is_unavailable},
+        state::cluster::ClusterState,
         step::Step,
     },
     name::NodeKey,
@@ -27,9 +29,9 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     Flow::Stop
 }
 
-/// Whether no member can serve until a quorum has new certificates and trusts them.
+/// Whether no quorum can serve until it has new certificates and trusts them. An apply queries members as a client of the
+/// new CA, so those that trust only the former one do not count as serving.
 pub(crate) fn is_needed(state: &ClusterState<'_>) -> bool {
-    let exceptions = state.desired.change.exceptions.as_ref();
-    exceptions.is_some_and(|exceptions| exceptions.is_together)
-        && is_unavailable(state.desired, &state.observed)
+    let serving = state.nodes().filter(|key| state.is_healthy(key)).count();
+    state.desired.restarts_together() && !Quorum::of(state.desired.nodes.len()).is_met_by(serving)
 }

@@ -8,7 +8,7 @@ use crate::{
         names,
         phases::transitions::rotate_ca::{configurations, owes_restart, trusted},
         spec::trust::Trust,
-        state::voters::tolerance,
+        state::{safety::is_unavailable, voters::tolerance},
     },
     name::NodeKey,
     observation::observed::Observed,
@@ -78,10 +78,17 @@ pub(crate) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut
 pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let stages = configurations(desired, observed);
     let (first, members) = (&stages[0], desired.nodes.len());
-    let exceptions = first.change.exceptions.as_ref();
-    let Some(exceptions) = exceptions.filter(|exceptions| !exceptions.is_together) else {
+    let Some(exceptions) = &first.change.exceptions else {
         return;
     };
+    let former = desired.change.former_issuer.as_ref();
+    let former = former.map_or("the previous CA", |former| former.name.as_str());
+    if exceptions.is_together {
+        if !is_unavailable(desired, observed) {
+            warn_of_full_restart(desired, former, problems);
+        }
+        return;
+    }
     if members == 1 || tolerance(first).is_some() {
         return;
     }
@@ -90,8 +97,6 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
     } else {
         "bring the unavailable members back, or move their nodes to other hosts,"
     };
-    let former = desired.change.former_issuer.as_ref();
-    let former = former.map_or("the previous CA", |former| former.name.as_str());
     problems.warning(
         &["issuer"],
         format!(
@@ -104,6 +109,20 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
              issue certificates, {hint} before this change to avoid the downtime.",
             members - exceptions.without.len(),
             Quorum::of(members).size()
+        ),
+    );
+}
+
+fn warn_of_full_restart(desired: &Desired, former: &str, problems: &mut Problems) {
+    problems.warning(
+        &["issuer"],
+        format!("Cluster {} will be unavailable while all members restart", desired.name),
+        format!(
+            "Too few members have usable certificates to form a quorum after a restart, so they cannot restart one at a time. \
+             The apply gives all of them certificates from {}, and restarts them together. No acknowledged write is \
+             lost.\nHint: If {former} can still issue certificates, apply with it as the issuer first. That repairs the \
+             certificates and avoids the outage.",
+            desired.issuer.name
         ),
     );
 }

@@ -1,9 +1,14 @@
 use expect_test::expect;
+use formats::role::Role;
 
 use super::*;
 use crate::{
+    consent::Consent,
     etcd_cluster::{
-        apply::notes::{Note, Notes},
+        apply::{
+            notes::{Note, Notes},
+            rollout::Rollout,
+        },
         fixture::{
             bare, desired, edit, forecast, host_mut, id, key, lines, lose, observed, silence,
         },
@@ -12,6 +17,7 @@ use crate::{
         preflight::ca_rotation::{check_roots, is_ahead, warn},
         step::Step,
     },
+    lifecycle::on_hosts::View,
     name::Name,
     problem::Problems,
 };
@@ -560,7 +566,117 @@ fn resumed_rotation_announces_other_repairs() {
         }
         assert_eq!(configurations(&configured, &facts).len(), remaining);
         let outlook = forecast(&configured, &facts);
-        let grant = outlook.consent.grant(&crate::consent::Disruption::Compact);
+        let grant = outlook.consent.grant(&Disruption::Compact);
         assert!(grant.is_some(), "{:?}", outlook.steps);
     }
+}
+
+/// Damages a certificate of these members. They keep serving, but cannot be queried without a client or server certificate.
+fn damaged(members: usize, nodes: &[&str], role: Role) -> Observed {
+    let mut facts = observed(&desired(members));
+    for node in nodes {
+        "not PEM".clone_into(&mut certificate(&mut facts, node, role).error);
+        if role != Role::Peer {
+            silence(&mut facts, node);
+        }
+    }
+    facts
+}
+
+#[test]
+fn a_majority_with_damaged_certificates_restarts_together() {
+    for (members, nodes) in [
+        (2, &["2"][..]),
+        (3, &["2", "3"]),
+        (3, &["1", "2", "3"]),
+        (5, &["1", "3", "5"]),
+    ] {
+        for role in Role::ALL {
+            let (configured, facts) = (moving_with(members), damaged(members, nodes, role));
+            let outlook = forecast(&configured, &facts);
+            assert_eq!(outlook.blocked, [""; 0]);
+            assert!(
+                outlook.consent.grant(&Disruption::RestartAll).is_some(),
+                "{nodes:?} {role}: {:?}",
+                outlook.steps
+            );
+            if configured.nodes.keys().any(|key| facts.is_healthy(key)) {
+                assert_eq!(
+                    warned(&configured, &facts),
+                    ["Cluster k8s will be unavailable while all members restart"]
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn an_outage_that_the_plan_did_not_announce_is_refused_before_any_step() {
+    let view = View::of(moving(), damaged(3, &["2", "3"], Role::Peer));
+    let second_task = |consent: Consent| {
+        let mut rollout = Rollout::new(&view, &view.desired, Some(consent));
+        assert!(matches!(
+            rollout.next_task(&view.observed),
+            Some(Ok(Task::Observe(_)))
+        ));
+        rollout.next_task(&view.observed)
+    };
+    let of_healthy = forecast(&moving(), &observed(&desired(3))).consent;
+    assert!(matches!(
+        second_task(of_healthy),
+        Some(Err(Halt::Refused(_)))
+    ));
+    let of_damaged = forecast(&view.desired, &view.observed).consent;
+    assert!(matches!(
+        second_task(of_damaged),
+        Some(Ok(Task::Converge(_)))
+    ));
+}
+
+#[test]
+fn a_wiped_host_rejoins_after_the_full_restart() {
+    let (configured, mut facts) = (moving(), damaged(3, &["2"], Role::Peer));
+    *host_mut(&mut facts, "3") = bare(&configured, &key("3"));
+    expect![[r#"
+        prepare the host of node 1
+        issue the peer certificate of node 1
+        issue the server certificate of node 1
+        issue the client certificate of node 1
+        write configuration and units on node 1
+        prepare the host of node 2
+        issue the peer certificate of node 2
+        issue the server certificate of node 2
+        issue the client certificate of node 2
+        write configuration and units on node 2
+        restart all members together with new certificates (outage): peers reject the old certificates
+        wait until nodes 1, 2 are healthy
+        prepare the host of node 3
+        install etcd 3.5.35 on node 3
+        issue the peer certificate of node 3
+        issue the server certificate of node 3
+        issue the client certificate of node 3
+        write configuration and units on node 3
+        enable the unit and timers on node 3
+        record on node 3 that the cluster exists
+        remove member 8e9e0033 of node 3, whose data is lost
+        add node 3 as a learner
+        start node 3
+        promote node 3 when it has caught up"#]].assert_eq(&announced(&configured, &facts));
+}
+
+#[test]
+fn members_that_trust_both_roots_get_new_certificates_without_an_outage() {
+    let configured = moving();
+    let mut facts = observed(&configurations(&configured, &observed(&desired(3)))[0]);
+    for node in ["1", "2", "3"] {
+        "not PEM".clone_into(&mut certificate(&mut facts, node, Role::Client).error);
+        silence(&mut facts, node);
+    }
+    assert_eq!(configurations(&configured, &facts).len(), 2);
+    assert_eq!(
+        forecast(&configured, &facts)
+            .consent
+            .grant(&Disruption::RestartAll),
+        None
+    );
 }

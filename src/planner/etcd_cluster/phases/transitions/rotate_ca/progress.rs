@@ -1,0 +1,202 @@
+//! How far a CA rotation has come, judging by the members' configuration files and certificates.
+
+use std::collections::BTreeSet;
+
+use formats::{quorum::Quorum, role::Role};
+
+use crate::{
+    etcd_cluster::{
+        change::{
+            Desired,
+            ca_rotation::{BOTH, Overlap, QuorumExceptions},
+        },
+        findings::has_intact_certificate,
+        names,
+        state::safety::is_unavailable,
+    },
+    name::NodeKey,
+    observation::{
+        facts::{Fact, HostFacts},
+        observed::Observed,
+    },
+    pki::trusted_roots,
+};
+
+/// The configuration of each remaining stage, based on the roots that members are configured to trust. The last one is
+/// the desired configuration.
+///
+/// Unreachable or rejected members are skipped. A later plan repairs each one when it responds.
+pub(crate) fn configurations(desired: &Desired, observed: &Observed) -> Vec<Desired> {
+    let configured = desired.with(|next| next.change.former_issuer = None);
+    let Some(overlap) = overlap(desired).filter(|_| !desired.trusted_roots.is_set()) else {
+        return vec![configured];
+    };
+    let silent: BTreeSet<NodeKey> = unreachable_nodes(desired, observed).cloned().collect();
+    let is_together = needs_full_restart(desired, observed);
+    let configured = configured.with(|next| {
+        next.change.exceptions = Some(QuorumExceptions {
+            without: silent.clone(),
+            is_together,
+        });
+    });
+    if is_together || trusts_only_next(desired, observed) {
+        return vec![configured];
+    }
+    let issued = configured.with(|next| next.change.overlap = Some(overlap.clone()));
+    let mut without = silent;
+    without.extend(stranded_nodes(desired, observed).cloned());
+    let trusts_both = |key: &NodeKey| runs_with_both_roots(desired, observed, key);
+    let mut others = desired.nodes.keys().filter(|key| !without.contains(*key));
+    // The first stage cannot restart a stranded member, and a single one has no peer that could reject it.
+    let is_stranded_alone =
+        desired.nodes.len() == 1 && stranded_nodes(desired, observed).next().is_some();
+    // The first stage needs a quorum that is not stranded. The second one needs a quorum that trusts both CAs.
+    let quorum = Quorum::of(desired.nodes.len());
+    let only_second_has_quorum = !quorum.is_met_by(desired.nodes.len() - without.len())
+        && quorum.is_met_by(desired.nodes.keys().filter(|key| trusts_both(key)).count());
+    if is_stranded_alone
+        || only_second_has_quorum
+        || (desired.nodes.keys().any(trusts_both) && others.all(trusts_both))
+    {
+        return vec![issued, configured];
+    }
+    let prepared = issued.with(|next| {
+        next.issuer = overlap.former;
+        next.change.exceptions = Some(QuorumExceptions {
+            without,
+            is_together: false,
+        });
+    });
+    vec![prepared, issued, configured]
+}
+
+/// Both CAs, if the issuer changes.
+pub(super) fn overlap(desired: &Desired) -> Option<Overlap> {
+    Some(Overlap {
+        former: desired.change.former_issuer.clone()?,
+        next: desired.issuer.clone(),
+    })
+}
+
+/// Nodes whose hosts are unreachable.
+pub(super) fn unreachable_nodes<'a>(
+    desired: &'a Desired,
+    observed: &Observed,
+) -> impl Iterator<Item = &'a NodeKey> {
+    let is_silent = |key: &&NodeKey| matches!(observed.hosts.get(*key), Some(Fact::Unknown(_)));
+    desired.nodes.keys().filter(is_silent)
+}
+
+/// The text of the configuration of a member, which names the file with the roots that it trusts.
+pub(crate) fn trusted<'a>(desired: &Desired, observed: &'a Observed, key: &NodeKey) -> &'a str {
+    let text = observed.configuration(&desired.name, key);
+    text.unwrap_or_default()
+}
+
+/// Whether any member is configured to trust only the new CA.
+pub(super) fn trusts_only_next(desired: &Desired, observed: &Observed) -> bool {
+    let next = desired.issuer.root_path();
+    let mut keys = desired.nodes.keys();
+    keys.any(|key| trusted(desired, observed, key).contains(&next))
+}
+
+/// Whether a member trusts both CAs. Its configuration file alone is no proof, because etcd reads it only when it starts.
+fn runs_with_both_roots(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
+    let text = trusted(desired, observed, key);
+    overlap(desired).is_some_and(|overlap| text.contains(&overlap.path()))
+        && !owes_restart(observed, key)
+}
+
+/// Whether a certificate of a member is missing, damaged or expired.
+fn lacks_certificate(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
+    !Role::ALL
+        .into_iter()
+        .all(|role| has_intact_certificate(desired, observed, key, role))
+}
+
+/// Reachable nodes that the first stage cannot restart, because it issues no certificates. The second stage repairs them.
+fn stranded_nodes<'a>(
+    desired: &'a Desired,
+    observed: &'a Observed,
+) -> impl Iterator<Item = &'a NodeKey> {
+    desired.nodes.keys().filter(move |key| {
+        observed.host(key).is_some_and(|host| {
+            // An apply was interrupted while it repaired this member.
+            let is_half_repaired = !runs_with_both_roots(desired, observed, key)
+                && Role::ALL
+                    .into_iter()
+                    .any(|role| is_from_next(desired, key, host, role));
+            is_half_repaired || lacks_certificate(desired, observed, key)
+        })
+    })
+}
+
+/// Whether the members could not form a quorum after a restart, with their current certificates and trusted roots. They may
+/// still be serving over connections from before their certificates were damaged.
+fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
+    let next = desired.issuer.root_path();
+    let (mut of_former, mut of_next, mut facts) = (0, 0, 0);
+    for key in desired.nodes.keys() {
+        let Some(host) = observed.host(key) else {
+            continue;
+        };
+        facts += 1;
+        let text = trusted(desired, observed, key);
+        if lacks_certificate(desired, observed, key) {
+            // It accepts new certificates without a restart.
+            of_next += usize::from(runs_with_both_roots(desired, observed, key));
+            continue;
+        }
+        if text.contains(BOTH) && !text.contains(trusted_roots::FILE_END) {
+            of_former += 1;
+            of_next += 1;
+        } else if !text.contains(&next) {
+            of_former += usize::from(!is_from_next(desired, key, host, Role::Peer));
+        } else if !owes_restart(observed, key) {
+            of_next += 1;
+        }
+    }
+    let quorum = Quorum::of(desired.nodes.len());
+    // A single member has no peer to reject it, and an outage helps only if a quorum is reachable to end it.
+    let is_only_way = quorum.voters() > 1 && quorum.is_met_by(facts);
+    facts > 0
+        && !quorum.is_met_by(of_former.max(of_next))
+        && (is_only_way || is_unavailable(desired, observed))
+}
+
+/// Whether a member still runs with an earlier version of its files.
+pub(crate) fn owes_restart(observed: &Observed, key: &NodeKey) -> bool {
+    let manifest = observed.manifest(key);
+    manifest.is_some_and(|manifest| manifest.started_with.is_empty())
+}
+
+/// Whether a member has a certificate from the next CA.
+fn is_from_next(desired: &Desired, key: &NodeKey, host: &HostFacts, role: Role) -> bool {
+    let stem = names::certificate_stem(&desired.name, key, role.as_str());
+    let certificate = host.certificates.get(&format!("{stem}.crt"));
+    let chain_error = certificate.map_or("", |fact| &fact.chain_error);
+    // The chain was verified against the root named in the query, which at plan time is the old CA's.
+    match host.certificates.get(&desired.issuer.root_path()) {
+        Some(root) => root.present && chain_error.is_empty(),
+        None => !chain_error.is_empty(),
+    }
+}
+
+/// Whether a cluster in a CA's register no longer needs that CA, because all its certificates are from another one. An
+/// issuer change that was interrupted and then reverted leaves such an entry.
+pub fn has_left(registered: &Desired, observed: &Observed) -> bool {
+    let (name, issuer) = (&registered.name, &registered.issuer);
+    registered.nodes.keys().all(|key| {
+        let Some((host, manifest)) = observed.host(key).zip(observed.manifest(key)) else {
+            return false;
+        };
+        let is_from_another = |role: &Role| {
+            let stem = names::certificate_stem(name, key, role.as_str());
+            let certificate = host.certificates.get(&format!("{stem}.crt"));
+            certificate.is_some_and(|fact| !fact.chain_error.is_empty())
+        };
+        manifest.id == registered.id
+            && manifest.issuer != issuer.name.as_str()
+            && Role::ALL.iter().all(is_from_another)
+    })
+}
