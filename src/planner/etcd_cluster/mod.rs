@@ -22,6 +22,8 @@ mod steady;
 mod step;
 mod takeover;
 
+pub use apply::creation::{is_abandoned, may_hold_data};
+pub use apply::final_snapshot::{earlier_final_snapshot, needs_new_final_snapshot};
 pub use apply::notes::{Note, Notes};
 pub use apply::rollout::Rollout;
 pub use apply::run::Run;
@@ -32,7 +34,7 @@ pub use change::{Change, Desired};
 pub use formats::role::{Role, common_name, may_have};
 pub use phases::force_new_cluster::FORGETS_OTHERS;
 pub use phases::join_members::without_data;
-pub use phases::plan::{plan, plan_without_ca};
+pub use phases::plan::{has_work_without_ca, plan};
 pub use phases::prepare_upgrade::v2_checks;
 pub use phases::transitions::change_version::{has_settled, version_path};
 pub use phases::transitions::renew_certificates::{stale_port, tls_ports};
@@ -51,7 +53,9 @@ pub use render::install::{
     before_takeover, borrowed_client, data, handed_over, idle_timers, kept_copies, next_disks,
     prepared, tmpfiles_rule, to_start, to_vote, units, user, written,
 };
-pub use render::restoration::{Restoration, backup_in_progress, revision_bump};
+pub use render::restoration::{
+    Restoration, Shutdown, backup_in_progress, backup_to_restore, revision_bump, shutdown,
+};
 pub use render::running::as_it_runs;
 pub use resource::Answers;
 pub use spec::Spec;

@@ -8,10 +8,7 @@ use crate::{
     backup,
     config::node::Node,
     etcd_cluster::{
-        change::{
-            Change, Desired,
-            nodes::{forces_new_cluster, moves},
-        },
+        change::{Change, Desired, nodes::forces_new_cluster},
         findings::drift::drift,
         phases::{bootstrap::announce_creation, table::SPLIT},
         preflight::{
@@ -29,7 +26,7 @@ use crate::{
     },
     lifecycle::{
         check::Stage,
-        on_hosts::{OnHosts, Outlook},
+        on_hosts::{OnHosts, Outlook, PartialUpdate},
     },
     name::{Name, NodeKey},
     observation::{
@@ -111,16 +108,17 @@ impl OnHosts for Desired {
         was.address == now.address || was.host == now.host
     }
 
-    fn moves(&self, desired: &Self) -> Vec<NodeKey> {
-        // After a forced new cluster the other nodes rejoin, whichever machines they are on.
-        if forces_new_cluster(self, desired) {
-            return Vec::new();
-        }
-        moves(self, desired)
+    fn is_split(&self, desired: &Self) -> bool {
+        (SPLIT.applies)(self, desired)
     }
 
-    fn intermediate(&self, desired: &Self, observed: &Observed, known: &Observed) -> Vec<Self> {
-        (SPLIT.intermediate)(self, desired, observed, known)
+    fn partial_updates(
+        &self,
+        desired: &Self,
+        observed: &Observed,
+        known: &Observed,
+    ) -> Vec<PartialUpdate<Self>> {
+        (SPLIT.updates)(self, desired, observed, known)
     }
 
     fn lost(&self, before: &Self, observed: &Observed) -> Vec<NodeKey> {

@@ -62,13 +62,18 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         None
     }
 
-    /// The nodes that a change moves to other machines, one at a time.
-    fn moves(&self, _wanted: &Self) -> Vec<NodeKey> {
-        Vec::new()
+    /// Whether the change to `desired` takes several updates, whose order depends on what the hosts report.
+    fn is_split(&self, _desired: &Self) -> bool {
+        false
     }
 
-    /// The configurations that a change of several such nodes passes through, each applied as an update of its own.
-    fn intermediate(&self, _wanted: &Self, _seen: &Observed, _known: &Observed) -> Vec<Self> {
+    /// The updates that come before the one to `desired`, in order.
+    fn partial_updates(
+        &self,
+        _desired: &Self,
+        _observed: &Observed,
+        _known: &Observed,
+    ) -> Vec<PartialUpdate<Self>> {
         Vec::new()
     }
 
@@ -169,6 +174,15 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
 /// The owner name of a resource in the hosts' ledgers.
 pub fn owner<D: OnHosts>(name: &Name) -> String {
     format!("{}/{name}", D::KIND)
+}
+
+/// A part of a change that is applied and stored by itself.
+#[derive(Clone, Debug)]
+pub struct PartialUpdate<D> {
+    /// The configuration after it.
+    pub desired: D,
+    /// The nodes that keep their previous settings until a later update.
+    pub deferred: Vec<NodeKey>,
 }
 
 /// The input of every decision about a resource.

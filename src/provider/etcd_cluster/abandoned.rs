@@ -4,10 +4,7 @@
 use std::sync::Arc;
 
 use host::proto::Consumer;
-use planner::{
-    etcd_cluster::{self, Desired, Observed, names},
-    lifecycle::creation::unfinished,
-};
+use planner::etcd_cluster::{self, Desired, Observed, names};
 use tf_plugin::{Diagnostics, Value, json};
 
 use super::{EtcdCluster, certify, observe, schema};
@@ -86,9 +83,5 @@ async fn abandoned(hosts: &Hosts, desired: &Desired, state: &Value) -> Option<Ob
     let limit = timeouts::limit(state, "read");
     let (facts, _) = observe::all(hosts, desired, limit, false).await;
     let observed = Observed::of(facts);
-    let is_seen = observed.hosts.values().all(|fact| fact.known().is_some());
-    let begun = unfinished(&observed.hosts).filter(|journal| !journal.is_made);
-    let is_unfinished = begun.is_some_and(|journal| journal.id == desired.id);
-    let works = observed.bootstrapped() || desired.nodes.keys().any(|key| observed.is_healthy(key));
-    (is_seen && is_unfinished && !works).then_some(observed)
+    etcd_cluster::is_abandoned(desired, &observed).then_some(observed)
 }

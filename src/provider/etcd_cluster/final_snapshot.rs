@@ -1,8 +1,8 @@
 //! The `final_snapshot` block: a last backup before a cluster is destroyed.
 
 use planner::{
-    backup::{BackupName, Destination, FINAL_NAME, Listed, complete, instant},
-    etcd_cluster::Desired,
+    backup::{Destination, FINAL_NAME, instant},
+    etcd_cluster::{Desired, earlier_final_snapshot, needs_new_final_snapshot},
     lifecycle::on_hosts::OnHosts as _,
     observation::observed::Observed,
     problem::Problems,
@@ -22,9 +22,6 @@ use crate::{
 };
 
 const NAME: &str = "final_snapshot";
-
-/// An interrupted destroy cannot take another snapshot, so it accepts one from the last day.
-const RECENT_S: i64 = 24 * 3600;
 
 pub(super) fn block() -> NestedBlock {
     NestedBlock {
@@ -104,56 +101,19 @@ pub(super) async fn take(
     Ok(diagnostics)
 }
 
-/// The snapshot of an interrupted destroy. It is valid only if no member is healthy, because the cluster could
-/// otherwise have accepted writes since.
+/// The location of the snapshot of an interrupted destroy, if the planner accepts one.
 async fn earlier(target: &Target<Desired>, to: &Destination, state: &Value) -> Option<String> {
     let limit = timeouts::limit(state, "read");
     let (facts, _) = observe::all(&target.hosts, &target.desired, limit, false).await;
-    let observed = Observed::of(facts);
-    if observed.hosts.keys().any(|key| observed.is_healthy(key)) {
+    if needs_new_final_snapshot(&Observed::of(facts)) {
         return None;
     }
     let cluster = cluster_handle::identify(state.get("cluster"), &mut Diagnostics::new())?;
     let store = Store::open(to, None, &cluster).await.ok()?;
     let files = store.list().await.ok()?;
-    let since_s = now_ms() / 1000 - RECENT_S;
-    let name = newest(&files, &cluster.id, since_s)?;
+    let name = earlier_final_snapshot(&files, &cluster.id, now_ms() / 1000)?;
     let (path, taken) = (store.places().path(&name), instant(name.taken_s * 1000));
     Some(format!(
         "{path} (taken at {taken}; no member could provide a newer one)"
     ))
-}
-
-fn newest(files: &[Listed], id: &str, since_s: i64) -> Option<BackupName> {
-    let mut names = complete(files).into_iter().map(|(name, _)| name);
-    let is_final = |name: &BackupName| {
-        name.cluster_id == id && name.schedule == FINAL_NAME && name.taken_s >= since_s
-    };
-    names.find(is_final)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn accepts_only_a_recent_final_snapshot_of_the_same_cluster() {
-        let file = |taken_s, cluster_id: &str, schedule: &str| {
-            let name = BackupName {
-                taken_s,
-                cluster_id: cluster_id.to_owned(),
-                schedule: schedule.to_owned(),
-            };
-            [name.snapshot(), name.manifest()].map(|path| Listed {
-                path,
-                size: 1,
-                written_s: taken_s,
-            })
-        };
-        let found = |files: [Listed; 2]| newest(&files, "a", 1000).is_some();
-        assert!(found(file(1000, "a", FINAL_NAME)));
-        assert!(!found(file(999, "a", FINAL_NAME)));
-        assert!(!found(file(1000, "b", FINAL_NAME)));
-        assert!(!found(file(1000, "a", "hourly")));
-    }
 }

@@ -7,7 +7,7 @@ use planner::{
     etcd_cluster::names,
     lifecycle::{
         check::Stage,
-        on_hosts::{OnHosts, View},
+        on_hosts::{OnHosts, PartialUpdate, View},
     },
     observation::observed::Observed,
 };
@@ -31,7 +31,7 @@ use crate::{
 pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcome {
     let mut collected = Diagnostics::new();
     let consent = Observed::load_consent(&change.private);
-    for planned in intermediate_plans::<K>(setup, &change).await {
+    for planned in partial_plans::<K>(setup, &change).await {
         let part = Change {
             planned,
             ..change.clone()
@@ -54,13 +54,13 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
     outcome
 }
 
-/// The intermediate plans for moving several nodes. Each moves one more node.
-async fn intermediate_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
+/// The planned state of each update that the planner puts before the configured one.
+async fn partial_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
     let read = |values| K::read(values, &setup.archives(), &mut Diagnostics::new()).desired;
     let Some((before, configured)) = read(&change.prior).zip(read(&change.planned)) else {
         return Vec::new();
     };
-    if before.moves(&configured).len() < 2 {
+    if !before.is_split(&configured) {
         return Vec::new();
     }
     let target = ready(setup).and_then(|context| Target::read::<K>(&context, &change.planned));
@@ -73,19 +73,19 @@ async fn intermediate_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Valu
         .ok()
         .flatten()
         .unwrap_or_default();
-    let planned = |desired: K::Desired| {
+    let planned = |update: PartialUpdate<K::Desired>| {
         let mut planned = change.planned.clone();
         let mut nodes = planned.get("nodes").as_map().cloned().unwrap_or_default();
-        for key in desired.moves(&configured) {
+        for key in update.deferred {
             let former = change.prior.get("nodes").get(key.as_str());
             nodes.insert(key.to_string(), former.clone());
         }
         planned.set("nodes", Value::Map(nodes));
-        K::set_derived(&mut planned, &desired);
+        K::set_derived(&mut planned, &update.desired);
         planned
     };
-    let intermediate = before.intermediate(&configured, &Observed::of(facts), &known);
-    intermediate.into_iter().map(planned).collect()
+    let updates = before.partial_updates(&configured, &Observed::of(facts), &known);
+    updates.into_iter().map(planned).collect()
 }
 
 async fn try_update<K: Kind>(

@@ -1,5 +1,7 @@
 //! What an apply needs besides the plan: guards for each wave, and the records on hosts.
 
+pub(crate) mod creation;
+pub(crate) mod final_snapshot;
 pub(crate) mod notes;
 pub(crate) mod rollout;
 pub(crate) mod run;

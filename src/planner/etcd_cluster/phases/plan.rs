@@ -20,8 +20,13 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
 }
 
 /// Plans what is possible for an existing cluster while its CA cannot sign.
-pub fn plan_without_ca(desired: &Desired, observed: &Observed) -> Plan {
+pub(crate) fn plan_without_ca(desired: &Desired, observed: &Observed) -> Plan {
     plan_with(desired, observed, Ca::Unavailable)
+}
+
+/// Whether steps that need no certificate are left. They go first while the CA cannot sign.
+pub fn has_work_without_ca(desired: &Desired, observed: &Observed) -> bool {
+    !plan_without_ca(desired, observed).steps.is_empty()
 }
 
 pub(crate) fn plan_with(desired: &Desired, observed: &Observed, ca: Ca) -> Plan {

@@ -48,10 +48,45 @@ impl Restoration {
     }
 }
 
-/// The backup that an interrupted restore used. A resumed restore must use it too, so that all members get the same
-/// data.
+/// The backup to restore. A resumed restore must use the one that it began with, so that all members get the same data.
+pub fn backup_to_restore(desired: &Desired, observed: &Observed) -> String {
+    let configured = || Some(desired.restore.as_ref()?.from.clone());
+    backup_in_progress(desired, observed)
+        .or_else(configured)
+        .unwrap_or_default()
+}
+
+/// The backup that an interrupted restore used.
 pub fn backup_in_progress(desired: &Desired, observed: &Observed) -> Option<String> {
     restore_in_progress(desired, observed).map(|restored| restored.backup)
+}
+
+/// What is done to a member's unit before its data is replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shutdown {
+    /// A member that a reboot started would serve the old data.
+    Disable,
+    /// Stops the member, and waits until it has exited.
+    Stop,
+}
+
+/// How a restore shuts the cluster down, in order. It has waited for all hosts except those that are permanently lost.
+pub fn shutdown<'a>(
+    desired: &'a Desired,
+    observed: &Observed,
+) -> [(Shutdown, Vec<&'a NodeKey>); 3] {
+    let all: Vec<&NodeKey> = desired
+        .nodes
+        .keys()
+        .filter(|key| observed.host(key).is_some())
+        .collect();
+    // A stopping leader tries to transfer leadership, and would wait for a successor that is stopping too.
+    let (leaders, followers) = all.iter().copied().partition(|key| observed.leads(key));
+    [
+        (Shutdown::Disable, all),
+        (Shutdown::Stop, followers),
+        (Shutdown::Stop, leaders),
+    ]
 }
 
 /// The amount that all members add to the backup's revision. Clients must get a higher revision than any they have

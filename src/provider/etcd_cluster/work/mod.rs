@@ -20,7 +20,7 @@ use std::{
 use async_trait::async_trait;
 use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::Work as Care};
 use planner::{
-    etcd_cluster::{Desired, InitialState, Note, Notes, Observed, Run, Step, Trust, names},
+    etcd_cluster::{Desired, InitialState, Note, Notes, Observed, Run, Step, may_hold_data, names},
     host::item::Item,
     name::NodeKey,
 };
@@ -119,12 +119,7 @@ impl<'a> ClusterWork<'a> {
 
     /// Whether the cluster may already hold data.
     fn exists(&self) -> bool {
-        let observed = held(&self.last);
-        // Adopted members are healthy before the first step.
-        let is_own = self.desired.trust != Trust::Kept;
-        observed.bootstrapped()
-            || held(&self.notes).is_bootstrapped()
-            || (is_own && observed.hosts.keys().any(|key| observed.is_healthy(key)))
+        may_hold_data(self.desired, &held(&self.last), &held(&self.notes))
     }
 
     fn take(&self, observed: Observed) {

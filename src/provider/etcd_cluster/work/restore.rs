@@ -3,7 +3,9 @@
 use futures::future::try_join_all;
 use host::proto::{RestoreDataRequest, StageHeader, control_unit_request::Verb};
 use planner::{
-    etcd_cluster::{self as cluster, InitialState, Note, Restoration, Restored, Spec, names},
+    etcd_cluster::{
+        self as cluster, InitialState, Note, Restoration, Restored, Shutdown, Spec, names,
+    },
     host::item::Item,
     name::NodeKey,
 };
@@ -22,13 +24,7 @@ impl ClusterWork<'_> {
         nodes: &[NodeKey],
         stops: bool,
     ) -> Result<Ensure, HostError> {
-        let begun = cluster::backup_in_progress(self.desired, &held(&self.last));
-        let desired = self
-            .desired
-            .restore
-            .as_ref()
-            .map(|restore| restore.from.clone());
-        let from = begun.or(desired).unwrap_or_default();
+        let from = cluster::backup_to_restore(self.desired, &held(&self.last));
         let Spec { name, id, .. } = &self.desired.spec;
         let backup = restore::find(self.config, name, id, &from).await;
         let backup = backup.map_err(|error| HostError::Refused {
@@ -48,17 +44,14 @@ impl ClusterWork<'_> {
         try_join_all(nodes.iter().map(|key| self.stage(key, &backup))).await?;
         if stops {
             try_join_all(nodes.iter().map(|key| self.mark(key, &begun, false))).await?;
-            // The plan waits for all hosts except those that are permanently lost.
-            let last = held(&self.last).clone();
-            let observed = self.desired.nodes.keys();
-            let all: Vec<&NodeKey> = observed.filter(|key| last.host(key).is_some()).collect();
-            let (leaders, others): (Vec<&NodeKey>, Vec<&NodeKey>) =
-                all.iter().partition(|key| last.leads(key));
-            // A member that a reboot restarted would serve the old data.
-            self.control_all(&all, Verb::Disable).await?;
-            // A stopping leader tries to transfer leadership, and would wait for a successor that is stopping too.
-            self.control_all(&others, Verb::Stop).await?;
-            self.control_all(&leaders, Verb::Stop).await?;
+            let shutdown = cluster::shutdown(self.desired, &held(&self.last));
+            for (action, nodes) in shutdown {
+                let verb = match action {
+                    Shutdown::Disable => Verb::Disable,
+                    Shutdown::Stop => Verb::Stop,
+                };
+                self.control_all(&nodes, verb).await?;
+            }
         }
         try_join_all(
             nodes

@@ -101,11 +101,7 @@ impl ClusterWork<'_> {
 
     /// Whether signing failed and other steps can run without the CA.
     fn can_wait(&self, observed: &Observed) -> bool {
-        let is_unreachable = *held(&self.signs_last);
-        is_unreachable
-            && !cluster::plan_without_ca(self.desired, observed)
-                .steps
-                .is_empty()
+        *held(&self.signs_last) && cluster::has_work_without_ca(self.desired, observed)
     }
 
     /// Reads the root certificate from a member, so that the CA is needed only for signing.

@@ -4,25 +4,35 @@
 //! begins.
 
 use crate::{
-    etcd_cluster::change::{Desired, nodes::moved},
-    lifecycle::on_hosts::{OnHosts as _, View},
+    etcd_cluster::change::{
+        Desired,
+        nodes::{forces_new_cluster, moved, moves},
+    },
+    lifecycle::on_hosts::{OnHosts as _, PartialUpdate, View},
     name::NodeKey,
     observation::observed::Observed,
 };
 
 /// A way to divide a change into several updates.
 pub(crate) struct Split {
-    /// The configurations that are applied before the desired one, from the previous configuration, the desired one,
-    /// the current observation and that of the refresh.
-    pub(crate) intermediate: fn(&Desired, &Desired, &Observed, &Observed) -> Vec<Desired>,
+    /// Whether it divides the change from the previous configuration to the desired one.
+    pub(crate) applies: fn(&Desired, &Desired) -> bool,
+    /// The updates before the last one, from both configurations, the current observation and that of the refresh.
+    pub(crate) updates: fn(&Desired, &Desired, &Observed, &Observed) -> Vec<PartialUpdate<Desired>>,
     /// The view that previews each update.
     pub(crate) views: fn(&View<Desired>) -> Vec<View<Desired>>,
 }
 
 pub(crate) const SPLIT: Split = Split {
-    intermediate,
+    applies,
+    updates,
     views,
 };
+
+/// After a forced new cluster the other nodes rejoin, whichever machines they are on.
+fn applies(before: &Desired, desired: &Desired) -> bool {
+    moves(before, desired).len() > 1 && !forces_new_cluster(before, desired)
+}
 
 /// The nodes that move, in order, and how many of them an interrupted apply has moved already.
 fn order(
@@ -35,22 +45,25 @@ fn order(
         let owner = observed.host(key).and_then(|host| host.owner.as_ref());
         owner.is_some_and(|owner| owner.id == before.id)
     };
-    let mut keys = before.moves(desired);
+    let mut keys = moves(before, desired);
     // Dead members come next, because no member can be added while they are listed.
     keys.sort_by_key(|key| (!has_arrived(key), known.is_healthy(key)));
     let arrived = keys.iter().filter(|key| has_arrived(key)).count();
     (keys, arrived)
 }
 
-fn intermediate(
+fn updates(
     before: &Desired,
     desired: &Desired,
     observed: &Observed,
     known: &Observed,
-) -> Vec<Desired> {
+) -> Vec<PartialUpdate<Desired>> {
     let (keys, arrived) = order(before, desired, observed, known);
     (arrived.max(1)..keys.len())
-        .map(|count| moved(before, desired, &keys[..count]))
+        .map(|count| PartialUpdate {
+            desired: moved(before, desired, &keys[..count]),
+            deferred: keys[count..].to_vec(),
+        })
         .collect()
 }
 
@@ -59,7 +72,7 @@ fn views(view: &View<Desired>) -> Vec<View<Desired>> {
     let Some(before) = view
         .before
         .as_ref()
-        .filter(|before| before.moves(&view.desired).len() > 1)
+        .filter(|before| applies(before, &view.desired))
     else {
         return vec![view.clone()];
     };
@@ -104,8 +117,12 @@ mod tests {
         });
         let (mut known, facts) = (observed(&before), Observed::default());
         silence(&mut known, "3");
-        let updates = intermediate(&before, &configured, &facts, &known);
-        let moved: Vec<Vec<NodeKey>> = updates.iter().map(|update| before.moves(update)).collect();
+        let updates = updates(&before, &configured, &facts, &known);
+        let moved: Vec<Vec<NodeKey>> = updates
+            .iter()
+            .map(|update| moves(&before, &update.desired))
+            .collect();
         assert_eq!(moved, [vec![key("3")], vec![key("1"), key("3")]]);
+        assert_eq!(updates[0].deferred, [key("1"), key("2")]);
     }
 }

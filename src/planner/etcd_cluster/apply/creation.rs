@@ -1,0 +1,27 @@
+//! What a creation that did not finish has left on the hosts.
+
+use crate::{
+    etcd_cluster::{
+        apply::notes::Notes, change::Desired, spec::trust::Trust, state::safety::is_unavailable,
+    },
+    lifecycle::creation::unfinished,
+    observation::observed::Observed,
+};
+
+/// Whether clients may have written to the cluster, which must then be stored in the state even if its creation fails.
+pub fn may_hold_data(desired: &Desired, observed: &Observed, notes: &Notes) -> bool {
+    // Adopted members are healthy before the first step.
+    let serves = desired.trust != Trust::Kept && !is_unavailable(desired, observed);
+    serves || observed.bootstrapped() || notes.is_bootstrapped()
+}
+
+/// Whether the cluster may be removed without a destroy: all hosts confirm that its creation is unfinished and has never
+/// reached quorum.
+pub fn is_abandoned(desired: &Desired, observed: &Observed) -> bool {
+    let is_observed = observed.hosts.values().all(|fact| fact.known().is_some());
+    let journal = unfinished(&observed.hosts).filter(|journal| !journal.is_made);
+    is_observed
+        && journal.is_some_and(|journal| journal.id == desired.id)
+        && !observed.bootstrapped()
+        && is_unavailable(desired, observed)
+}

@@ -1,0 +1,49 @@
+//! When a destroy may proceed with the final snapshot of an earlier, interrupted destroy.
+
+use crate::{
+    backup::{BackupName, FINAL_NAME, Listed, complete},
+    observation::observed::Observed,
+};
+
+/// An interrupted destroy cannot take another snapshot, so it accepts one from the last day.
+const MAX_AGE_S: i64 = 24 * 3600;
+
+/// Whether the cluster may have accepted writes since any earlier snapshot.
+pub fn needs_new_final_snapshot(observed: &Observed) -> bool {
+    observed.hosts.keys().any(|key| observed.is_healthy(key))
+}
+
+/// The newest acceptable final snapshot of the cluster with this ID.
+pub fn earlier_final_snapshot(files: &[Listed], id: &str, now_s: i64) -> Option<BackupName> {
+    let mut names = complete(files).into_iter().map(|(name, _)| name);
+    names.find(|name| {
+        name.cluster_id == id && name.schedule == FINAL_NAME && name.taken_s >= now_s - MAX_AGE_S
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn accepts_only_a_recent_final_snapshot_of_the_same_cluster() {
+        let file = |taken_s, cluster_id: &str, schedule: &str| {
+            let name = BackupName {
+                taken_s,
+                cluster_id: cluster_id.to_owned(),
+                schedule: schedule.to_owned(),
+            };
+            [name.snapshot(), name.manifest()].map(|path| Listed {
+                path,
+                size: 1,
+                written_s: taken_s,
+            })
+        };
+        let found =
+            |files: [Listed; 2]| earlier_final_snapshot(&files, "a", 1000 + MAX_AGE_S).is_some();
+        assert!(found(file(1000, "a", FINAL_NAME)));
+        assert!(!found(file(999, "a", FINAL_NAME)));
+        assert!(!found(file(1000, "b", FINAL_NAME)));
+        assert!(!found(file(1000, "a", "hourly")));
+    }
+}
