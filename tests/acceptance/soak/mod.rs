@@ -3,6 +3,7 @@
 mod api_servers;
 mod cases;
 mod changes;
+mod distributions;
 mod guides;
 mod kms;
 mod new_vms;

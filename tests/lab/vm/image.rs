@@ -25,6 +25,8 @@ pub enum Image {
     Plain(Architecture),
     /// The same for amd64, with Debian's `SELinux` policy in enforcing mode.
     Selinux,
+    /// The plain amd64 image with fapolicyd, whose service is masked.
+    Fapolicyd,
     /// An amd64 image that boots from the BIOS and runs cloud-init: the one in [`CLOUD_IMAGE_VARIABLE`], if that is set.
     Cloud,
 }
@@ -33,7 +35,7 @@ impl Image {
     pub(super) fn architecture(self) -> Architecture {
         match self {
             Self::Plain(architecture) => architecture,
-            Self::Selinux | Self::Cloud => Architecture::Amd64,
+            Self::Selinux | Self::Fapolicyd | Self::Cloud => Architecture::Amd64,
         }
     }
 
@@ -42,13 +44,18 @@ impl Image {
         let (kind, packages): (&str, &[&str]) = match self {
             Self::Plain(_) => ("plain", &[]),
             Self::Selinux => ("selinux", &["policycoreutils", "selinux-policy-default"]),
+            Self::Fapolicyd => ("plain", &["fapolicyd"]),
             Self::Cloud => match std::env::var_os(CLOUD_IMAGE_VARIABLE) {
                 Some(path) => return fs::canonicalize(&path).map_err(file_error(path)),
                 None => ("cloud", &["cloud-init", "udev"]),
             },
         };
         let packages: Vec<String> = packages.iter().map(|name| (*name).to_owned()).collect();
-        let layers = package::ensure(home, Release::Bookworm, &packages)?;
+        let mut layers = package::ensure(home, Release::Bookworm, &packages)?;
+        if self == Self::Fapolicyd {
+            // Debian's only rule denies every execution, so the machine would not boot.
+            layers.insert(0, masking_layer(home, "fapolicyd.service")?);
+        }
         let layers = layers.iter().map(|layer| layer.display().to_string());
         let layers = layers.collect::<Vec<_>>().join(":");
         let architecture = self.architecture().to_string();
@@ -72,4 +79,16 @@ impl Image {
         }
         Ok(directory.join("disk.raw"))
     }
+}
+
+/// A layer that only masks `unit`.
+fn masking_layer(home: &Home, unit: &str) -> Result<PathBuf, Error> {
+    let layer = home.bases().join(format!("without-{unit}"));
+    let units = layer.join("etc/systemd/system");
+    home::make_directory(&units)?;
+    let link = units.join(unit);
+    if !link.is_symlink() {
+        std::os::unix::fs::symlink("/dev/null", &link).map_err(file_error(&link))?;
+    }
+    Ok(layer)
 }

@@ -119,7 +119,7 @@ impl Vm {
     pub fn user(&self) -> &'static str {
         match self.image {
             Image::Cloud => seed::CLOUD_USER,
-            Image::Plain(_) | Image::Selinux => "root",
+            Image::Plain(_) | Image::Selinux | Image::Fapolicyd => "root",
         }
     }
 

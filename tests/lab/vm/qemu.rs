@@ -47,7 +47,7 @@ pub(super) fn start(image: Image, base: &Path, mac_address: &str) -> Command {
     } else {
         let security = match image {
             Image::Selinux => "security=selinux enforcing=1",
-            Image::Plain(_) | Image::Cloud => "apparmor=0 selinux=0",
+            Image::Plain(_) | Image::Fapolicyd | Image::Cloud => "apparmor=0 selinux=0",
         };
         qemu.arg("-kernel")
             .arg(base.with_file_name("kernel"))

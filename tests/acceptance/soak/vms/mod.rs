@@ -3,6 +3,7 @@
 mod client;
 mod clocks;
 mod cloud_image;
+mod fapolicyd;
 mod power_cuts;
 mod scene;
 mod selinux;
