@@ -27,12 +27,13 @@ fn a_skewed_clock_works_or_is_named_in_the_plan() -> Outcome {
 
     // Behind the CA, a new certificate is not valid yet.
     set_clock(&scene, -15)?;
-    let plan = scene.site.plan()?;
-    plan.expect_says(&clock);
-    plan.expect_says("min behind");
     let apply = scene.site.apply()?;
     assert!(!apply.is_ok(), "{apply}");
     apply.expect_says("one of the clocks is wrong");
+    // Only now, because under emulation the first upload of the helper can take longer than a plan waits.
+    let plan = scene.site.plan()?;
+    plan.expect_says(&clock);
+    plan.expect_says("min behind");
 
     // Ahead of the CA, everything works, with a warning.
     set_clock(&scene, 210)?;

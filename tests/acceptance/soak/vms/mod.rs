@@ -1,5 +1,6 @@
 //! Scenarios on virtual machines, for what containers cannot show.
 
+mod arm64;
 mod client;
 mod clocks;
 mod cloud_image;
