@@ -278,7 +278,7 @@ pub(super) async fn ask_backup(
         Ok(found) => found,
         Err(error) => {
             let (cause, hint) = (diagnostics::sentence(&error.to_string()), error.hint());
-            let summary = "The backup is not available";
+            let (summary, attribute) = error.headline();
             // The apply that creates a cluster may also create its backup. An existing cluster must not be stopped for
             // a missing one.
             let diagnostic = if is_new && !error.is_permanent() {
@@ -287,7 +287,7 @@ pub(super) async fn ask_backup(
                 let detail = format!("{cause} Nothing was changed. {hint}");
                 Diagnostic::error(summary, detail.trim())
             };
-            return diagnostics.push(diagnostic.at(place));
+            return diagnostics.push(diagnostic.at(Path::attribute("restore").member(attribute)));
         }
     };
     let mut detail = found.manifest.as_ref().map_or_else(

@@ -204,13 +204,7 @@ pub(crate) fn at(diagnostic: Diagnostic, place: Option<Path>) -> Diagnostic {
 pub(crate) fn sentence(fragment: &str) -> String {
     let mut letters = fragment.trim().chars();
     let mut text: String = match letters.next() {
-        // `etcd` and URLs keep their case.
-        Some(first)
-            if first.is_ascii_lowercase()
-                && !["etcd", "http"]
-                    .iter()
-                    .any(|word| fragment.starts_with(word)) =>
-        {
+        Some(first) if first.is_ascii_lowercase() && !starts_with_name(fragment) => {
             first.to_uppercase().chain(letters).collect()
         }
         Some(first) => std::iter::once(first).chain(letters).collect(),
@@ -220,6 +214,14 @@ pub(crate) fn sentence(fragment: &str) -> String {
         text.push('.');
     }
     text
+}
+
+/// Whether the first word is a command, URL, file or attribute name, whose case matters.
+fn starts_with_name(fragment: &str) -> bool {
+    let word = fragment.split_whitespace().next().unwrap_or_default();
+    let names = ["etcd", "http", "step-ca", "sudo", "systemctl", "systemd"];
+    word.trim_end_matches('.').contains(['.', '_', '/'])
+        || names.iter().any(|name| word.starts_with(name))
 }
 
 /// A hint on its own line; empty if `text` is.
@@ -378,9 +380,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn makes_sentences_of_fragments() {
+    fn capitalizes_fragments_unless_they_start_with_a_name() {
         assert_eq!(sentence("reading /etc/x failed"), "Reading /etc/x failed.");
         assert_eq!(sentence("etcd 3.5.1 is old."), "etcd 3.5.1 is old.");
+        assert_eq!(
+            sentence("restore.identity is invalid"),
+            "restore.identity is invalid."
+        );
+        assert_eq!(sentence("wait."), "Wait.");
         assert_eq!(sentence(""), "");
     }
 

@@ -101,16 +101,39 @@ pub(super) enum Error {
     /// The `identity` attribute is invalid.
     #[error("restore.identity is invalid: {0}")]
     Identity(#[from] store::InvalidIdentity),
+    /// The `identity` attribute is not set.
+    #[error(
+        "{0} is encrypted with age: set the private key of one of its recipients, such as \
+         identity = file(\"identity.txt\")"
+    )]
+    NoIdentity(String),
 }
 
 impl Error {
+    /// The summary of the diagnostic, and the attribute of the `restore` block to attach it to.
+    pub(super) fn headline(&self) -> (&'static str, &'static str) {
+        const UNDECRYPTABLE: &str = "The backup cannot be decrypted";
+        match self {
+            Self::Identity(_) => ("Invalid age identity", "identity"),
+            // Core cannot show the line of an attribute that is not set.
+            Self::NoIdentity(_) => (UNDECRYPTABLE, "from"),
+            Self::Store(error) if error.kind == store::Kind::WrongKey => {
+                (UNDECRYPTABLE, "identity")
+            }
+            Self::Store(error) if error.kind == store::Kind::Damaged => {
+                ("The backup is corrupt", "from")
+            }
+            Self::Store(_) | Self::Config(_) => ("The backup is not available", "from"),
+        }
+    }
+
     pub(super) fn hint(&self) -> String {
         match self {
             Self::Store(_) if self.is_permanent() => {
                 "Choose another backup, or set restore.identity to the key of this one.".to_owned()
             }
             Self::Store(error) => error.hint().to_owned(),
-            Self::Config(_) | Self::Identity(_) => String::new(),
+            Self::Config(_) | Self::Identity(_) | Self::NoIdentity(_) => String::new(),
         }
     }
 
@@ -121,7 +144,7 @@ impl Error {
                 matches!(error.kind, store::Kind::WrongKey | store::Kind::Damaged)
             }
             Self::Identity(_) => true,
-            Self::Config(_) => false,
+            Self::Config(_) | Self::NoIdentity(_) => false,
         }
     }
 }
@@ -291,13 +314,7 @@ impl Keys<'_> {
                 store::check_identity(&identity, &[])?;
                 Key::Identity(identity)
             }
-            (_, None) => {
-                let why = format!(
-                    "{name} is encrypted with age: set the private key of one of its recipients, such as \
-                     identity = file(\"identity.txt\")"
-                );
-                return Err(Error::Config(why));
-            }
+            (_, None) => return Err(Error::NoIdentity(name)),
         };
         Ok(Backup {
             place,
@@ -375,5 +392,22 @@ mod tests {
             name(20, "production")
         );
         assert!(newest(all().take(0), "new", "").is_err());
+    }
+
+    #[test]
+    fn errors_about_the_key_point_at_identity() {
+        let store = |kind| Error::Store(store::Error::new(kind, "reading a", "b"));
+        assert_eq!(
+            store(store::Kind::WrongKey).headline(),
+            ("The backup cannot be decrypted", "identity")
+        );
+        assert_eq!(
+            Error::Identity(store::InvalidIdentity::Empty).headline(),
+            ("Invalid age identity", "identity")
+        );
+        assert_eq!(
+            store(store::Kind::Missing).headline(),
+            ("The backup is not available", "from")
+        );
     }
 }
