@@ -4,7 +4,10 @@ use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
 use tracing::debug;
 
-use crate::{Client, Error, Kind, Upid, call::Call, refusal};
+use crate::{
+    Client, Error, Kind, Upid,
+    api::{call::Call, refusal},
+};
 
 /// Lines of a task's log that an error shows.
 const LOG_LINES: u64 = 15;

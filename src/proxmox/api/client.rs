@@ -9,12 +9,16 @@ use tracing::debug;
 
 use crate::{
     Error, Kind, Setting, Settings,
-    answer::{self, Answer},
-    body::FileBody,
-    call::Call,
-    login::{Auth, Login, TicketAnswer},
-    refusal::Subject,
-    trust,
+    api::{
+        answer::{self, Answer},
+        call::Call,
+        refusal::Subject,
+    },
+    connection::{
+        login::{Auth, Login, TicketAnswer},
+        trust,
+    },
+    transfer::body::FileBody,
 };
 
 /// A client for one cluster. Clones are cheap and share the login and connections.

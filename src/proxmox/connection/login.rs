@@ -112,13 +112,13 @@ impl Login {
         {
             return Ok(auth.clone());
         }
-        let form = crate::encode::form(&[("username", user), ("password", password.expose())]);
+        let form = crate::api::encode::form(&[("username", user), ("password", password.expose())]);
         let answer = obtain(form).await?;
         if answer.needs_second_factor != 0 {
             return Err(Kind::SecondFactor.into());
         }
         held.serial += 1;
-        let ticket = Secret::new(crate::encode::percent(&answer.ticket));
+        let ticket = Secret::new(crate::api::encode::percent(&answer.ticket));
         let auth = Auth::Ticket {
             serial: held.serial,
             cookie: sensitive(&format!("PVEAuthCookie={}", ticket.expose()))?,

@@ -19,7 +19,7 @@ use bytes::{Bytes, BytesMut};
 use http_body::{Body, Frame, SizeHint};
 use tokio::io::ReadBuf;
 
-use crate::{ContentKind, source::Reader};
+use crate::{ContentKind, transfer::source::Reader};
 
 /// The size of the read buffer. Apart from TLS and socket buffers, this is all the memory that an
 /// upload uses.

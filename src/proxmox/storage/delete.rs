@@ -3,7 +3,10 @@
 use reqwest::Method;
 use tokio::time::Instant;
 
-use crate::{Client, ContentKind, Error, Upid, call::Call, refusal::Subject};
+use crate::{
+    Client, ContentKind, Error, Upid,
+    api::{call::Call, refusal::Subject},
+};
 
 impl Client {
     /// Deletes a file and returns whether it existed. Proxmox deletes an image even if a VM has it

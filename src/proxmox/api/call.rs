@@ -2,7 +2,7 @@
 
 use reqwest::Method;
 
-use crate::{encode, refusal::Subject};
+use crate::api::{encode, refusal::Subject};
 
 /// A request without a streamed body.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::{
     Kind,
-    refusal::{self, Subject},
+    api::refusal::{self, Subject},
 };
 
 /// A successful response.

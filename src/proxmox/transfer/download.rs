@@ -8,9 +8,11 @@ use tracing::info;
 
 use crate::{
     Client, ContentKind, Error, Kind, Leftover, Progress, Upid, Volume, Watch,
-    call::Call,
-    name,
-    refusal::{self, Subject},
+    api::{
+        call::Call,
+        refusal::{self, Subject},
+    },
+    storage::name,
 };
 
 /// A file for a node to download.

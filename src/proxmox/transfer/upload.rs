@@ -13,9 +13,12 @@ use tracing::{info, warn};
 
 use crate::{
     Action, Client, ContentKind, Error, Kind, Leftover, Source, Upid, Volume,
-    body::{FileBody, Meter},
-    call, name,
-    refusal::{self, Subject},
+    api::{
+        call,
+        refusal::{self, Subject},
+    },
+    storage::name,
+    transfer::body::{FileBody, Meter},
 };
 
 /// The destination and options of an upload.

@@ -5,7 +5,10 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
-use crate::{Client, ContentKind, Error, Kind, call::Call, refusal::Subject};
+use crate::{
+    Client, ContentKind, Error, Kind,
+    api::{call::Call, refusal::Subject},
+};
 
 /// A storage as one node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]

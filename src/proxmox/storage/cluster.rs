@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::{Client, Error, call::Call};
+use crate::{Client, Error, api::call::Call};
 
 /// The file name of a cluster's self-signed CA.
 const CLUSTER_CA: &str = "pve-root-ca.pem";

@@ -2,7 +2,11 @@
 
 use serde::Deserialize;
 
-use crate::{Client, ContentKind, Error, Kind, call::Call, refusal::Subject, storage};
+use crate::{
+    Client, ContentKind, Error, Kind,
+    api::{call::Call, refusal::Subject},
+    storage::status,
+};
 
 /// A file on a storage.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -10,7 +14,7 @@ pub struct Volume {
     /// `STORAGE:KIND/NAME`. It names no node, so it is the same on all nodes of a shared storage.
     #[serde(rename = "volid")]
     pub volume_id: String,
-    #[serde(default, rename = "size", deserialize_with = "storage::size")]
+    #[serde(default, rename = "size", deserialize_with = "status::size")]
     pub size_bytes: u64,
     /// `iso`, `qcow2`, `raw`, …
     #[serde(default)]
