@@ -5,6 +5,7 @@
 //! all writes on a host to `etcd-node`.
 
 mod backup;
+mod clock;
 pub mod command;
 mod common;
 mod config;
@@ -28,6 +29,7 @@ mod etcd_snapshot;
 mod etcd_status;
 mod etcd_step_ca;
 mod lifecycle;
+mod mutex;
 mod on_hosts;
 mod pki;
 mod provider;

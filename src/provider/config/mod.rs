@@ -8,3 +8,4 @@ pub(crate) mod nodes;
 pub(crate) mod services;
 pub(crate) mod ssh;
 pub(crate) mod timeouts;
+pub(crate) mod values;

@@ -1,6 +1,8 @@
 //! The parts of create, read, update, delete and import that resources share.
 
+pub(crate) mod computed;
 pub(crate) mod creation;
+pub(crate) mod deletion;
 pub(crate) mod diagnostics;
 pub(crate) mod executor;
 pub(crate) mod import;

@@ -4,4 +4,5 @@ pub(crate) mod binaries;
 pub(crate) mod facts;
 pub(crate) mod helper;
 pub(crate) mod hosts;
+pub(crate) mod requests;
 pub(crate) mod session;
