@@ -11,10 +11,10 @@ use tf_plugin::{Diagnostic, Diagnostics};
 use tokio::sync::watch;
 
 use crate::{
-    common::held,
     config::{services::Services, ssh::Logins},
     download::Downloads,
     lifecycle::state_index::InState,
+    mutex::held,
     talos_artifact::Claims,
 };
 

@@ -12,9 +12,13 @@ use tf_plugin::{
 };
 
 use crate::{
-    common::{protected, text, texts, unknown},
-    config::attributes::AWS_CREDENTIALS,
+    config::{
+        attributes::AWS_CREDENTIALS,
+        values::{text, texts},
+    },
     lifecycle::{
+        computed::unknown,
+        deletion::protected,
         diagnostics::{self, sentence},
         outcome::{created, gone, made},
     },

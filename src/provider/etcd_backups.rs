@@ -13,7 +13,8 @@ use tf_plugin::{
 };
 
 use crate::{
-    backup::bucket, common::text, config::attributes::AWS_CREDENTIALS,
+    backup::bucket,
+    config::{attributes::AWS_CREDENTIALS, values::text},
     lifecycle::diagnostics::sentence,
 };
 

@@ -19,14 +19,15 @@ use crate::{
         bucket, local_directory,
         snapshot::{self, Taken},
     },
-    common::{self, text},
     config::{
         attributes::{self, AWS_CREDENTIALS, CLUSTER_REFERENCE},
         cluster_handle, nodes,
+        values::text,
     },
     context::ready,
     etcd_cluster::handle_type,
     lifecycle::{
+        computed,
         diagnostics::{self, ToDiagnostic},
         outcome::{created, gone},
     },
@@ -277,7 +278,7 @@ impl Resource for EtcdSnapshot {
     async fn plan(&self, change: Change) -> Plan {
         let mut planned = change.planned;
         if is_due(&change.prior, &planned) {
-            common::unknown(&mut planned, &computed().map(|attribute| attribute.name));
+            computed::unknown(&mut planned, &computed().map(|attribute| attribute.name));
         }
         Plan {
             planned,

@@ -8,7 +8,7 @@ use store::Credentials;
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
 
 use crate::{
-    common::{text, texts},
+    config::values::{text, texts},
     lifecycle::diagnostics,
 };
 

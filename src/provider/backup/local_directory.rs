@@ -5,7 +5,7 @@ use std::path::{Component, Path, PathBuf};
 use planner::problem::Problems;
 use tf_plugin::Value;
 
-use crate::common::text;
+use crate::config::values::text;
 
 /// The absolute path, with links and `..` resolved. The path need not exist.
 pub(crate) fn resolve(path: &str) -> PathBuf {

@@ -21,8 +21,8 @@ use tonic::{Response, Status};
 
 use crate::{
     backup::{bucket, local_directory},
-    common::{now_ms, text},
-    config::cluster_handle,
+    clock::now_ms,
+    config::{cluster_handle, values::text},
     lifecycle::diagnostics::HostError,
     remote::hosts::Hosts,
 };

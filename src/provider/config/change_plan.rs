@@ -5,7 +5,7 @@
 
 use tf_plugin::{Diagnostics, Value};
 
-use crate::common::texts;
+use crate::config::values::texts;
 
 pub(crate) const CHANGE_PLAN: &str = "change_plan";
 

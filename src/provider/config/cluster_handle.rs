@@ -9,9 +9,9 @@ use planner::{
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
-use crate::{
-    common::text,
-    config::issuer_handle::{self, Handle},
+use crate::config::{
+    issuer_handle::{self, Handle},
+    values::text,
 };
 
 /// Parses the cluster's CA. Returns `None` if it is unknown or invalid.

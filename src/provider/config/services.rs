@@ -15,8 +15,7 @@ use tf_plugin::{
 };
 
 use crate::{
-    common::text_map,
-    config::ssh,
+    config::{ssh, values::text_map},
     lifecycle::diagnostics::sentence,
     talos_artifact::factory::{Credentials, Settings},
 };

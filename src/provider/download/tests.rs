@@ -7,7 +7,7 @@ use std::{
 };
 
 use super::*;
-use crate::common::held;
+use crate::mutex::held;
 
 fn release() -> Release {
     Release {

@@ -11,10 +11,10 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value, json};
 use super::schema;
 use crate::{
     backup::bucket,
-    common::{integer, record, text, texts},
     config::{
         cluster_handle, issuer_handle,
         nodes::{self, Nodes},
+        values::{integer, record, text, texts},
     },
     lifecycle::diagnostics,
     on_hosts::Read,
@@ -236,9 +236,9 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         directory: text("directory"),
         days: number(retention, of_retention("days"), "days"),
         keep_last: number(retention, of_retention("keep_last"), "keep_last"),
-        cleaner: crate::common::text(retention, "node"),
-        rehearser: crate::common::text(rehearsal, "node"),
-        rehearsal_schedule: crate::common::text(rehearsal, "schedule"),
+        cleaner: crate::config::values::text(retention, "node"),
+        rehearser: crate::config::values::text(rehearsal, "node"),
+        rehearsal_schedule: crate::config::values::text(rehearsal, "schedule"),
         secrets_version: number(
             values,
             Path::attribute("secrets_version"),

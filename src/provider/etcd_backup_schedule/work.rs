@@ -12,9 +12,9 @@ use planner::{
 
 use super::config;
 use crate::{
-    common::{self, control, control_within, ensure},
     lifecycle::{diagnostics::HostError, executor::Ensure},
     on_hosts::Job,
+    remote::requests::{self, control, control_within, ensure},
 };
 
 /// How long to wait for a backup. A longer backup keeps running, and the next refresh reports its
@@ -33,7 +33,7 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
     };
     let owner = desired.owner();
     let mut items = vec![secrets(job, key)?];
-    items.splice(0..0, common::items(installed(desired, key)));
+    items.splice(0..0, requests::items(installed(desired, key)));
     let request = EnsureRequest {
         owner: owner.clone(),
         id: desired.id.clone(),

@@ -8,11 +8,13 @@ use planner::{
 };
 
 use crate::{
-    common::{self, control, ensure},
     lifecycle::{diagnostics::HostError, executor::Ensure},
     on_hosts::{Job, Target},
     pki::issuance::{self, Order},
-    remote::hosts::Hosts,
+    remote::{
+        hosts::Hosts,
+        requests::{self, control, ensure},
+    },
 };
 
 /// Writes the root certificates and the renewal units.
@@ -35,7 +37,7 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
         owner: owner.clone(),
         id: desired.id.clone(),
         manifest: Some(manifest.to_json()),
-        items: common::items(installed(desired, &root)),
+        items: requests::items(installed(desired, &root)),
         ..EnsureRequest::default()
     };
     ensure(hosts, key, request).await?;

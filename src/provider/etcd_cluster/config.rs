@@ -12,10 +12,10 @@ use tf_plugin::{Diagnostics, Path, Value, provider::Change};
 
 use super::schema;
 use crate::{
-    common::{integer, record, text, text_map, texts},
     config::{
         issuer_handle,
         nodes::{self, Nodes},
+        values::{integer, record, text, text_map, texts},
     },
     lifecycle::diagnostics,
     on_hosts::Read,

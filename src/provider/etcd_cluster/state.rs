@@ -9,7 +9,7 @@ use planner::{
 use tf_plugin::Value;
 
 use super::config::RESTORED;
-use crate::common;
+use crate::lifecycle::computed;
 
 fn certificate(desired: &Desired, key: &NodeKey) -> Value {
     let stem = names::certificate_stem(&desired.name, key, Role::Client.as_str());
@@ -98,5 +98,5 @@ pub(super) fn set_seen(state: &mut Value, desired: &Desired, observed: &Observed
             restore.map_or(Value::Null, |restore| Value::string(&restore.from)),
         );
     }
-    common::set_sentences(state, &desired.drift(observed), &desired.status(observed));
+    computed::set_sentences(state, &desired.drift(observed), &desired.status(observed));
 }

@@ -8,7 +8,7 @@ use tf_plugin::{Attribute, Block, Diagnostics, Schema, Type, Value, provider::Da
 
 use super::inventory::{Inventory, node_for_host};
 use crate::{
-    common::{text, texts},
+    config::values::{text, texts},
     context::ready,
     etcd_status::HostAccess,
     lifecycle::recorded::Recorded,

@@ -12,7 +12,7 @@ use tf_plugin::{Attribute, Block, Diagnostics, Schema, Type, Value, provider::Da
 
 use super::{Depth, HostAccess, Scope, Survey};
 use crate::{
-    common::{text, texts},
+    config::values::{text, texts},
     context::ready,
     provider::Shared,
 };

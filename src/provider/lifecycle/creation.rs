@@ -9,9 +9,12 @@ use planner::{
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use crate::{
-    common::{protected, text},
+    config::values::text,
     context::{Context, Setup, When, ready},
-    lifecycle::diagnostics::{HostError, ToDiagnostic},
+    lifecycle::{
+        deletion::protected,
+        diagnostics::{HostError, ToDiagnostic},
+    },
     remote::{facts::Facts, hosts::Hosts, session},
 };
 

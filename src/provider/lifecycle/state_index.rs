@@ -14,7 +14,7 @@ use planner::observation::facts::Fact;
 use tf_plugin::Value;
 use tokio::{sync::watch, time::timeout};
 
-use crate::{common::held, remote::facts::Facts};
+use crate::{mutex::held, remote::facts::Facts};
 
 /// The attributes that decide whether an object may be deleted.
 const KEPT: [&str; 3] = ["id", "name", "deletion_protection"];

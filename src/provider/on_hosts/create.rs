@@ -14,11 +14,10 @@ use tf_plugin::{
 
 use super::{Job, Kind, Target, observe::observe, stored};
 use crate::{
-    common,
     config::timeouts::{self, limits},
     context::{Context, Setup, ready},
     lifecycle::{
-        creation,
+        creation, deletion,
         diagnostics::{self, errors},
         executor::Error,
         outcome::created,
@@ -138,6 +137,6 @@ async fn create_locked<K: Kind>(
 async fn roll_back<D: OnHosts>(target: &Target<D>, desired: &D, change: &Change) -> bool {
     let state = Value::object([("id", Value::string(desired.id()))]);
     let limit = timeouts::limit(&change.planned, "delete");
-    let removal = common::remove(&target.hosts, &state, &desired.owner(), limit, "").await;
+    let removal = deletion::remove(&target.hosts, &state, &desired.owner(), limit, "").await;
     !removal.has_errors()
 }

@@ -14,10 +14,10 @@ use tf_plugin::{
 
 use super::{Kind, Target};
 use crate::{
-    common,
-    config::timeouts,
+    config::{timeouts, values},
     context::{Setup, ready},
     lifecycle::{
+        deletion,
         diagnostics::{self, ToDiagnostic},
         outcome::deleted,
     },
@@ -33,7 +33,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, state: &Value) -> Diagnostics {
     if diagnostics.has_errors() {
         return diagnostics;
     }
-    if let Some(id) = common::text(state, "id") {
+    if let Some(id) = values::text(state, "id") {
         context.in_state.leaves(&id);
     }
     // The removal itself reports problems with the hosts.
@@ -45,7 +45,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, state: &Value) -> Diagnostics {
 
 /// Checks that need no host. They run again at apply: Core does not plan the removal that is part of a replacement.
 fn check<K: Kind>(state: &Value) -> Diagnostics {
-    let mut diagnostics = common::protected(state, K::Desired::WHAT);
+    let mut diagnostics = deletion::protected(state, K::Desired::WHAT);
     diagnostics.extend(K::check_removal(state));
     diagnostics
 }
@@ -97,7 +97,7 @@ pub(super) async fn remove_from_hosts<K: Kind>(
             ))
         })?;
     let limit = timeouts::limit(state, "delete");
-    diagnostics.extend(common::remove(hosts, state, &owner, limit, K::KEPT).await);
+    diagnostics.extend(deletion::remove(hosts, state, &owner, limit, K::KEPT).await);
     locked.release().await;
     if diagnostics.has_errors() {
         return Err(diagnostics);

@@ -38,10 +38,10 @@ pub(crate) use target::{Read, Target};
 
 use crate::{
     backup::bucket,
-    common::set_sentences,
     config::{issuer_handle, timeouts},
     context::Context,
     lifecycle::{
+        computed::set_sentences,
         diagnostics::{self, HostError},
         executor::{self, Ensure, Limits, Work},
         import,

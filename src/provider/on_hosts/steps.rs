@@ -13,11 +13,11 @@ use planner::{name::NodeKey, observation::observed::Observed};
 
 use super::{Job, Kind, Ran, run, see_all};
 use crate::{
-    common::held,
     lifecycle::{
         diagnostics::HostError,
         executor::{Ensure, Limits, Next, Retry, Work},
     },
+    mutex::held,
 };
 
 /// A resource with independent steps per host.

@@ -14,10 +14,12 @@ use planner::{
 };
 
 use crate::{
-    common::ensured,
     lifecycle::{diagnostics::HostError, executor::Ensure},
     pki::root_certificate,
-    remote::hosts::{Hosts, soon},
+    remote::{
+        hosts::{Hosts, soon},
+        requests::ensured,
+    },
 };
 
 /// The root certificate from a consumer's host, or `None` if it is missing or has a different

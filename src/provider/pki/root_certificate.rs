@@ -5,7 +5,7 @@ use rustls::pki_types::{CertificateDer, pem::PemObject};
 use sha2::{Digest, Sha256};
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
-use crate::common::texts;
+use crate::config::values::texts;
 
 const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 const END: &str = "-----END CERTIFICATE-----";

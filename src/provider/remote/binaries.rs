@@ -13,10 +13,9 @@ use planner::{
 use tokio::io::AsyncRead;
 
 use crate::{
-    common::ensured,
     download::{self, Architecture, Delivery, Downloads, Program, Release},
     lifecycle::{diagnostics::HostError, executor::Ensure},
-    remote::hosts::Hosts,
+    remote::{hosts::Hosts, requests::ensured},
 };
 
 /// How many offers of other hosts a host tries before the controller uploads the archive to it.

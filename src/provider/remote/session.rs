@@ -12,9 +12,8 @@ use planner::{
 };
 
 use crate::{
-    common::ensured,
     lifecycle::{diagnostics::HostError, executor::Ensure, state_index::InState},
-    remote::{facts::Facts, hosts::Hosts},
+    remote::{facts::Facts, hosts::Hosts, requests::ensured},
 };
 
 /// How long to wait for another apply of the same resource. A killed apply releases its locks when its

@@ -12,7 +12,7 @@ use std::{
 use planner::talos_artifact::{Desired, Observed, Recorded, VolumeKey};
 use tokio::sync::{RwLock, RwLockReadGuard};
 
-use crate::common::held;
+use crate::mutex::held;
 
 /// Where an image file is stored.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -11,8 +11,10 @@ use planner::{
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use crate::{
-    common::{text, text_map, texts},
-    config::services::Services,
+    config::{
+        services::Services,
+        values::{text, text_map, texts},
+    },
     lifecycle::diagnostics,
 };
 

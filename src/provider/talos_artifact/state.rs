@@ -4,7 +4,7 @@ use planner::talos_artifact::{Desired, ImagerOutput, Observed, Step, drift, stat
 use tf_plugin::Value;
 
 use super::{handle, lifecycle::Kind, schema};
-use crate::common;
+use crate::lifecycle::computed;
 
 /// The outputs that derive from the content ID. They are unknown until the factory has assigned it.
 pub(super) const FROM_ID: [&str; 6] = [
@@ -64,7 +64,7 @@ pub(super) fn set_apply_time_outputs(
         match kind {
             Kind::Artifact => set_unknown(state, &["sha256", "size_bytes"]),
             Kind::Copy if state.get("sha256").is_null() => {
-                common::unknown(state, &["sha256", "size_bytes"]);
+                computed::unknown(state, &["sha256", "size_bytes"]);
             }
             Kind::Copy => {}
         }
@@ -83,7 +83,7 @@ fn set_unknown(state: &mut Value, names: &[&str]) {
             image.set(name, Value::unknown());
         }
     }
-    common::unknown(state, names);
+    computed::unknown(state, names);
     if image.as_map().is_some() {
         state.set("image", image);
     }
@@ -92,7 +92,7 @@ fn set_unknown(state: &mut Value, names: &[&str]) {
 /// Sets the outputs, `drift` and `status` from an observation.
 pub(super) fn set_observed(state: &mut Value, kind: Kind, desired: &Desired, observed: &Observed) {
     set_outputs(state, kind, desired, observed);
-    common::set_sentences(state, &drift(desired, observed), &status(desired, observed));
+    computed::set_sentences(state, &drift(desired, observed), &status(desired, observed));
 }
 
 /// The first output whose applied value differs from its planned value.

@@ -25,7 +25,7 @@ pub(crate) use self::{
     schema::blocks,
     settings::Settings,
 };
-use crate::{common::held, context::BadTarget};
+use crate::{context::BadTarget, mutex::held};
 
 /// What identifies a machine within one run: host, port, profile and `machine`.
 type MachineKey = (String, Option<i64>, Option<String>, Option<String>);

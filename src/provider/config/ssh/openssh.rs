@@ -13,7 +13,7 @@ use std::{
 };
 
 use super::at_home;
-use crate::common::held;
+use crate::mutex::held;
 
 /// Appended to the configuration as a last value, because `ssh -G` does not mark its defaults.
 const UNSET: &str = "/nonexistent/unset";

@@ -14,7 +14,7 @@ use super::{
     at_home,
     openssh::{ConfigFile, HostConfig, Query},
 };
-use crate::{common::integer, context::BadTarget};
+use crate::{config::values::integer, context::BadTarget};
 
 const DEFAULT_USER: &str = "root";
 

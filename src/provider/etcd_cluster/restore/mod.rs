@@ -17,8 +17,7 @@ use backup::{Key, Place};
 
 use crate::{
     backup::{bucket, local_directory},
-    common::text,
-    config::attributes::AWS_CREDENTIALS,
+    config::{attributes::AWS_CREDENTIALS, values::text},
 };
 
 /// File extension of etcd-ansible's backups.

@@ -9,10 +9,9 @@ use planner::{
 
 use super::{ClusterWork, held};
 use crate::{
-    common::control,
     download::Program,
     lifecycle::{diagnostics::HostError, executor::Ensure},
-    remote::binaries,
+    remote::{binaries, requests::control},
 };
 
 impl ClusterWork<'_> {

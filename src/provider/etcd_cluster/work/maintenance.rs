@@ -5,9 +5,9 @@ use planner::{etcd_cluster::absent, name::NodeKey};
 
 use super::{ClusterWork, held};
 use crate::{
-    common::ensured,
     etcd_cluster::observe,
     lifecycle::{diagnostics::HostError, executor::Ensure},
+    remote::requests::ensured,
 };
 
 /// Timeout of one operation, in milliseconds. A large database takes minutes.

@@ -7,7 +7,7 @@ use planner::{
     name::NodeKey,
 };
 
-use crate::{common, lifecycle::diagnostics::HostError, on_hosts::Job, pki::issuance};
+use crate::{lifecycle::diagnostics::HostError, on_hosts::Job, pki::issuance, remote::requests};
 
 /// The nodes whose hosts are reachable.
 fn answering<'a>(
@@ -57,10 +57,10 @@ pub(super) async fn ensure(
     let request = host::proto::EnsureRequest {
         owner: cluster::names::owner(&job.desired.name),
         id: job.desired.id.clone(),
-        items: common::items(items),
+        items: requests::items(items),
         ..host::proto::EnsureRequest::default()
     };
-    common::ensure(&job.target.hosts, key, request)
+    requests::ensure(&job.target.hosts, key, request)
         .await
         .map(|_| ())
 }

@@ -9,9 +9,9 @@ use planner::{
 
 use super::{ClusterWork, held};
 use crate::{
-    common::ensured,
     etcd_cluster::takeover::read_roots,
     lifecycle::{diagnostics::HostError, executor::Ensure},
+    remote::requests::ensured,
 };
 
 impl ClusterWork<'_> {

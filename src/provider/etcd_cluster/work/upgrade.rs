@@ -11,10 +11,9 @@ use planner::{
 
 use super::{ClusterWork, held};
 use crate::{
-    common::ensured,
     etcd_cluster::observe,
     lifecycle::{diagnostics::HostError, executor::Ensure},
-    remote::facts::from_response,
+    remote::{facts::from_response, requests::ensured},
 };
 
 impl ClusterWork<'_> {

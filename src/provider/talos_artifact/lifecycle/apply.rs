@@ -17,10 +17,10 @@ use super::{
     server_id, stored, target,
 };
 use crate::{
-    common::text,
     config::{
         change_plan::{self, CHANGE_PLAN},
         timeouts::limits,
+        values::text,
     },
     context::{Context, Setup, ready},
     lifecycle::{

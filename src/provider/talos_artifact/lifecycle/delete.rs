@@ -11,8 +11,7 @@ use tf_plugin::{
 
 use super::{Kind, Target, at_attribute, cluster_error, display_name, server_id, stored, target};
 use crate::{
-    common::text,
-    config::timeouts::limits,
+    config::{timeouts::limits, values::text},
     context::{Context, Setup, ready},
     lifecycle::{
         diagnostics::{self, sentence},

@@ -13,8 +13,7 @@ use super::{
     error::{self, ArtifactError},
 };
 use crate::{
-    common::text,
-    config::services::Services,
+    config::{services::Services, values::text},
     context::{Context, Setup},
     lifecycle::{
         diagnostics::{self, errors, sentence},

@@ -15,10 +15,16 @@ use tf_plugin::{
 
 use super::{Kind, assigns_own_ids, cluster_error, display_name, server_id, services, stored};
 use crate::{
-    common::{self, text},
-    config::{change_plan, services::Services},
+    config::{
+        change_plan,
+        services::Services,
+        values::{self, text},
+    },
     context::{Context, Setup, ready},
-    lifecycle::diagnostics::{self, ToDiagnostic, errors, sentence},
+    lifecycle::{
+        computed,
+        diagnostics::{self, ToDiagnostic, errors, sentence},
+    },
     talos_artifact::{
         build::Builder,
         claims::{Place, locations},
@@ -77,11 +83,11 @@ pub(in crate::talos_artifact) async fn plan(kind: Kind, setup: &Setup, change: C
 
 /// Marks all attributes that the apply determines as unknown.
 fn mark_unknown(kind: Kind, planned: &mut Value) {
-    common::unknown(planned, &schema::KNOWN_AFTER_APPLY[1..]);
-    common::unknown(planned, &["change_plan", "status"]);
+    computed::unknown(planned, &schema::KNOWN_AFTER_APPLY[1..]);
+    computed::unknown(planned, &["change_plan", "status"]);
     match kind {
-        Kind::Artifact => common::unknown(planned, &state::FROM_ID),
-        Kind::Copy => common::unknown(planned, &copy::FROM_SOURCE),
+        Kind::Artifact => computed::unknown(planned, &state::FROM_ID),
+        Kind::Copy => computed::unknown(planned, &copy::FROM_SOURCE),
     }
 }
 
@@ -94,7 +100,7 @@ async fn plan_creation(
     diagnostics: &mut Diagnostics,
 ) {
     mark_unknown(kind, planned);
-    common::unknown(planned, &["id"]);
+    computed::unknown(planned, &["id"]);
     planned.set("drift", Value::List(Vec::new()));
     let Some(desired) = &read.desired else { return };
     let nothing = Observed::default();
@@ -142,7 +148,7 @@ async fn plan_update(
     }
     let plan = planner_artifact::plan(desired, &observed);
     state::set_planned(planned, kind, desired, &observed, &plan.steps);
-    let has_drift = !common::texts(prior, "drift").is_empty();
+    let has_drift = !values::texts(prior, "drift").is_empty();
     // A node that is added to a shared storage needs no step, but the apply must observe it.
     let is_unobserved = |observation: &planner_artifact::Query| {
         let fact = observed.storage(&observation.storage, &observation.node);
@@ -156,20 +162,20 @@ async fn plan_update(
         // A configuration change can change the status without any step, for example when an
         // unreachable node is removed.
         if *planned != *prior {
-            common::unknown(planned, &["status"]);
+            computed::unknown(planned, &["status"]);
             state::set_apply_time_outputs(planned, kind, desired, &observed);
         }
         report_blockers(desired, &observed, false, diagnostics);
         return;
     }
     if has_unknown_source(kind, planned) {
-        common::unknown(planned, &["change_plan"]);
+        computed::unknown(planned, &["change_plan"]);
     } else {
         let sentences = planner_artifact::sentences(&plan.steps);
         change_plan::list_steps(&display_name(desired), &sentences, diagnostics);
         change_plan::announce(planned, prior, sentences);
     }
-    common::unknown(planned, &["status"]);
+    computed::unknown(planned, &["status"]);
     state::set_apply_time_outputs(planned, kind, desired, &observed);
     let is_other_content = observed
         .recorded

@@ -13,8 +13,7 @@ use tf_plugin::{
 
 use super::{Kind, Target, cluster_error, display_name, outcome, server_id, stored, target};
 use crate::{
-    common::text,
-    config::{change_plan, timeouts},
+    config::{change_plan, timeouts, values::text},
     context::{Setup, ready},
     lifecycle::{diagnostics::sentence, outcome::not_read},
     talos_artifact::{

@@ -11,7 +11,7 @@ use tf_plugin::Diagnostic;
 
 use super::{ArtifactWork, fetch::is_zstd};
 use crate::{
-    common::held,
+    mutex::held,
     talos_artifact::{
         cache::{self, JournalEntry},
         claims::Place,

@@ -33,9 +33,9 @@ use super::{
     progress::Progress,
 };
 use crate::{
-    common::held,
     context::Context,
     lifecycle::executor::{Ensure, Next, Retry, Work},
+    mutex::held,
 };
 
 /// One apply of an artifact or a copy.
