@@ -1,10 +1,12 @@
 //! Checks the Talos version, extensions and overlay against what the factory offers.
 
+use std::fmt::Display;
+
 use super::{
     config::Config,
     desired::{Desired, Source},
     extension::{Lookup, look_up},
-    release::missing_version,
+    release::{TalosVersion, missing_version},
 };
 use crate::{observation::facts::Fact, problem::Problems};
 
@@ -31,26 +33,8 @@ pub fn check_catalog(
     };
     let url = url.as_str();
     let version = &desired.variant.version;
-    match &catalog.versions {
-        Fact::Known(versions) => {
-            if let Some(instead) = missing_version(version, versions) {
-                problems.error(
-                    &["talos_version"],
-                    format!("The factory does not offer Talos {version}"),
-                    format!("{url}: {instead}."),
-                );
-                return;
-            }
-        }
-        Fact::Unknown(reason) => {
-            problems.warning(
-                &["talos_version"],
-                "Cannot verify the Talos version and extensions",
-                format!("{url} is unreachable: {reason}. An invalid version or extension will fail during \
-                 apply."),
-            );
-            return;
-        }
+    if !check_version(url, version, &catalog.versions, problems) {
+        return;
     }
     let is_raw = config.schematic.is_some();
     if let Some(Fact::Known(offered)) = &catalog.extensions {
@@ -74,15 +58,7 @@ pub fn check_catalog(
                 Lookup::Missing(near) => problems.error(
                     place,
                     format!("Extension {name} does not exist for Talos {version}"),
-                    near.map_or_else(
-                        || {
-                            format!(
-                                "{url} offers {} extensions, and none has a similar name.",
-                                offered.len()
-                            )
-                        },
-                        |near| format!("{url} offers {near}. Did you mean that?"),
-                    ),
+                    suggestion(url, "extensions", offered.len(), near),
                 ),
             }
         }
@@ -101,15 +77,7 @@ pub fn check_catalog(
         problems.error(
             place,
             format!("Overlay {overlay} does not exist for Talos {version}"),
-            near.map_or_else(
-                || {
-                    format!(
-                        "{url} offers {} overlays, and none has a similar name.",
-                        offered.len()
-                    )
-                },
-                |near| format!("{url} offers {near}. Did you mean that?"),
-            ),
+            suggestion(url, "overlays", offered.len(), near),
         );
     }
     for (fact, what) in [
@@ -124,6 +92,45 @@ pub fn check_catalog(
             );
         }
     }
+}
+
+/// Returns whether the factory is known to offer the version.
+fn check_version(
+    url: &str,
+    version: &TalosVersion,
+    versions: &Fact<Vec<String>>,
+    problems: &mut Problems,
+) -> bool {
+    match versions {
+        Fact::Known(versions) => {
+            if let Some(instead) = missing_version(version, versions) {
+                problems.error(
+                    &["talos_version"],
+                    format!("The factory does not offer Talos {version}"),
+                    format!("{url}: {instead}."),
+                );
+                return false;
+            }
+        }
+        Fact::Unknown(reason) => {
+            problems.warning(
+                &["talos_version"],
+                "Cannot verify the Talos version and extensions",
+                format!("{url} is unreachable: {reason}. An invalid version or extension will fail during \
+                 apply."),
+            );
+            return false;
+        }
+    }
+    true
+}
+
+/// The detail of an error about a name that is not among the `count` names on offer.
+fn suggestion(url: &str, what: &str, count: usize, near: Option<impl Display>) -> String {
+    near.map_or_else(
+        || format!("{url} offers {count} {what}, and none has a similar name."),
+        |near| format!("{url} offers {near}. Did you mean that?"),
+    )
 }
 
 #[cfg(test)]

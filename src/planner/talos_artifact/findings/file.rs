@@ -86,28 +86,37 @@ pub(super) fn files(
         }
     }
     found.extend(unreachable.findings(&index, target));
-    // For a node that was not observed, trust the record.
+    found.extend(from_record(
+        desired,
+        observed,
+        target,
+        unobserved,
+        |nodes| place(nodes, false),
+    ));
+}
+
+/// Plans for the nodes that were not observed, by trusting the record.
+fn from_record(
+    desired: &Desired,
+    observed: &Observed,
+    target: &Target,
+    mut unobserved: Vec<String>,
+    place: impl Fn(Vec<String>) -> FilePlace,
+) -> Option<Finding> {
     unobserved.retain(|node| {
         recorded(desired, observed, &target.storage, node)
             .is_none_or(|file| !is_current(desired, observed, file))
     });
-    let Some(first) = unobserved.first() else {
-        return;
-    };
+    let first = unobserved.first()?;
     let other = recorded(desired, observed, &target.storage, first);
     if let Some(other) = other
         && !desired.overwrite
         && !(other.is_owned && other.content == desired.content())
     {
-        found.push(name_conflict(desired, target, &other.node));
-        return;
+        return Some(name_conflict(desired, target, &other.node));
     }
     let replaces = other.is_some();
-    found.push(Finding::step(transfer(
-        target,
-        place(unobserved, false),
-        replaces,
-    )));
+    Some(Finding::step(transfer(target, place(unobserved), replaces)))
 }
 
 /// Whether a recorded file has the desired content and the same checksum as the other destinations.

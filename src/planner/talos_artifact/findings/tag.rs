@@ -74,12 +74,7 @@ pub(super) fn installer(desired: &Desired, observed: &Observed) -> Option<Findin
         && let Some(Fact::Known(Some(actual))) = observed.tags.get(&place.to_string())
     {
         return Some(match &observed.source_installer {
-            Some(Fact::Known(digest)) if *digest == actual.digest => {
-                Finding::step(Step::AdoptTag {
-                    place: place.clone(),
-                    digest: actual.digest.clone(),
-                })
-            }
+            Some(Fact::Known(digest)) if *digest == actual.digest => adopt(place, actual),
             Some(Fact::Known(_)) if !overwrite_tag => refuse(&actual.digest),
             // The copy step compares digests before it writes.
             _ => write(*overwrite_tag),
@@ -185,12 +180,7 @@ fn tag(
         match actual {
             // The recorded manifest was deleted and another run has rebuilt the image, so reuse
             // that build.
-            Some(actual) if actual.content.as_deref() == Some(content) => {
-                Finding::step(Step::AdoptTag {
-                    place: place.clone(),
-                    digest: actual.digest.clone(),
-                })
-            }
+            Some(actual) if actual.content.as_deref() == Some(content) => adopt(place, actual),
             actual => write(actual.is_some()),
         }
     };
@@ -218,12 +208,16 @@ fn tag(
             if is_other_build {
                 return Some(other_build(place, actual, bytes));
             }
-            Some(Finding::step(Step::AdoptTag {
-                place: place.clone(),
-                digest: actual.digest.clone(),
-            }))
+            Some(adopt(place, actual))
         }
         (Some(actual), None) if !overwrites => Some(refuse(&actual.digest)),
         (actual, None) => Some(write(actual.is_some())),
     }
+}
+
+fn adopt(place: &Tagged, actual: &ObservedTag) -> Finding {
+    Finding::step(Step::AdoptTag {
+        place: place.clone(),
+        digest: actual.digest.clone(),
+    })
 }

@@ -4,7 +4,7 @@ use super::content::{kernel_args, meta};
 use crate::{
     problem::Problems,
     talos_artifact::{
-        config::{Config, OverlayConfig},
+        config::{BuilderConfig, Config, OverlayConfig},
         imager::{self, ImagerInputs, ImagerOverlay, default_base_installer, default_imager},
         reference::{self, Variant},
         schematic::Value,
@@ -16,6 +16,48 @@ pub(super) fn imager(
     variant: &Variant,
     problems: &mut Problems,
 ) -> Option<ImagerInputs> {
+    reject_factory_settings(config, problems);
+    let Some(builder) = config
+        .builder
+        .as_ref()
+        .filter(|builder| !builder.host.is_empty())
+    else {
+        problems.error(
+            &["builder"],
+            "Missing builder block",
+            "The imager runs in a container on a host that the provider reaches over SSH. Add \
+             builder { host = \"…\" }.",
+        );
+        return None;
+    };
+    check_images(config, builder, problems);
+    kernel_args(config, problems);
+    let version = variant.version.clone();
+    Some(ImagerInputs {
+        platform: variant.platform.clone(),
+        architecture: variant.architecture,
+        secure_boot: variant.secure_boot,
+        imager: builder
+            .imager
+            .clone()
+            .unwrap_or_else(|| default_imager(&version)),
+        base_installer: builder
+            .base_installer
+            .clone()
+            .unwrap_or_else(|| default_base_installer(&version)),
+        extension_images: config.extension_images.clone(),
+        kernel_args: config.kernel_args.clone(),
+        meta: meta(config, problems)?,
+        overlay: config
+            .overlay
+            .as_ref()
+            .map(|overlay| imager_overlay(overlay, problems)),
+        version,
+    })
+}
+
+/// Rejects the attributes that only an Image Factory supports.
+fn reject_factory_settings(config: &Config, problems: &mut Problems) {
     let content = "Use kernel_args, meta, overlay and extension_images instead.";
     for (attribute, is_set, instead) in [
         ("schematic", config.schematic.is_some(), content),
@@ -49,19 +91,10 @@ pub(super) fn imager(
              have the image signed with the factory's keys.",
         );
     }
-    let Some(builder) = config
-        .builder
-        .as_ref()
-        .filter(|builder| !builder.host.is_empty())
-    else {
-        problems.error(
-            &["builder"],
-            "Missing builder block",
-            "The imager runs in a container on a host that the provider reaches over SSH. Add \
-             builder { host = \"…\" }.",
-        );
-        return None;
-    };
+}
+
+/// Checks the syntax of every container image reference.
+fn check_images(config: &Config, builder: &BuilderConfig, problems: &mut Problems) {
     let mut images = vec![];
     for (index, image) in config.extension_images.iter().enumerate() {
         images.push((["extension_images".to_owned(), index.to_string()], image));
@@ -91,29 +124,6 @@ pub(super) fn imager(
             );
         }
     }
-    kernel_args(config, problems);
-    let version = variant.version.clone();
-    Some(ImagerInputs {
-        platform: variant.platform.clone(),
-        architecture: variant.architecture,
-        secure_boot: variant.secure_boot,
-        imager: builder
-            .imager
-            .clone()
-            .unwrap_or_else(|| default_imager(&version)),
-        base_installer: builder
-            .base_installer
-            .clone()
-            .unwrap_or_else(|| default_base_installer(&version)),
-        extension_images: config.extension_images.clone(),
-        kernel_args: config.kernel_args.clone(),
-        meta: meta(config, problems)?,
-        overlay: config
-            .overlay
-            .as_ref()
-            .map(|overlay| imager_overlay(overlay, problems)),
-        version,
-    })
 }
 
 /// Converts the overlay to imager flags. Options must be strings, and the imager reads a value that
