@@ -417,53 +417,7 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
     }
     let name = &prior.name;
     if desired.trust == Trust::Kept {
-        if prior.issuer.name != desired.issuer.name {
-            problems.error(
-                &["issuer"],
-                "The CA cannot change while take_over is set",
-                format!(
-                    "The members of {name} still present certificates of the previous tool. \
-                     Nothing was changed.\nHint: Remove take_over and apply, then change the CA."
-                ),
-            );
-        }
-        let is_readdressed = desired.nodes.iter().any(|(key, node)| {
-            prior.nodes.get(key).is_some_and(|was| {
-                was.host == node.host
-                    && (was.address, &was.advertise) != (node.address, &node.advertise)
-            })
-        });
-        for (attribute, _) in [
-            ("user", prior.user != desired.user),
-            ("nodes", is_readdressed),
-        ]
-        .into_iter()
-        .filter(|(_, changes)| *changes)
-        {
-            problems.error(
-                &[attribute],
-                "The user and addresses cannot change while take_over is set",
-                "The certificates of the previous tool are tied to the current user and \
-                 addresses. Nothing was changed.\nHint: Remove take_over and apply, then make \
-                 this change.",
-            );
-        }
-        let joins = desired.nodes.iter().find(|(key, node)| {
-            let before = prior.nodes.get(key);
-            before.is_none_or(|before| before.host != node.host && before.address != node.address)
-        });
-        if let Some((key, _)) = joins {
-            problems.error(
-                &["nodes", key.as_str()],
-                "A member cannot be added while take_over is set",
-                format!(
-                    "The members of {name} still present certificates of the previous tool, and a \
-                     new member would have none. Nothing was changed.\nHint: Configure clients to \
-                     also trust the CA {}, remove take_over, and apply. Then add this node.",
-                    desired.issuer.name
-                ),
-            );
-        }
+        refuse_while_adopted(prior, desired, problems);
         return;
     }
     let others = [
@@ -494,4 +448,56 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
          apply, add its root certificate to every client's trust bundle and give each client a \
          certificate from it, for example with etcd_client_certificate.",
     );
+}
+
+/// Refuses the changes that need new certificates while `take_over` stays set.
+fn refuse_while_adopted(prior: &Desired, desired: &Desired, problems: &mut Problems) {
+    let name = &prior.name;
+    if prior.issuer.name != desired.issuer.name {
+        problems.error(
+            &["issuer"],
+            "The CA cannot change while take_over is set",
+            format!(
+                "The members of {name} still present certificates of the previous tool. \
+                     Nothing was changed.\nHint: Remove take_over and apply, then change the CA."
+            ),
+        );
+    }
+    let is_readdressed = desired.nodes.iter().any(|(key, node)| {
+        prior.nodes.get(key).is_some_and(|was| {
+            was.host == node.host
+                && (was.address, &was.advertise) != (node.address, &node.advertise)
+        })
+    });
+    for (attribute, _) in [
+        ("user", prior.user != desired.user),
+        ("nodes", is_readdressed),
+    ]
+    .into_iter()
+    .filter(|(_, changes)| *changes)
+    {
+        problems.error(
+            &[attribute],
+            "The user and addresses cannot change while take_over is set",
+            "The certificates of the previous tool are tied to the current user and \
+                 addresses. Nothing was changed.\nHint: Remove take_over and apply, then make \
+                 this change.",
+        );
+    }
+    let joins = desired.nodes.iter().find(|(key, node)| {
+        let before = prior.nodes.get(key);
+        before.is_none_or(|before| before.host != node.host && before.address != node.address)
+    });
+    if let Some((key, _)) = joins {
+        problems.error(
+            &["nodes", key.as_str()],
+            "A member cannot be added while take_over is set",
+            format!(
+                "The members of {name} still present certificates of the previous tool, and a \
+                     new member would have none. Nothing was changed.\nHint: Configure clients to \
+                     also trust the CA {}, remove take_over, and apply. Then add this node.",
+                desired.issuer.name
+            ),
+        );
+    }
 }

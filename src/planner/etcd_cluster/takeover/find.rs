@@ -129,30 +129,7 @@ impl Origin {
         process: &Process,
         options: &BTreeMap<String, String>,
     ) -> Result<Self, Refusal> {
-        if process.is_contained {
-            let by = if options
-                .values()
-                .any(|value| value.starts_with("/etc/kubernetes/"))
-            {
-                "the member runs as a static pod, which the kubelet would restart"
-            } else {
-                "the member runs in a container, which its runtime would restart"
-            };
-            return refuse(by, BY_SNAPSHOT);
-        }
-        if !process.unit.ends_with(".service") {
-            return refuse(
-                "the member is not run by a systemd service, so the provider cannot stop it \
-                 permanently",
-                "Run it as a systemd service, and plan again.",
-            );
-        }
-        if options.get("wal-dir").is_some_and(|path| !path.is_empty()) {
-            return refuse(
-                "the member keeps its write-ahead log outside its data directory (wal-dir)",
-                BY_SNAPSHOT,
-            );
-        }
+        check_process(process, options)?;
         let url = desired.client_url(node);
         if !urls(options, "advertise-client-urls").any(|other| other == url) {
             let others: Vec<&str> = urls(options, "advertise-client-urls").collect();
@@ -219,6 +196,35 @@ impl Origin {
             is_untouched: true,
         })
     }
+}
+
+/// Refuses a member whose process the provider could not stop, or whose data it could not reuse.
+fn check_process(process: &Process, options: &BTreeMap<String, String>) -> Result<(), Refusal> {
+    if process.is_contained {
+        let by = if options
+            .values()
+            .any(|value| value.starts_with("/etc/kubernetes/"))
+        {
+            "the member runs as a static pod, which the kubelet would restart"
+        } else {
+            "the member runs in a container, which its runtime would restart"
+        };
+        return refuse(by, BY_SNAPSHOT);
+    }
+    if !process.unit.ends_with(".service") {
+        return refuse(
+            "the member is not run by a systemd service, so the provider cannot stop it \
+                 permanently",
+            "Run it as a systemd service, and plan again.",
+        );
+    }
+    if options.get("wal-dir").is_some_and(|path| !path.is_empty()) {
+        return refuse(
+            "the member keeps its write-ahead log outside its data directory (wal-dir)",
+            BY_SNAPSHOT,
+        );
+    }
+    Ok(())
 }
 
 /// Removes redundant separators and `.` components from a path.
