@@ -7,6 +7,10 @@ use crate::{
     name::NodeKey,
 };
 
+const COMPACTION: &str = "compact the history to the current revision; clients that watch or read \
+     earlier revisions must resynchronize";
+const FULL_RESTART: &str = "restart all members together with new certificates (outage): peers reject the old certificates";
+
 /// The sentence of a plan. `{:#}` omits the warning about the step's consequences, which a failed step may not have had.
 impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -53,25 +57,14 @@ fn sentence(step: &Step) -> String {
             checks_v2,
         } => snapshot(node, version, *checks_v2),
         Step::ChangeFormat { line, is_older, .. } => data_format(line, *is_older),
-        Step::Defragment { node, tolerance } => format!(
-            "defragment the database of node {node}; {}",
-            meanwhile(*tolerance)
-        ),
-        Step::Compact { .. } => {
-            "compact the history to the current revision; clients that watch or read earlier revisions must resynchronize"
-                .to_owned()
-        }
+        Step::Defragment { node, tolerance } => defragmentation(node, *tolerance),
+        Step::Compact { .. } => COMPACTION.to_owned(),
         Step::Disarm { .. } => "disarm the NOSPACE alarm".to_owned(),
         Step::DisarmCorrupt { .. } => {
             "disarm the CORRUPT alarm: all members have the same data".to_owned()
         }
         Step::RestoreMembers { nodes, from, stops } => restore(nodes, from, *stops),
-        Step::ForceNewCluster { node } => {
-            format!(
-                "force a new cluster from the data of node {node}: writes that only other members \
-                 have are lost"
-            )
-        }
+        Step::ForceNewCluster { node } => forced_cluster(node),
         Step::KeepCertificates { node, unit } => {
             format!("copy the certificates of {unit} on node {node}")
         }
@@ -81,15 +74,9 @@ fn sentence(step: &Step) -> String {
             node,
             unit,
             tolerance,
-        } => format!(
-            "take over node {node} from {unit} with one restart; {}",
-            meanwhile(*tolerance)
-        ),
+        } => takeover(node, unit, *tolerance),
         Step::StartMembers { nodes } => format!("start {}", list(nodes)),
-        Step::AwaitHealthy { nodes } => {
-            let are = if nodes.len() == 1 { "is" } else { "are" };
-            format!("wait until {} {are} healthy", list(nodes))
-        }
+        Step::AwaitHealthy { nodes } => health_wait(nodes),
         Step::FinishBootstrap { node } => format!("record on node {node} that the cluster exists"),
         Step::MoveLeader { node, to } => format!("move leadership from node {node} to node {to}"),
         Step::UpdateMember { node, peer_url, .. } => {
@@ -101,10 +88,7 @@ fn sentence(step: &Step) -> String {
             user,
             version,
         } => restart(node, *tolerance, user.as_deref(), version.as_deref()),
-        Step::RestartTogether { .. } => {
-            let why = "peers reject the old certificates";
-            format!("restart all members together with new certificates (outage): {why}")
-        }
+        Step::RestartTogether { .. } => FULL_RESTART.to_owned(),
         Step::StopMember { node } => format!("stop node {node}, which is not in the member list"),
         Step::SetDataAside { node } => format!("move the data directory of node {node} aside"),
         Step::ChangeDisks { node, to } => {
@@ -128,6 +112,31 @@ fn sentence(step: &Step) -> String {
             format!("record on node {node} that the creation is complete")
         }
     }
+}
+
+fn defragmentation(node: &NodeKey, tolerance: Option<usize>) -> String {
+    format!(
+        "defragment the database of node {node}; {}",
+        meanwhile(tolerance)
+    )
+}
+
+fn forced_cluster(node: &NodeKey) -> String {
+    format!(
+        "force a new cluster from the data of node {node}: writes that only other members have are lost"
+    )
+}
+
+fn takeover(node: &NodeKey, unit: &str, tolerance: Option<usize>) -> String {
+    format!(
+        "take over node {node} from {unit} with one restart; {}",
+        meanwhile(tolerance)
+    )
+}
+
+fn health_wait(nodes: &[NodeKey]) -> String {
+    let are = if nodes.len() == 1 { "is" } else { "are" };
+    format!("wait until {} {are} healthy", list(nodes))
 }
 
 fn snapshot(node: &NodeKey, version: &str, checks_v2: bool) -> String {
