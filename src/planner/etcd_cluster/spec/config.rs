@@ -87,18 +87,7 @@ impl Spec {
     /// Validates a configuration. Collects diagnostics in `problems`, and returns `None` if there
     /// is an error.
     pub(crate) fn read(config: &Config, issuer: Issuer, problems: &mut Problems) -> Option<Self> {
-        let name = Name::parse(&config.name)
-            .map_err(|error| {
-                problems.error(
-                    &["name"],
-                    "Invalid name",
-                    format!(
-                        "{error}. The name is a permanent part of unit names, paths and \
-                         certificates."
-                    ),
-                );
-            })
-            .ok();
+        let name = read_name(&config.name, problems);
         let version = read_version(config.version.as_deref(), problems);
         if config.nodes.is_empty() {
             problems.error(
@@ -173,6 +162,21 @@ impl Spec {
             record: String::new(),
         })
     }
+}
+
+fn read_name(name: &str, problems: &mut Problems) -> Option<Name> {
+    Name::parse(name)
+        .map_err(|error| {
+            problems.error(
+                &["name"],
+                "Invalid name",
+                format!(
+                    "{error}. The name is a permanent part of unit names, paths and \
+                         certificates."
+                ),
+            );
+        })
+        .ok()
 }
 
 /// Refuses SANs that would grant access to another cluster.
