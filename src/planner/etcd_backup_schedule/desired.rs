@@ -131,18 +131,7 @@ pub struct Desired {
 impl Desired {
     /// Validates a configuration and collects its problems.
     pub fn read(config: &Config, cluster: Cluster, problems: &mut Problems) -> Option<Self> {
-        let name = Name::parse(&config.name);
-        if let Err(error) = &name {
-            problems.error(&["name"], "Invalid name", format!("{error}."));
-        }
-        if [SNAPSHOT_NAME, FINAL_NAME].contains(&&*config.name) {
-            let detail = format!(
-                "The name \"{}\" is reserved for one-off snapshots, which no schedule may delete. \
-                 Choose a different name.",
-                config.name
-            );
-            problems.error(&["name"], "Reserved name", detail);
-        }
+        let name = read_name(config, problems);
         let nodes = node::resolve(&config.nodes, problems);
         for key in nodes
             .keys()
@@ -199,7 +188,7 @@ impl Desired {
             encryption,
         } = destination?;
         Some(Self {
-            name: name.ok()?,
+            name: name?,
             id: String::new(),
             nodes,
             cluster,
@@ -230,6 +219,22 @@ impl Desired {
             }
         }
     }
+}
+
+fn read_name(config: &Config, problems: &mut Problems) -> Option<Name> {
+    let name = Name::parse(&config.name);
+    if let Err(error) = &name {
+        problems.error(&["name"], "Invalid name", format!("{error}."));
+    }
+    if [SNAPSHOT_NAME, FINAL_NAME].contains(&&*config.name) {
+        let detail = format!(
+            "The name \"{}\" is reserved for one-off snapshots, which no schedule may delete. \
+                 Choose a different name.",
+            config.name
+        );
+        problems.error(&["name"], "Reserved name", detail);
+    }
+    name.ok()
 }
 
 /// Validates the restore test. It needs a cluster that can tolerate the loss of the host that runs
