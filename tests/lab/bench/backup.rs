@@ -84,9 +84,9 @@ pub(super) fn measure(
     shell(host, FILL)?;
     let plain = timed(|| shell(host, SAVE).map(drop))?;
     let (large, peak) = memory::watched(&helper(host)?, take);
-    let floor = ("etcdctl, sha256sum and curl, not encrypted", plain);
+    let baseline = ("etcdctl, sha256sum and curl, not encrypted", plain);
     let what = "Backup of 2 GB, encrypted";
-    figures.seconds(what, "1.25 times the floor", large?, Some(floor));
+    figures.seconds(what, "1.25 times the floor", large?, Some(baseline));
     let what = "Resident memory of the helper meanwhile";
     figures.add((what, "MiB", peak), "64 MiB", None);
 
@@ -97,12 +97,12 @@ pub(super) fn measure(
         backup.join().expect("a backup does not panic").and(beside)
     })?;
     let beside = times(&beside);
-    for (what, floor, share) in [
+    for (what, baseline, share) in [
         ("A write by etcdctl meanwhile", "without a backup", 50),
         ("The slowest of 200 such writes", "without a backup", 100),
     ] {
         let [beside, alone] = [&beside, &alone].map(|times| times[(times.len() - 1) * share / 100]);
-        figures.add((what, "ms", beside), "", Some((floor, alone)));
+        figures.add((what, "ms", beside), "", Some((baseline, alone)));
     }
 
     let plain = timed(|| {
@@ -114,12 +114,12 @@ pub(super) fn measure(
         })
     })?;
     let seconds = cluster.apply("a restore", &["-var=restore=in place"])?;
-    let floor = (
+    let baseline = (
         "curl and etcdutl on the 3 hosts at once, with no member started",
         plain,
     );
     let what = "Restore of 2 GB in place";
-    figures.seconds(what, "", seconds, Some(floor));
+    figures.seconds(what, "", seconds, Some(baseline));
     Ok(lab.down()?)
 }
 

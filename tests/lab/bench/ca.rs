@@ -35,7 +35,7 @@ pub(super) fn measure(
     )?;
     let [identity, recipient] = backup::key(home)?;
     let wanted = json!({ "ca_nodes": ["4"], "active_node": "4", "ca_recipient": recipient });
-    place.apply("a CA with a backup", &[&format!("-var=wanted={wanted}")])?;
+    place.apply("a CA with a backup", &[&format!("-var=desired={wanted}")])?;
     let renew = || Ok(hosts[0].root_text(&["sh", "-ec", RENEW]).map(drop)?);
     let what = "Renewal of a certificate on its host";
     figures.add((what, "ms", timed(renew)? * 1000.0 / 10.0), "300 ms", None);
@@ -55,7 +55,7 @@ pub(super) fn measure(
     hosts[3].kill()?;
     place.tofu(what, &["state", "rm", "etcd_backup_schedule.ca"])?;
     let wanted = json!({ "ca_nodes": ["4", "5"], "active_node": "5" });
-    let applied = place.apply(what, &[&format!("-var=wanted={wanted}")])?;
+    let applied = place.apply(what, &[&format!("-var=desired={wanted}")])?;
     renew()?;
     figures.seconds(what, "60 s", unpacked + applied, None);
     Ok(lab.down()?)

@@ -27,7 +27,7 @@ pub(super) fn measure(
     // Each change stays for those after it.
     let mut with = |name: &str, value: Json| {
         wanted[name] = value;
-        format!("-var=wanted={wanted}")
+        format!("-var=desired={wanted}")
     };
     place.apply("a cluster", &[&with("version", json!("3.5.21"))])?;
     let restarts = timed(|| {
@@ -44,7 +44,7 @@ pub(super) fn measure(
         "systemctl restart of 3 members, one after the other",
         restarts,
     ));
-    for (what, goal, floor, name, value) in [
+    for (what, goal, baseline, name, value) in [
         (
             "Upgrade of 3 members within a minor version",
             "25 s",
@@ -90,7 +90,7 @@ pub(super) fn measure(
         ),
     ] {
         let seconds = place.apply(what, &[&with(name, value)])?;
-        figures.seconds(what, goal, seconds, floor);
+        figures.seconds(what, goal, seconds, baseline);
     }
     let (what, twenty) = (
         "Plan without change of 20 clusters",

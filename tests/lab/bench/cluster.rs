@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Instant;
 
-use super::{Error, Figures, floor, memory, place};
+use super::{Error, Figures, baseline, memory, place};
 use crate::command::command;
 use crate::home::Home;
 use crate::provider::Provider;
@@ -26,18 +26,18 @@ pub(super) fn measure(
     figures: &mut Figures,
 ) -> Result<(), Error> {
     let lab = place::lab(home, HOSTS)?;
-    let login = floor::login(&lab)?;
-    let copy = floor::copy(&lab, archives)?;
-    let alone = floor::etcd_alone(home, &lab)?;
-    let nothing = floor::plan_of_nothing(home, provider, lab.directory())?;
+    let login = baseline::login(&lab)?;
+    let copy = baseline::copy(&lab, archives)?;
+    let alone = baseline::bare_etcd(home, &lab)?;
+    let nothing = baseline::plan_of_nothing(home, provider, lab.directory())?;
 
     let directory = lab.directory().join("clusters");
     let variables = place::variables(lab.hosts(), archives);
     let place = place::Place::new(home, provider, directory, "clusters.tf", &variables)?;
     let (create, peak) = memory::watched(&provider.binary, || place.apply("create", &[]));
     let create = create?;
-    let second = place.apply("second cluster", &["-var=wanted={more_clusters=1}"])?;
-    let plan = place.plan("plan", &["-var=wanted={more_clusters=1}"])?;
+    let second = place.apply("second cluster", &["-var=desired={more_clusters=1}"])?;
+    let plan = place.plan("plan", &["-var=desired={more_clusters=1}"])?;
     let host = &lab.hosts()[0];
     let status = place.on_call("status", host, &["status"])?;
     let discovery = place.on_call(
@@ -52,22 +52,22 @@ pub(super) fn measure(
     let what = "Create a CA and 3 members from clean hosts";
     figures.seconds(what, "7 s", create, etcd);
     figures.seconds("Second cluster on the same hosts", "4 s", second, etcd);
-    let floor = ("tofu plan of nothing and one SSH login", nothing + login);
-    figures.seconds("Plan without change", "0.5 s", plan, Some(floor));
-    let floor = Some(("one SSH login", login));
-    figures.seconds("Status of 2 clusters", "1 s", status, floor);
+    let baseline = ("tofu plan of nothing and one SSH login", nothing + login);
+    figures.seconds("Plan without change", "0.5 s", plan, Some(baseline));
+    let baseline = Some(("one SSH login", login));
+    figures.seconds("Status of 2 clusters", "1 s", status, baseline);
     figures.seconds(
         "Discovery of a host, and of the 2 that it leads to",
         "0.5 s",
         discovery,
-        floor,
+        baseline,
     );
     let what = "Start of the provider to its handshake";
     figures.add((what, "ms", handshake * 1000.0), "50 ms", None);
     figures.add(("Resident memory in apply", "MiB", peak), "60 MiB", None);
     let what = "Extra time for the first: a CA and binaries on the hosts";
-    let floor = ("scp of the same archives", copy);
-    figures.seconds(what, "", create - second, Some(floor));
+    let baseline = ("scp of the same archives", copy);
+    figures.seconds(what, "", create - second, Some(baseline));
     Ok(())
 }
 

@@ -24,7 +24,7 @@ variable "download_mirror" {
   type = string
 }
 
-variable "wanted" {
+variable "desired" {
   type = object({
     more_clusters  = optional(number, 0)
     members        = optional(number, 3)
@@ -69,13 +69,13 @@ provider "etcd" {
 }
 
 locals {
-  nodes = { for i, host in var.hosts : tostring(i + 1) => { host = host } if i < var.wanted.members }
+  nodes = { for i, host in var.hosts : tostring(i + 1) => { host = host } if i < var.desired.members }
 }
 
 resource "etcd_step_ca" "main" {
   name        = "main"
-  nodes       = { for key in var.wanted.ca_nodes : key => { host = var.hosts[key - 1] } }
-  active_node = var.wanted.active_node
+  nodes       = { for key in var.desired.ca_nodes : key => { host = var.hosts[key - 1] } }
+  active_node = var.desired.active_node
 }
 
 resource "etcd_cluster" "first" {
@@ -83,9 +83,9 @@ resource "etcd_cluster" "first" {
   issuer              = etcd_step_ca.main.issuer
   nodes               = local.nodes
   quota_backend_bytes = 4294967296
-  version             = var.wanted.version
-  snapshot_count      = var.wanted.snapshot_count
-  renew_trigger       = var.wanted.renew_trigger
+  version             = var.desired.version
+  snapshot_count      = var.desired.snapshot_count
+  renew_trigger       = var.desired.renew_trigger
 
   dynamic "restore" {
     for_each = var.restore[*]
@@ -112,10 +112,10 @@ resource "etcd_cluster" "first" {
 }
 
 resource "etcd_cluster" "more" {
-  count               = var.wanted.more_clusters
+  count               = var.desired.more_clusters
   name                = "more-${count.index}"
   issuer              = etcd_step_ca.main.issuer
-  nodes               = { for i in range(3) : tostring(i + 1) => { host = var.hosts[(3 * count.index + i) % var.wanted.spread_over] } }
+  nodes               = { for i in range(3) : tostring(i + 1) => { host = var.hosts[(3 * count.index + i) % var.desired.spread_over] } }
   client_port         = 2479 + 2 * count.index
   peer_port           = 2480 + 2 * count.index
   deletion_protection = false
@@ -147,9 +147,9 @@ resource "etcd_backup_schedule" "first" {
 }
 
 resource "etcd_backup_schedule" "ca" {
-  count      = var.wanted.ca_recipient == null ? 0 : 1
+  count      = var.desired.ca_recipient == null ? 0 : 1
   name       = "ca"
   issuer     = etcd_step_ca.main.issuer
-  recipients = [var.wanted.ca_recipient]
+  recipients = [var.desired.ca_recipient]
   directory  = "/srv/backups"
 }

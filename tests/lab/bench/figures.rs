@@ -28,7 +28,7 @@ struct Row {
     figure: Figure,
     /// What is to be reached, as text with its unit.
     goal: &'static str,
-    floor: Option<Figure>,
+    baseline: Option<Figure>,
 }
 
 /// The measurements, in the order of their first report.
@@ -42,9 +42,9 @@ impl Figures {
         what: &'static str,
         goal: &'static str,
         value: f64,
-        floor: Option<(&'static str, f64)>,
+        baseline: Option<(&'static str, f64)>,
     ) {
-        self.add((what, "s", value), goal, floor);
+        self.add((what, "s", value), goal, baseline);
     }
 
     /// The same of a figure in another unit, as `(what, unit, value)`.
@@ -52,7 +52,7 @@ impl Figures {
         &mut self,
         (what, unit, value): (&'static str, &'static str, f64),
         goal: &'static str,
-        floor: Option<(&'static str, f64)>,
+        baseline: Option<(&'static str, f64)>,
     ) {
         let new = |what| Figure {
             what,
@@ -64,13 +64,13 @@ impl Figures {
             self.0.push(Row {
                 figure: new(what),
                 goal,
-                floor: floor.map(|(what, _)| new(what)),
+                baseline: baseline.map(|(what, _)| new(what)),
             });
             self.0.len() - 1
         });
         let row = &mut self.0[place];
         row.figure.values.push(value);
-        if let (Some(figure), Some((_, value))) = (&mut row.floor, floor) {
+        if let (Some(figure), Some((_, value))) = (&mut row.baseline, baseline) {
             figure.values.push(value);
         }
     }
@@ -90,14 +90,14 @@ impl Figures {
 }
 
 fn line(row: &Row) -> String {
-    let floor = row.floor.as_ref();
+    let baseline = row.baseline.as_ref();
     format!(
         "| {} | {} | {} | {} | {} |\n",
         row.figure.what,
         row.figure.shown(),
         row.goal,
-        floor.map(Figure::shown).unwrap_or_default(),
-        floor.map_or("", |floor| floor.what),
+        baseline.map(Figure::shown).unwrap_or_default(),
+        baseline.map_or("", |baseline| baseline.what),
     )
 }
 
@@ -108,8 +108,8 @@ mod tests {
     #[test]
     fn a_row_has_the_medians_of_all_runs() {
         let mut figures = Figures::default();
-        for (value, floor) in [(3.0, 1.0), (1.0, 0.5), (2.0, 0.7)] {
-            figures.seconds("A plan", "1 s", value, Some(("a login", floor)));
+        for (value, baseline) in [(3.0, 1.0), (1.0, 0.5), (2.0, 0.7)] {
+            figures.seconds("A plan", "1 s", value, Some(("a login", baseline)));
         }
         figures.add(("Memory", "MiB", 4.0), "", None);
         figures.add(("Memory", "MiB", 1.0), "", None);

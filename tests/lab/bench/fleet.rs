@@ -17,12 +17,12 @@ pub(super) fn measure(
     let directory = lab.directory().join("fleet");
     let place = place::Place::new(home, provider, directory, "clusters.tf", &variables)?;
     let what = "Plan without change of 40 clusters on 8 hosts";
-    let forty = "-var=wanted={more_clusters=39,spread_over=8}";
+    let forty = "-var=desired={more_clusters=39,spread_over=8}";
     place.apply(what, &[forty])?;
     let (seconds, peak) = memory::watched(&provider.binary, || place.plan(what, &[forty]));
     let unread = place.plan(what, &[forty, "-refresh=false"])?;
-    let floor = ("the same with -refresh=false, beside 120 members", unread);
-    figures.seconds(what, "5 s", seconds?, Some(floor));
+    let baseline = ("the same with -refresh=false, beside 120 members", unread);
+    figures.seconds(what, "5 s", seconds?, Some(baseline));
     figures.add(
         ("Resident memory in that plan", "MiB", peak),
         "143 MiB",

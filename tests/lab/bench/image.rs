@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value as Json, json};
 
 use super::place::Place;
-use super::{Error, Figures, floor, memory, timed};
+use super::{Error, Figures, baseline, memory, timed};
 use crate::command::{self, command};
 use crate::home::{self, Home};
 use crate::program::Program;
@@ -152,7 +152,7 @@ pub(super) fn measure(
     home::make_directory(Path::new(&storages))?;
     let mut proxmox = Server::start(home, &servers.proxmox, &["0", &storages], false)?;
     let mut factory = Server::start(home, &servers.factory, &[&SIZE.to_string()], true)?;
-    let nothing = floor::plan_of_nothing(home, provider, directory)?;
+    let nothing = baseline::plan_of_nothing(home, provider, directory)?;
     let curl = by_curl(&proxmox.about, &factory.about, directory)?;
     let sent_before = sent(&proxmox.ask()?);
 
@@ -178,12 +178,12 @@ pub(super) fn measure(
     place("second")?.apply("the image of a second cluster", &[])?;
     let after = builds(&factory.ask()?) + sent(&proxmox.ask()?);
 
-    let floor = ("tofu plan of nothing", nothing);
+    let baseline = ("tofu plan of nothing", nothing);
     let what = "Plan without change of an image on 3 nodes";
-    figures.seconds(what, "0.5 s", plan, Some(floor));
-    let floor = "curl and sha256sum: fetch it, send it to 3 nodes at once";
+    figures.seconds(what, "0.5 s", plan, Some(baseline));
+    let baseline = "curl and sha256sum: fetch it, send it to 3 nodes at once";
     let what = "An image of 1 GiB from the factory to 3 storages";
-    figures.seconds(what, "1.25 times the floor", apply, Some((floor, curl)));
+    figures.seconds(what, "1.25 times the floor", apply, Some((baseline, curl)));
     figures.add(("Resident memory of that", "MiB", peak), "64 MiB", None);
     let what = "Builds and uploads for a second cluster on that image";
     figures.add((what, "", f64::from(after - before)), "0", None);
@@ -243,7 +243,7 @@ fn by_curl(proxmox: &Json, factory: &Json, directory: &Path) -> Result<f64, Erro
     let schematics = format!("{}/schematics", text(factory, "url"));
     curl(&["--data-binary", "customization: {}\n", &schematics])?;
     curl(&["-I", &url])?;
-    let path = directory.join("floor.iso").display().to_string();
+    let path = directory.join("baseline.iso").display().to_string();
     let login = format!("Authorization: PVEAPIToken={}", text(proxmox, "api_token"));
     let to_node = |node: &Json, checksum: &str| -> Result<(), Error> {
         let base = format!(
@@ -261,7 +261,7 @@ fn by_curl(proxmox: &Json, factory: &Json, directory: &Path) -> Result<f64, Erro
             "-F",
             &format!("checksum={checksum}"),
             "-F",
-            &format!("filename=@{path};filename=floor.iso"),
+            &format!("filename=@{path};filename=baseline.iso"),
             &format!("{base}/storage/local/upload"),
         ])?;
         let said: Json = serde_json::from_str(&said).unwrap_or_default();

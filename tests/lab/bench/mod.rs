@@ -3,13 +3,13 @@
 //! Each run starts with fresh hosts. The figures are medians.
 
 mod backup;
+mod baseline;
 mod ca;
 mod change;
 mod cluster;
 mod far;
 mod figures;
 mod fleet;
-mod floor;
 mod image;
 mod memory;
 mod place;

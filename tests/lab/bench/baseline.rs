@@ -69,7 +69,7 @@ pub(super) fn copy(lab: &Lab, archives: &Path) -> Result<f64, Error> {
 }
 
 /// Seconds from the start of three members, without TLS, until a write succeeds.
-pub(super) fn etcd_alone(home: &Home, lab: &Lab) -> Result<f64, Error> {
+pub(super) fn bare_etcd(home: &Home, lab: &Lab) -> Result<f64, Error> {
     let what = "etcd alone";
     let programs = Program::named("etcd")?;
     let program = programs
@@ -95,12 +95,12 @@ pub(super) fn etcd_alone(home: &Home, lab: &Lab) -> Result<f64, Error> {
                 [3380, 3379].map(|port| format!("http://{}:{port}", host.address()));
             host.root_text(&[
                 "systemd-run",
-                "--unit=floor",
+                "--unit=baseline",
                 "--quiet",
                 "/root/etcd",
                 "--name",
                 &host.name(),
-                "--data-dir=/root/floor",
+                "--data-dir=/root/baseline",
                 "--listen-peer-urls",
                 &peer,
                 "--initial-advertise-peer-urls",
@@ -119,7 +119,7 @@ pub(super) fn etcd_alone(home: &Home, lab: &Lab) -> Result<f64, Error> {
         let end = Instant::now() + HEALTHY_WITHIN;
         while Instant::now() < end {
             if lab.hosts()[0]
-                .root(&["/root/etcdctl", &endpoint, "put", "floor", "reached"])?
+                .root(&["/root/etcdctl", &endpoint, "put", "baseline", "reached"])?
                 .status
                 .success()
             {
@@ -133,7 +133,7 @@ pub(super) fn etcd_alone(home: &Home, lab: &Lab) -> Result<f64, Error> {
         })
     })?;
     for host in lab.hosts() {
-        host.root_text(&["systemctl", "stop", "floor"])?;
+        host.root_text(&["systemctl", "stop", "baseline"])?;
         host.root_text(&["sh", "-c", "rm -rf /root/*"])?;
     }
     Ok(seconds)
