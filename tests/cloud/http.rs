@@ -1,4 +1,4 @@
-//! As much of HTTP/1.1 as the clients of AWS need.
+//! The subset of HTTP/1.1 that the AWS clients need.
 
 use std::{
     collections::BTreeMap,
@@ -6,7 +6,7 @@ use std::{
     net::TcpStream,
 };
 
-/// A request with all its bytes.
+/// A request with its complete body.
 #[derive(Debug, Default)]
 pub(crate) struct Request {
     pub(crate) method: String,
@@ -104,7 +104,7 @@ pub(crate) fn read(stream: &mut BufReader<TcpStream>) -> io::Result<Option<Reque
     Ok(Some(request))
 }
 
-/// Answers a request.
+/// Writes a response.
 pub(crate) fn write(stream: &mut TcpStream, reply: &Reply) -> io::Result<()> {
     let mut head = format!(
         "HTTP/1.1 {} .\r\ncontent-length: {}\r\n",

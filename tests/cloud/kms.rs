@@ -1,21 +1,21 @@
-//! Keys that never leave their service, as KMS has them (its API reference).
+//! A mock of AWS KMS, following its API reference.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 
 use crate::http::{Reply, Request};
 
-/// What every key is called in answers.
+/// The ID of every key in responses.
 pub const KEY: &str =
     "arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab";
 
 /// Each encrypted secret and its context, by the number that serves as its ciphertext, and the one
 /// key that a client created.
 #[derive(Debug, Default)]
-pub(crate) struct Secrets(Vec<(String, Value)>, Option<Made>);
+pub(crate) struct Secrets(Vec<(String, Value)>, Option<CreatedKey>);
 
 #[derive(Debug)]
-struct Made {
+struct CreatedKey {
     alias: String,
     state: &'static str,
     policy: String,
@@ -23,7 +23,7 @@ struct Made {
 }
 
 impl Secrets {
-    /// Takes a secret in as if it had been encrypted without a context.
+    /// Stores a secret as if it had been encrypted without a context.
     pub(crate) fn keep(&mut self, secret: &[u8]) -> Vec<u8> {
         self.0.push((BASE64_STANDARD.encode(secret), Value::Null));
         (self.0.len() - 1).to_string().into_bytes()
@@ -45,7 +45,7 @@ impl Secrets {
                 let number = BASE64_STANDARD.decode(text("CiphertextBlob")).ok();
                 let number = number.and_then(|bytes| String::from_utf8(bytes).ok()?.parse().ok());
                 let known = number.and_then(|number: usize| self.0.get(number));
-                if let Some((secret, _)) = known.filter(|(_, wanted)| *wanted == context) {
+                if let Some((secret, _)) = known.filter(|(_, expected)| *expected == context) {
                     reply(json!({ "Plaintext": secret, "KeyId": KEY }))
                 } else {
                     let error = json!({ "__type": "InvalidCiphertextException" });
@@ -54,7 +54,7 @@ impl Secrets {
             }
             Some(target) => {
                 let operation = target.trim_start_matches("TrentService.");
-                let answer = self.look_after(operation, &body);
+                let answer = self.manage_key(operation, &body);
                 answer.map_or_else(
                     |error| Reply::new(400, json!({ "__type": error }).to_string()),
                     reply,
@@ -65,10 +65,10 @@ impl Secrets {
     }
 
     /// The state of the key that a client created.
-    fn look_after(&mut self, operation: &str, body: &Value) -> Result<Value, &'static str> {
+    fn manage_key(&mut self, operation: &str, body: &Value) -> Result<Value, &'static str> {
         let text = |name: &str| body[name].as_str().unwrap_or_default().to_owned();
         if operation == "CreateKey" {
-            self.1 = Some(Made {
+            self.1 = Some(CreatedKey {
                 alias: String::new(),
                 state: "Enabled",
                 policy: "{}".to_owned(),

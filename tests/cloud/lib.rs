@@ -19,16 +19,16 @@ use std::{
 
 pub use kms::KEY;
 
-/// What goes wrong.
+/// An injectable fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// An error of the service: status and code.
     Error(u16, &'static str),
     /// The connection closes without a response.
     Cut,
-    /// The service confirms another checksum than that of what it was sent.
+    /// The service returns a checksum that does not match the upload.
     Damage,
-    /// No answer comes until the server is healed.
+    /// The server does not respond until it is healed.
     Stall,
 }
 
@@ -39,7 +39,7 @@ struct State {
     /// Operations that fail from now on.
     faults: Vec<(&'static str, Fault)>,
     healed: Arc<Condvar>,
-    /// All that was asked for: operation and path.
+    /// The operation and path of every request.
     log: Vec<String>,
 }
 
@@ -61,7 +61,7 @@ impl Cloud {
         Self::start_at(Ipv4Addr::LOCALHOST.into())
     }
 
-    /// The same at another address of this machine.
+    /// Starts a server at another address of this machine.
     pub fn start_at(address: IpAddr) -> Self {
         let listener = TcpListener::bind((address, 0)).expect("a free port");
         let address = listener.local_addr().expect("it is bound");
@@ -91,12 +91,12 @@ impl Cloud {
         format!("http://{}", self.address)
     }
 
-    /// From now on, this operation of S3 fails, by its name in the reference.
+    /// Makes an S3 operation fail, by its name in the API reference.
     pub fn fail(&self, operation: &'static str, fault: Fault) {
         held(&self.state).faults.push((operation, fault));
     }
 
-    /// Nothing fails any more.
+    /// Clears all faults.
     pub fn heal(&self) {
         let mut state = held(&self.state);
         state.faults.clear();
@@ -108,7 +108,7 @@ impl Cloud {
         held(&self.state).objects.whole.keys().cloned().collect()
     }
 
-    /// Puts an object there.
+    /// Stores an object directly.
     pub fn put(&self, key: &str, bytes: Vec<u8>) {
         held(&self.state)
             .objects
@@ -121,7 +121,7 @@ impl Cloud {
         held(&self.state).objects.unfinished()
     }
 
-    /// All that S3 was asked for, as `PutObject bucket/path`.
+    /// Every S3 request so far, as `PutObject bucket/path`.
     pub fn log(&self) -> Vec<String> {
         held(&self.state).log.clone()
     }

@@ -1,4 +1,4 @@
-//! One bucket, as S3 has it (its API reference; path-style URLs alone).
+//! A mock of one S3 bucket, following the API reference. It supports only path-style URLs.
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
@@ -7,15 +7,15 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 
 use crate::http::{Reply, Request};
 
-/// What is in the bucket, and on its way there.
+/// The bucket's objects and unfinished uploads.
 #[derive(Debug, Default)]
 pub(crate) struct Objects {
     pub(crate) whole: BTreeMap<String, Vec<u8>>,
     uploads: BTreeMap<String, BTreeMap<usize, Vec<u8>>>,
-    begun: usize,
+    uploads_started: usize,
 }
 
-/// The operation that a request is, by its name in the reference.
+/// The name of a request's operation in the API reference.
 pub(crate) fn operation(request: &Request) -> &'static str {
     let has = |name| request.query.contains_key(name);
     match request.method.as_str() {
@@ -65,8 +65,8 @@ impl Objects {
                 Reply::new(200, "").with("x-amz-checksum-sha256", confirmed)
             }
             "CreateMultipartUpload" => {
-                self.begun += 1;
-                let id = self.begun.to_string();
+                self.uploads_started += 1;
+                let id = self.uploads_started.to_string();
                 self.uploads.insert(id.clone(), BTreeMap::new());
                 let result = format!(
                     "<InitiateMultipartUploadResult><UploadId>{id}</UploadId></InitiateMultipartUploadResult>"

@@ -1,4 +1,4 @@
-//! Who asks: API tokens, tickets, and the token against forged requests.
+//! Authentication: API tokens, tickets, and the CSRF token.
 
 use std::{
     collections::BTreeMap,
@@ -19,9 +19,9 @@ use crate::{
 };
 
 /// Tickets are valid for two hours.
-const LIFE: Duration = Duration::from_hours(2);
+const LIFETIME: Duration = Duration::from_hours(2);
 
-/// Tickets that were given out.
+/// The tickets that were issued.
 #[derive(Debug, Default)]
 pub(crate) struct Tickets(Mutex<BTreeMap<String, Ticket>>);
 
@@ -42,7 +42,7 @@ impl Tickets {
     }
 }
 
-/// Who sent the request.
+/// Authenticates a request.
 pub(crate) fn subject(
     cluster: &Cluster,
     headers: &HeaderMap,
@@ -66,7 +66,7 @@ pub(crate) fn subject(
             .get(&ticket)
             .filter(|ticket| ticket.ends > Instant::now())
             .ok_or_else(|| refused("permission denied - invalid PVE ticket"))?;
-        // An upload is the one change that is taken without it.
+        // An upload is the only change that is accepted without it.
         let csrf = headers
             .get("CSRFPreventionToken")
             .and_then(|value| value.to_str().ok());
@@ -155,7 +155,7 @@ pub(crate) fn log_in(cluster: &Cluster, fields: &BTreeMap<String, String>) -> An
         Ticket {
             user: user.clone(),
             csrf,
-            ends: Instant::now() + LIFE,
+            ends: Instant::now() + LIFETIME,
         },
     );
     Ok(Reply::data(answer))

@@ -1,4 +1,4 @@
-//! Certificates as a cluster generates them: a CA of its own, and one certificate for each node.
+//! Certificates as a cluster generates them: its own CA, and one certificate for each node.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -15,7 +15,7 @@ pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     /// As `/etc/pve/pve-root-ca.pem`.
     pub(crate) pem: String,
-    /// Of that file.
+    /// The fingerprint of that file.
     pub(crate) fingerprint: String,
 }
 

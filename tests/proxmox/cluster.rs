@@ -1,4 +1,5 @@
-//! What all nodes share: storages and their files, tasks, tickets, faults, the record of calls.
+//! The state that all nodes share: storages and their files, tasks, tickets, faults, and the call
+//! log.
 
 use std::{
     collections::BTreeMap,
@@ -24,16 +25,16 @@ use crate::{
     upid::Upid,
 };
 
-/// A call that was made.
+/// An entry of the call log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seen {
-    /// The node that was asked.
+pub struct LoggedCall {
+    /// The node that received the request.
     pub node: String,
     /// The method.
     pub method: String,
     /// The path below `/api2/json`, with its query.
     pub path: String,
-    /// The status of the answer; 0 if the connection was cut.
+    /// The response status; 0 if the connection was closed.
     pub status: u16,
 }
 
@@ -44,19 +45,19 @@ pub(crate) struct Cluster {
     pub(crate) ca_fingerprint: String,
     pub(crate) tickets: Tickets,
     pub(crate) gate: Gate,
-    /// Before it, uploads to some nodes wait with most of their bytes still on the way.
+    /// Holds uploads to some nodes after their first bytes.
     pub(crate) upload_gate: Gate,
     pub(crate) fetch: reqwest::Client,
     pub(crate) fetch_insecure: reqwest::Client,
-    /// Bytes of uploads received so far, cut ones too.
+    /// Upload bytes received so far, including those of interrupted uploads.
     pub(crate) received_bytes: AtomicU64,
     pub(crate) open_uploads: AtomicUsize,
     pub(crate) firewall: Mutex<Firewall>,
     storages: Mutex<Vec<Storage>>,
     faults: Mutex<Faults>,
     tasks: Mutex<BTreeMap<String, Arc<Task>>>,
-    seen: Mutex<Vec<Seen>>,
-    /// Listings that leave a file out, by path and node.
+    call_log: Mutex<Vec<LoggedCall>>,
+    /// The number of listings that still omit a file, by path and node.
     hidden: Mutex<BTreeMap<(PathBuf, String), u32>>,
 }
 
@@ -95,7 +96,7 @@ impl Cluster {
             storages: Mutex::new(storages),
             faults: Mutex::default(),
             tasks: Mutex::default(),
-            seen: Mutex::default(),
+            call_log: Mutex::default(),
             hidden: Mutex::default(),
         }
     }
@@ -108,8 +109,8 @@ impl Cluster {
         lock(&self.storages)
     }
 
-    pub(crate) fn seen(&self) -> MutexGuard<'_, Vec<Seen>> {
-        lock(&self.seen)
+    pub(crate) fn call_log(&self) -> MutexGuard<'_, Vec<LoggedCall>> {
+        lock(&self.call_log)
     }
 
     pub(crate) fn received(&self, bytes: usize) -> u64 {
@@ -117,7 +118,7 @@ impl Cluster {
             .fetch_add(bytes as u64, Ordering::Relaxed)
     }
 
-    // --- who may do what
+    // --- permissions
 
     pub(crate) fn require_any(
         &self,
@@ -126,7 +127,7 @@ impl Cluster {
         privileges: &[&str],
     ) -> Result<(), Reply> {
         let has = privilege::effective(&self.spec, subject, path);
-        if privileges.iter().any(|wanted| has.contains(*wanted)) {
+        if privileges.iter().any(|expected| has.contains(*expected)) {
             Ok(())
         } else {
             Err(Reply::forbidden(path, privileges))
@@ -138,7 +139,7 @@ impl Cluster {
         self.require_any(subject, &format!("/storage/{storage}"), &privileges)
     }
 
-    /// What fetching from a URL needs, besides the storage.
+    /// The privileges that a download from a URL needs in addition to those on the storage.
     pub(crate) fn require_network(&self, subject: &Subject, node: &str) -> Result<(), Reply> {
         let root = privilege::effective(&self.spec, subject, "/");
         if root.contains("Sys.Audit") && root.contains("Sys.Modify") {
@@ -171,7 +172,7 @@ impl Cluster {
         Ok(storage)
     }
 
-    /// The storage if it answers as well (`activate_storage`).
+    /// The storage, if it is also online (`activate_storage`).
     pub(crate) fn active(&self, id: &str, node: &str) -> Result<Storage, Reply> {
         let storage = self.enabled(id, node)?;
         if self.faults().is_offline(id, node) {
@@ -186,7 +187,7 @@ impl Cluster {
         self.directory.join(owner).join(&storage.id)
     }
 
-    /// Directory of a kind of content; `None` for kinds that are no files.
+    /// The directory of a content type; `None` for types that are not files.
     pub(crate) fn folder(&self, storage: &Storage, node: &str, content: &str) -> Option<PathBuf> {
         let (_, folder) = FOLDERS.iter().find(|(kind, _)| *kind == content)?;
         Some(self.root(storage, node).join(folder))
@@ -224,13 +225,14 @@ impl Cluster {
     }
 
     /// The files of a storage, as a listing returns them.
-    pub(crate) fn list(&self, storage: &Storage, node: &str, wanted: Option<&str>) -> Vec<Value> {
+    pub(crate) fn list(&self, storage: &Storage, node: &str, expected: Option<&str>) -> Vec<Value> {
         let mut listed = Vec::new();
         if !storage.holds_files() {
             return listed;
         }
         for (content, _) in FOLDERS {
-            if wanted.is_some_and(|wanted| wanted != content) || !storage.contents.contains(content)
+            if expected.is_some_and(|expected| expected != content)
+                || !storage.contents.contains(content)
             {
                 continue;
             }
@@ -263,7 +265,7 @@ impl Cluster {
         listed
     }
 
-    /// From now on, listings of each node leave the file out for a while.
+    /// Makes the next listings of each node omit the file.
     pub(crate) fn hide(&self, path: &Path) {
         let lag = self.faults().listing_lag;
         if lag > 0 {
@@ -339,7 +341,7 @@ impl Cluster {
     }
 }
 
-/// Format of a file of this kind and name; `None` if it is not shown.
+/// The format of a file with this type and name; `None` if listings omit it.
 pub(crate) fn format(content: &str, name: &str) -> Option<&'static str> {
     let lower = name.to_ascii_lowercase();
     let table: &[(&str, &str)] = match content {

@@ -8,7 +8,7 @@ use hyper::{HeaderMap, Request, Response, body::Incoming, header};
 
 use crate::{
     authentication,
-    cluster::{Cluster, Seen},
+    cluster::{Cluster, LoggedCall},
     fault::Effect,
     parameters::{self, Parameters},
     privilege::Subject,
@@ -17,7 +17,7 @@ use crate::{
     upload::{self, Lost},
 };
 
-/// The connection has to end without an answer.
+/// The connection must be closed without a response.
 #[derive(Debug)]
 pub(crate) struct Cut;
 
@@ -29,10 +29,10 @@ impl std::fmt::Display for Cut {
 
 impl std::error::Error for Cut {}
 
-/// What a form may have (`$limit_max_post`).
+/// The maximum size of a form (`$limit_max_post`).
 const MOST_FORM: u64 = 512 * 1024;
 
-/// Answers a request to a node.
+/// Handles a request to a node.
 pub(crate) async fn handle(
     cluster: Arc<Cluster>,
     node: String,
@@ -64,7 +64,7 @@ pub(crate) async fn handle(
         .map(|answer| answer.unwrap_or_else(|reply| reply))
         .ok()
         .filter(|_| !is_answer_cut);
-    cluster.seen().push(Seen {
+    cluster.call_log().push(LoggedCall {
         node,
         method,
         path: shown,
@@ -75,7 +75,7 @@ pub(crate) async fn handle(
         .ok_or(Cut)
 }
 
-/// The answer, and whether the connection may be used again.
+/// Returns the response, and whether the connection may be reused.
 async fn answer(
     cluster: &Arc<Cluster>,
     node: &str,
@@ -110,7 +110,7 @@ async fn answer(
         return bare(501, format!("no formatter for uri /{below}, {format}"));
     }
     let segments: Vec<&str> = below.split('/').filter(|part| !part.is_empty()).collect();
-    // With a double slash, it is another path here, and a call to nowhere below.
+    // With a double slash, the path does not match here, and matches no route below.
     let upload = match below.split('/').collect::<Vec<_>>().as_slice() {
         ["nodes", target, "storage", storage, "upload"] if method == "POST" => {
             Some((*target, *storage))
@@ -151,7 +151,7 @@ async fn answer(
     };
     let call = Call {
         cluster,
-        asked: node,
+        entry_node: node,
         method,
         segments: &segments,
         parameters,
@@ -167,7 +167,7 @@ fn length(headers: &HeaderMap) -> u64 {
         .unwrap_or(0)
 }
 
-/// Kind and boundary of a body. Quotes are part of a boundary here.
+/// The content type and boundary of a body. Quotes count as part of the boundary.
 fn content_type(headers: &HeaderMap) -> (String, Option<String>) {
     let text = headers
         .get(header::CONTENT_TYPE)
@@ -227,14 +227,14 @@ async fn form(
 async fn take_upload(
     cluster: &Arc<Cluster>,
     subject: &Subject,
-    asked: &str,
+    entry_node: &str,
     target: &str,
     storage: &str,
     query: Parameters,
     cut_after: Option<u64>,
     request: Request<Incoming>,
 ) -> Result<Answer, Cut> {
-    // Since nothing else protects an upload from forgery, this comes before its bytes.
+    // Nothing else protects an upload from CSRF, so this is checked before its body is read.
     let path = format!("/storage/{storage}");
     if let Err(reply) = cluster.require_any(subject, &path, &["Datastore.AllocateTemplate"]) {
         return Ok(Err(reply));
@@ -245,24 +245,31 @@ async fn take_upload(
         .filter(|_| kind == "multipart/form-data")
         .ok_or(Cut)?;
     let body = request.into_body();
-    let received = upload::receive(cluster, asked, target, &boundary, query, cut_after, body).await;
+    let received = upload::receive(
+        cluster, entry_node, target, &boundary, query, cut_after, body,
+    )
+    .await;
     let received = match received {
         Ok(received) => received,
         Err(Lost::Refused(reply)) => return Ok(Err(reply)),
         Err(Lost::Cut) => return Err(Cut),
     };
-    let target = if target == "localhost" { asked } else { target };
+    let target = if target == "localhost" {
+        entry_node
+    } else {
+        target
+    };
     if !cluster.spec.nodes.iter().any(|known| known == target) {
         return Ok(Err(Reply::thrown(format!(
             "hostname lookup '{target}' failed - failed to get address info for: {target}: Name or service not known"
         ))));
     }
     Ok(upload::accept(
-        cluster, subject, asked, target, storage, received,
+        cluster, subject, entry_node, target, storage, received,
     ))
 }
 
-/// Uploads whose bytes are coming now.
+/// The number of uploads in progress.
 pub(crate) fn open_uploads(cluster: &Cluster) -> usize {
     cluster.open_uploads.load(Ordering::SeqCst)
 }

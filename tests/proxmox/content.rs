@@ -12,7 +12,7 @@ use crate::{
     spec::Storage,
 };
 
-/// The files.
+/// Lists the files.
 pub(crate) fn list(
     cluster: &Cluster,
     subject: &Subject,
@@ -53,7 +53,7 @@ pub(crate) fn attributes(
     })))
 }
 
-/// Removes a file. Whether there was one, and whether a machine uses it, does not matter.
+/// Removes a file, without checking that it exists or is unused.
 pub(crate) async fn delete(
     cluster: &Arc<Cluster>,
     subject: &Subject,
@@ -71,16 +71,16 @@ pub(crate) async fn delete(
     let id = found.storage.id.clone();
     let task = cluster.start(node, "imgdel", &id, subject, |task, _| async move {
         if fs::remove_file(&found.path).is_err() {
-            task.say(format!(
+            task.log_line(format!(
                 "disk image '{}' does not exist",
                 found.path.display()
             ));
         }
-        task.say(format!("Removed volume '{}'", found.volume_id));
+        task.log_line(format!("Removed volume '{}'", found.volume_id));
         Ok(())
     });
     if has_delay {
-        // The task is short: it ends before this turn comes back, unless it is held.
+        // The task is short, and finishes before this function resumes unless it is held.
         for _ in 0..8 {
             tokio::task::yield_now().await;
         }
@@ -91,7 +91,7 @@ pub(crate) async fn delete(
     Ok(Reply::data(json!(task.upid.text)))
 }
 
-/// A volume id with what it means.
+/// A parsed volume ID.
 struct Found {
     storage: Storage,
     content: String,

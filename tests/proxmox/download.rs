@@ -92,23 +92,23 @@ async fn fetch(
 ) -> Result<(), String> {
     let target = &place.path;
     let url = &fields["url"];
-    let wanted = fields.get("checksum").zip(fields.get("checksum-algorithm"));
-    task.say(format!("downloading {url} to {}", target.display()));
+    let expected = fields.get("checksum").zip(fields.get("checksum-algorithm"));
+    task.log_line(format!("downloading {url} to {}", target.display()));
     if target.is_file() {
-        let Some((wanted, algorithm)) = wanted else {
+        let Some((expected, algorithm)) = expected else {
             return Err(format!(
                 "refusing to override existing file '{}'",
                 target.display()
             ));
         };
         let got = checksum::of_file(target, algorithm)?;
-        if got.eq_ignore_ascii_case(wanted) {
-            task.say("calculating checksum of existing file...OK, got correct file already, no need to download");
+        if got.eq_ignore_ascii_case(expected) {
+            task.log_line("calculating checksum of existing file...OK, got correct file already, no need to download");
             return Ok(());
         }
-        task.say("calculating checksum of existing file...");
+        task.log_line("calculating checksum of existing file...");
         return Err(format!(
-            "checksum mismatch: got '{got}' != expect '{wanted}', aborting"
+            "checksum mismatch: got '{got}' != expect '{expected}', aborting"
         ));
     }
     if let Some(folder) = target.parent() {
@@ -127,37 +127,37 @@ async fn fetch(
     transfer(client, url, &temporary.0, &task, halfway)
         .await
         .map_err(|error| format!("download failed: {error}"))?;
-    if let Some((wanted, algorithm)) = wanted {
+    if let Some((expected, algorithm)) = expected {
         let got = checksum::of_file(&temporary.0, algorithm)?;
-        if !got.eq_ignore_ascii_case(wanted) {
-            task.say("calculating checksum...");
+        if !got.eq_ignore_ascii_case(expected) {
+            task.log_line("calculating checksum...");
             return Err(format!(
-                "checksum mismatch: got '{got}' != expect '{wanted}'"
+                "checksum mismatch: got '{got}' != expect '{expected}'"
             ));
         }
-        task.say("calculating checksum...OK, checksum verified");
+        task.log_line("calculating checksum...OK, checksum verified");
     }
     fs::rename(&temporary.0, target)
         .map_err(|error| format!("unable to rename temporary file: {error}"))?;
     cluster.hide(target);
-    task.say(format!(
+    task.log_line(format!(
         "download of '{url}' to '{}' finished",
         target.display()
     ));
     Ok(())
 }
 
-/// A file that is removed in any case.
+/// A temporary file that is deleted on drop.
 struct Temporary(PathBuf);
 
 impl Drop for Temporary {
     fn drop(&mut self) {
-        // It has its name by now, or never came to be.
+        // It may have been renamed, or never created.
         let _ = fs::remove_file(&self.0);
     }
 }
 
-/// What `wget --progress=dot:giga` does and writes.
+/// Imitates `wget --progress=dot:giga`, including its output.
 async fn transfer(
     client: &reqwest::Client,
     url: &str,
@@ -165,7 +165,7 @@ async fn transfer(
     task: &Task,
     halfway: Option<String>,
 ) -> Result<(), String> {
-    task.say(format!("--2025-01-01 00:00:00--  {url}"));
+    task.log_line(format!("--2025-01-01 00:00:00--  {url}"));
     let failed = |error: reqwest::Error| error.without_url().to_string();
     let mut response = client.get(url).send().await.map_err(failed)?;
     let status = response.status();
@@ -175,7 +175,7 @@ async fn transfer(
     }
     let total = response.content_length();
     if let Some(total) = total {
-        task.say(format!("Length: {total} [application/octet-stream]"));
+        task.log_line(format!("Length: {total} [application/octet-stream]"));
     }
     let mut file = File::create(path).map_err(|error| error.to_string())?;
     let mut done: u64 = 0;
@@ -187,7 +187,7 @@ async fn transfer(
         let percent = done * 100 / total.max(1);
         if percent >= shown + 5 {
             shown = percent;
-            task.say(format!(
+            task.log_line(format!(
                 "{:>7}K ........ ........ ........ ........ {percent:>3}%  110M 1s",
                 done / 1024
             ));
@@ -201,7 +201,7 @@ async fn transfer(
     Ok(())
 }
 
-/// What a URL would give, by a HEAD request from the node.
+/// The metadata of a URL, from a HEAD request by the node.
 pub(crate) async fn metadata(
     cluster: &Cluster,
     subject: &Subject,

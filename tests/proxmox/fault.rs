@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A fault of some calls.
+/// A fault that affects matching calls.
 #[derive(Clone, Debug)]
 pub struct Fault {
     /// `GET`, `POST`, `DELETE`; any for `None`.
     pub method: Option<String>,
-    /// What the path below `/api2/json` contains: `/upload`, `/content`.
+    /// A substring of the path below `/api2/json`, such as `/upload`.
     pub path: String,
-    /// The node that is asked; any for `None`.
+    /// The node that receives the call; any node for `None`.
     pub node: Option<String>,
-    /// How many calls meet it.
+    /// The number of calls to affect.
     pub times: u32,
     /// What happens.
     pub effect: Effect,
@@ -20,13 +20,13 @@ pub struct Fault {
 /// What happens to a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// It is answered with this status and reason, and not done.
+    /// The request is rejected with this status and reason.
     Answer(u16, String),
     /// The connection closes after this many bytes of the body, and the request has no effect.
     CutAfter(u64),
     /// The request takes effect, but the connection closes before the response.
     CutAnswer,
-    /// It is never answered, and not done.
+    /// The request has no effect and gets no response.
     Silence,
 }
 
@@ -42,21 +42,21 @@ impl Fault {
         }
     }
 
-    /// The same for so many calls.
+    /// Applies the fault to this many calls.
     #[must_use]
     pub fn times(mut self, times: u32) -> Self {
         self.times = times;
         self
     }
 
-    /// The same for calls with this method.
+    /// Restricts the fault to calls with this method.
     #[must_use]
     pub fn method(mut self, method: &str) -> Self {
         self.method = Some(method.to_owned());
         self
     }
 
-    /// The same for calls to this node.
+    /// Restricts the fault to calls to this node.
     #[must_use]
     pub fn node(mut self, node: &str) -> Self {
         self.node = Some(node.to_owned());
@@ -64,7 +64,7 @@ impl Fault {
     }
 }
 
-/// How tasks go wrong.
+/// A fault of a task.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TaskEnd {
     /// The task fails with this error before it changes anything.
@@ -75,42 +75,45 @@ pub enum TaskEnd {
     Late(String),
 }
 
-/// Everything that is wrong now.
+/// The active faults.
 #[derive(Debug, Default)]
 pub(crate) struct Faults {
     pub(crate) calls: Vec<Fault>,
     /// The outcomes of the next tasks, by kind.
     pub(crate) task_ends: Vec<(String, TaskEnd)>,
-    /// How often a new task is unknown at first.
+    /// The number of polls for which a new task is unknown.
     pub(crate) unknown_task_polls: u32,
-    /// How often a task is shown as running at least.
+    /// The minimum number of polls for which a task is running.
     pub(crate) running_task_polls: u32,
-    /// How often a new file is left out of a listing.
+    /// The number of listings that omit a new file.
     pub(crate) listing_lag: u32,
-    /// Storages that do not answer, on these nodes; on all for an empty set.
+    /// Offline storages, with the affected nodes. An empty set means all nodes.
     pub(crate) offline: BTreeMap<String, BTreeSet<String>>,
     /// Free bytes by storage.
     pub(crate) available: BTreeMap<String, u64>,
-    /// Free bytes for uploads on the node that takes them, by node.
+    /// Free bytes for incoming uploads, by node.
     pub(crate) upload_space: BTreeMap<String, u64>,
-    /// Nodes whose storages are sent nothing: uploads wait at the gate.
+    /// Nodes whose uploads are held.
     pub(crate) held_uploads: BTreeSet<String>,
-    /// API tokens that are no longer good.
+    /// Revoked API tokens.
     pub(crate) expired_tokens: BTreeSet<String>,
     /// Nodes that are down.
     pub(crate) down: BTreeSet<String>,
 }
 
 impl Faults {
-    /// The fault that a call meets, if any; it counts.
+    /// The fault that matches a call, if any. Decrements its count.
     pub(crate) fn of_call(&mut self, method: &str, path: &str, node: &str) -> Option<Effect> {
         let index = self.calls.iter().position(|fault| {
             path.contains(&fault.path)
                 && fault
                     .method
                     .as_deref()
-                    .is_none_or(|wanted| wanted == method)
-                && fault.node.as_deref().is_none_or(|wanted| wanted == node)
+                    .is_none_or(|expected| expected == method)
+                && fault
+                    .node
+                    .as_deref()
+                    .is_none_or(|expected| expected == node)
         })?;
         let fault = &mut self.calls[index];
         let effect = fault.effect.clone();
@@ -125,7 +128,7 @@ impl Faults {
         let index = self
             .task_ends
             .iter()
-            .position(|(wanted, _)| wanted == kind)?;
+            .position(|(expected, _)| expected == kind)?;
         Some(self.task_ends.remove(index).1)
     }
 

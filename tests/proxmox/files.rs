@@ -17,7 +17,7 @@ impl Files {
     /// Listens on a free port.
     ///
     /// # Errors
-    /// There is none.
+    /// No port is free.
     pub async fn new(bytes: &[u8]) -> io::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let address = listener.local_addr()?;

@@ -1,5 +1,5 @@
-//! The firewall of the whole cluster: its options, IP sets and security groups, as pve-firewall's `API2/Firewall` has
-//! them. Nothing is filtered.
+//! The cluster firewall's options, IP sets and security groups, as in pve-firewall's
+//! `API2/Firewall`. No traffic is filtered.
 
 use std::{
     collections::BTreeMap,
@@ -26,7 +26,7 @@ pub(crate) struct Firewall {
 #[derive(Debug, Default)]
 struct Set {
     comment: Option<String>,
-    /// By network: the file is written in their order, whatever was added first.
+    /// Sorted by network, as in the file.
     networks: BTreeMap<String, Value>,
 }
 
@@ -62,7 +62,7 @@ const PROPERTIES: [(&str, bool); 14] = [
     ("type", false),
 ];
 
-/// Answers a call below `/cluster/firewall`.
+/// Handles a call below `/cluster/firewall`.
 pub(crate) fn answer(call: &Call<'_>, subject: &Subject, rest: &[&str]) -> Answer {
     let privilege = match call.method {
         "GET" => "Sys.Audit",
@@ -135,7 +135,7 @@ fn of_set(
             Ok(done())
         }
         ("DELETE", []) => Err(Reply::thrown(format!("IPSet '{name}' is not empty"))),
-        // The network has a slash of its own.
+        // The network itself contains a slash.
         ("DELETE", cidr) => {
             set.networks.remove(&cidr.join("/"));
             Ok(done())
@@ -178,7 +178,7 @@ fn of_group(
             let rules: Vec<_> = rules.map(|(index, rule)| at(index.into(), rule)).collect();
             Ok(Reply::data(rules.into()))
         }
-        // Out of the path it comes, and a text it stays.
+        // It comes from the path, and stays a string.
         ("GET", Some(position)) => {
             let rule = at(position.to_string().into(), &group.rules[position]);
             Ok(Reply::data(rule))
@@ -189,7 +189,7 @@ fn of_group(
             }
             let mut rule = rule(query, sets)?;
             rule.entry("enable").or_insert_with(|| 0.into());
-            // A new one is the first.
+            // A new rule is inserted first.
             group.rules.insert(0, rule);
             Ok(done())
         }
@@ -217,7 +217,7 @@ fn done() -> Reply {
     Reply::data(Value::Null)
 }
 
-/// The properties of a rule that were given; sets that it names must be there.
+/// The given properties of a rule. The IP sets that it refers to must exist.
 fn rule(query: &Parameters, sets: &BTreeMap<String, Set>) -> Result<Map<String, Value>, Reply> {
     for property in ["source", "dest"] {
         let set = query
@@ -237,7 +237,7 @@ fn rule(query: &Parameters, sets: &BTreeMap<String, Set>) -> Result<Map<String, 
     values(&query, &PROPERTIES)
 }
 
-/// The name of a set or a group that is to be there; one that is renamed takes its content along.
+/// Creates or renames an IP set or a group. A renamed one keeps its content.
 fn claim<T>(
     known: &mut BTreeMap<String, T>,
     key: &str,
@@ -281,7 +281,7 @@ fn listed<T>(
     Reply::data(list.into())
 }
 
-/// Parameters as they are answered: numbers as numbers.
+/// Parameters as responses contain them, with numbers as JSON numbers.
 fn values(query: &Parameters, known: &[(&str, bool)]) -> Result<Map<String, Value>, Reply> {
     let names: Vec<_> = known.iter().map(|(name, _)| *name).collect();
     parameters::only(query, &names)?;

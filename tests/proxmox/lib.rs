@@ -32,7 +32,7 @@ mod task;
 mod upid;
 mod upload;
 
-pub use cluster::Seen;
+pub use cluster::LoggedCall;
 pub use fault::{Effect, Fault, TaskEnd};
 pub use files::Files;
 pub use server::Server;

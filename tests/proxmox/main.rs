@@ -30,10 +30,11 @@ fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
     });
     let about = json!({ "nodes": nodes, "api_token": ROOT_TOKEN, "ca": server.ca_pem() });
     writeln!(std::io::stdout(), "{about:#}")?;
-    let asked = Arc::clone(&server);
+    let entry_node = Arc::clone(&server);
     std::thread::spawn(move || {
         for _ in std::io::stdin().lock().lines().map_while(Result::ok) {
-            let sent = asked.count("POST", "/upload") + asked.count("POST", "/download-url");
+            let sent =
+                entry_node.count("POST", "/upload") + entry_node.count("POST", "/download-url");
             // If the output is closed, no more requests will come either.
             let _ = writeln!(std::io::stdout(), "{}", json!({ "sent": sent }));
         }

@@ -15,7 +15,7 @@ const MOST_BEFORE_FILE: usize = 64 * 1024;
 /// Fields that precede the file.
 const FIELDS: [&str; 3] = ["content", "checksum-algorithm", "checksum"];
 
-/// A form that is being read; the file's bytes go to `W`.
+/// A form parser that writes the file's bytes to `W`.
 pub(crate) struct Form<W> {
     boundary: String,
     buffer: Vec<u8>,
@@ -35,17 +35,17 @@ enum Phase {
     End,
 }
 
-/// Why the form is not taken: the text of a 501.
+/// Why the form is rejected, as the text of a 501 response.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Broken(pub(crate) String);
 
 impl From<io::Error> for Broken {
     fn from(error: io::Error) -> Self {
-        let said = match error.kind() {
+        let reply = match error.kind() {
             io::ErrorKind::StorageFull => "No space left on device".to_owned(),
             _ => error.to_string(),
         };
-        Self(format!("write to temporary file failed - {said}"))
+        Self(format!("write to temporary file failed - {reply}"))
     }
 }
 
@@ -61,12 +61,12 @@ impl<W: Write> Form<W> {
         }
     }
 
-    /// Whether the closing boundary was seen; nothing after it counts.
+    /// Whether the closing boundary was read. Anything after it is ignored.
     pub(crate) fn is_complete(&self) -> bool {
         self.phase == Phase::End
     }
 
-    /// Takes the next bytes.
+    /// Parses the next bytes.
     pub(crate) fn push(&mut self, bytes: &[u8]) -> Result<(), Broken> {
         if self.is_complete() {
             return Ok(());
@@ -93,7 +93,7 @@ impl<W: Write> Form<W> {
         Ok(())
     }
 
-    /// The next `--boundary` with its line end, from `from`: where it begins and ends.
+    /// The start and end of the next `--boundary` line after `from`.
     fn delimiter(&self, from: usize) -> Option<(usize, usize)> {
         let mark = format!("--{}", self.boundary);
         let mut from = from;
@@ -221,13 +221,13 @@ fn form_data(disposition: &[u8]) -> Result<(), Broken> {
     )))
 }
 
-fn find(bytes: &[u8], wanted: &[u8], from: usize) -> Option<usize> {
+fn find(bytes: &[u8], expected: &[u8], from: usize) -> Option<usize> {
     let hay = bytes.get(from..)?;
-    let first = *wanted.first()?;
+    let first = *expected.first()?;
     let mut at = 0;
     while let Some(offset) = hay[at..].iter().position(|byte| *byte == first) {
         at += offset;
-        if hay[at..].starts_with(wanted) {
+        if hay[at..].starts_with(expected) {
             return Some(from + at);
         }
         at += 1;
@@ -297,15 +297,15 @@ mod tests {
     #[test]
     fn fields_in_another_order_break_it() {
         let text = field("checksum", "abc") + &field("content", "iso") + &file("data");
-        let Broken(said) = read(&text, 4096).expect_err("another order");
-        assert!(said.starts_with("wrong Content-Disposition 'form-data; name=\"checksum\""));
+        let Broken(reply) = read(&text, 4096).expect_err("another order");
+        assert!(reply.starts_with("wrong Content-Disposition 'form-data; name=\"checksum\""));
     }
 
     #[test]
     fn an_unknown_field_before_the_file_breaks_it() {
         let text = field("content", "iso") + &field("overwrite", "1") + &file("data");
-        let Broken(said) = read(&text, 4096).expect_err("an unknown field");
-        assert!(said.starts_with("wrong field name 'overwrite"), "{said}");
+        let Broken(reply) = read(&text, 4096).expect_err("an unknown field");
+        assert!(reply.starts_with("wrong field name 'overwrite"), "{reply}");
     }
 
     #[test]

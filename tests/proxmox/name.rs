@@ -17,7 +17,7 @@ pub(crate) struct Place {
     pub(crate) path: PathBuf,
 }
 
-/// No path, and `_` for all but letters, digits, `_`, `.` and `-`.
+/// Strips the directory, and replaces everything except letters, digits, `_`, `.` and `-` with `_`.
 fn normalise(name: &str) -> String {
     let name = name.strip_suffix('\n').unwrap_or(name);
     let start = name.rfind(['/', '\\']).map_or(0, |at| at + 1);

@@ -7,7 +7,7 @@ use crate::reply::Reply;
 /// Parameters by name.
 pub(crate) type Parameters = BTreeMap<String, String>;
 
-/// Text without percent-encoding.
+/// Decodes percent-encoding.
 pub(crate) fn decode(text: &str) -> String {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
@@ -27,7 +27,7 @@ pub(crate) fn decode(text: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// `a=1&b=2`, with `+` for a blank.
+/// Parses `a=1&b=2`, where `+` is a space.
 pub(crate) fn parse(text: &str) -> Parameters {
     text.split(['&', ';'])
         .filter(|pair| !pair.is_empty())
@@ -39,7 +39,7 @@ pub(crate) fn parse(text: &str) -> Parameters {
         .collect()
 }
 
-/// Refuses parameters that a call does not know.
+/// Rejects unknown parameters.
 pub(crate) fn only(parameters: &Parameters, known: &[&str]) -> Result<(), Reply> {
     match parameters
         .keys()
@@ -53,7 +53,7 @@ pub(crate) fn only(parameters: &Parameters, known: &[&str]) -> Result<(), Reply>
     }
 }
 
-/// A parameter that must be there.
+/// A required parameter.
 pub(crate) fn required<'a>(parameters: &'a Parameters, name: &str) -> Result<&'a str, Reply> {
     parameters
         .get(name)
@@ -61,7 +61,7 @@ pub(crate) fn required<'a>(parameters: &'a Parameters, name: &str) -> Result<&'a
         .ok_or_else(|| Reply::parameter(name, "property is missing and it is not optional"))
 }
 
-/// A parameter that is one of these words, if it is there.
+/// An optional parameter that must have one of these values.
 pub(crate) fn one_of(parameters: &Parameters, name: &str, words: &[&str]) -> Result<(), Reply> {
     match parameters.get(name) {
         Some(value) if !words.contains(&value.as_str()) => Err(Reply::parameter(

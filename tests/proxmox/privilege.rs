@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::spec::{Grant, ROOT, Spec};
 
-/// Who asks: a user, or a user's token.
+/// The caller: a user, or a user's token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Subject {
     pub(crate) user: String,
@@ -21,7 +21,7 @@ impl Subject {
     }
 }
 
-/// Privileges that the calls ask for; root has them all.
+/// The privileges that the calls require. root has all of them.
 const ALL: [&str; 13] = [
     "Datastore.Allocate",
     "Datastore.AllocateSpace",

@@ -1,4 +1,4 @@
-//! Answers: JSON, and the reason in the status line.
+//! Responses: a JSON body, and a reason phrase in the status line.
 
 use std::collections::BTreeMap;
 
@@ -7,19 +7,19 @@ use http_body_util::Full;
 use hyper::{Response, StatusCode, ext::ReasonPhrase, header};
 use serde_json::{Map, Value, json};
 
-/// An answer.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 pub(crate) struct Reply {
     pub(crate) status: u16,
-    /// The reason in the status line; the usual one for `None`.
+    /// The reason phrase; the standard one for `None`.
     reason: Option<String>,
-    /// `None` for answers that come before the API: they have no body.
+    /// `None` for responses of the HTTP layer, which have no body.
     data: Option<Value>,
     errors: BTreeMap<String, String>,
     total: Option<usize>,
 }
 
-/// A good answer or a bad one.
+/// A successful or a failed response.
 pub(crate) type Answer = Result<Reply, Reply>;
 
 impl Reply {
@@ -33,7 +33,7 @@ impl Reply {
         }
     }
 
-    /// A part of a list.
+    /// One page of a list.
     pub(crate) fn part(data: Value, total: usize) -> Self {
         Self {
             total: Some(total),
@@ -41,7 +41,7 @@ impl Reply {
         }
     }
 
-    /// An answer of the HTTP server itself: a reason and no body.
+    /// A response of the HTTP layer, with a reason and no body.
     pub(crate) fn bare(status: u16, reason: impl Into<String>) -> Self {
         Self {
             status,
@@ -51,7 +51,7 @@ impl Reply {
         }
     }
 
-    /// A thrown exception.
+    /// The response to a Perl exception.
     pub(crate) fn thrown(reason: impl Into<String>) -> Self {
         Self {
             status: 500,
@@ -60,7 +60,7 @@ impl Reply {
         }
     }
 
-    /// A parameter that is not taken.
+    /// The response to an invalid parameter.
     pub(crate) fn parameter(name: &str, text: &str) -> Self {
         Self {
             status: 400,
@@ -70,7 +70,7 @@ impl Reply {
         }
     }
 
-    /// A privilege that lacks.
+    /// The response to a missing privilege.
     pub(crate) fn forbidden(path: &str, privileges: &[&str]) -> Self {
         let text = format!("Permission check failed ({path}, {})", privileges.join("|"));
         Self {
@@ -80,7 +80,7 @@ impl Reply {
         }
     }
 
-    /// As it goes over the wire. `is_kept` says whether the connection may be used again.
+    /// Serializes the response. `is_kept` is whether the connection may be reused.
     pub(crate) fn into_response(
         self,
         has_message_in_body: bool,

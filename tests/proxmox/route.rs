@@ -1,4 +1,4 @@
-//! Which call is which, and the calls that are short.
+//! Routes requests, and handles the simple ones.
 
 use std::sync::Arc;
 
@@ -14,11 +14,11 @@ use crate::{
     task::Task,
 };
 
-/// A call: everything but an upload.
+/// Any request other than an upload.
 pub(crate) struct Call<'a> {
     pub(crate) cluster: &'a Arc<Cluster>,
-    /// The node that was asked.
-    pub(crate) asked: &'a str,
+    /// The node that received the request.
+    pub(crate) entry_node: &'a str,
     pub(crate) method: &'a str,
     /// Below `/api2/json`, decoded, without empty segments.
     pub(crate) segments: &'a [&'a str],
@@ -34,7 +34,7 @@ pub(crate) fn is_open(method: &str, segments: &[&str]) -> bool {
 }
 
 impl Call<'_> {
-    /// Answers it. `subject` is `None` only for calls that are open.
+    /// Handles the request. `subject` is `None` only for calls that need no login.
     pub(crate) async fn answer(mut self, subject: Option<&Subject>) -> Answer {
         let in_path: &[(&str, &str)] = match self.segments {
             ["nodes", node, "storage", storage, ..] => &[("node", node), ("storage", storage)],
@@ -97,17 +97,17 @@ impl Call<'_> {
         )
     }
 
-    /// The node that the call is for, if it is there and up.
+    /// The target node of the call, if it exists and is online.
     fn node(&self, node: &str) -> Result<String, Reply> {
         if node == "localhost" {
-            return Ok(self.asked.to_owned());
+            return Ok(self.entry_node.to_owned());
         }
         if !self.cluster.spec.nodes.iter().any(|known| known == node) {
             return Err(Reply::thrown(format!(
                 "hostname lookup '{node}' failed - failed to get address info for: {node}: Name or service not known"
             )));
         }
-        if node != self.asked && self.cluster.faults().down.contains(node) {
+        if node != self.entry_node && self.cluster.faults().down.contains(node) {
             return Err(Reply::bare(595, "No route to host"));
         }
         Ok(node.to_owned())
@@ -254,7 +254,7 @@ impl Call<'_> {
                 "nodeid": index + 1,
                 "ip": "127.0.0.1",
                 "online": u8::from(!faults.down.contains(node)),
-                "local": u8::from(node == self.asked),
+                "local": u8::from(node == self.entry_node),
                 "level": "",
             })
         });
@@ -306,14 +306,16 @@ impl Call<'_> {
         let known = ["storage", "content", "enabled", "target", "format"];
         parameters::only(&self.parameters, &known)?;
         let storages = self.cluster.storages().clone();
-        let wanted = |name: &str| self.parameters.get(name);
+        let expected = |name: &str| self.parameters.get(name);
         let found: Vec<Value> = storages
             .iter()
-            .filter(|storage| wanted("storage").is_none_or(|id| *id == storage.id))
-            .filter(|storage| wanted("content").is_none_or(|kind| storage.contents.contains(kind)))
+            .filter(|storage| expected("storage").is_none_or(|id| *id == storage.id))
+            .filter(|storage| {
+                expected("content").is_none_or(|kind| storage.contents.contains(kind))
+            })
             .filter(|storage| self.cluster.require_read(subject, &storage.id).is_ok())
             .filter(|storage| {
-                wanted("enabled").is_none_or(|flag| flag != "1" || !storage.is_disabled)
+                expected("enabled").is_none_or(|flag| flag != "1" || !storage.is_disabled)
             })
             .map(|storage| {
                 let mut status = self.cluster.status(storage, node);
@@ -333,17 +335,17 @@ impl Call<'_> {
         Ok(Reply::data(self.cluster.status(&storage, node)))
     }
 
-    fn tasks(&self, subject: &Subject, wanted: impl Fn(&Task) -> bool) -> Vec<Value> {
+    fn tasks(&self, subject: &Subject, expected: impl Fn(&Task) -> bool) -> Vec<Value> {
         self.cluster
             .tasks()
             .iter()
-            .filter(|task| wanted(task) && self.may_see(subject, task).is_ok())
+            .filter(|task| expected(task) && self.may_read(subject, task).is_ok())
             .map(|task| task.listed())
             .collect()
     }
 
-    /// A task is free for who started it, and for the user of the token that did.
-    fn may_see(&self, subject: &Subject, task: &Task) -> Result<(), Reply> {
+    /// A task is accessible to whoever started it, and to the owner of the token that did.
+    fn may_read(&self, subject: &Subject, task: &Task) -> Result<(), Reply> {
         if task.owner == *subject || subject.token.is_none() && task.owner.user == subject.user {
             return Ok(());
         }
@@ -360,7 +362,7 @@ impl Call<'_> {
             .task(upid)
             .filter(|task| task.upid.node == node)
             .ok_or_else(no_such_task)?;
-        self.may_see(subject, &task)?;
+        self.may_read(subject, &task)?;
         Ok(task)
     }
 

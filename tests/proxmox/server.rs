@@ -18,7 +18,7 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::{
     certificate::{Authority, Leaf, fingerprint},
-    cluster::{Cluster, Seen},
+    cluster::{Cluster, LoggedCall},
     connection,
     fault::{Fault, TaskEnd},
     privilege::Subject,
@@ -44,10 +44,10 @@ struct Node {
 }
 
 impl Server {
-    /// Starts it, on threads of its own: with or without a runtime around.
+    /// Starts the server on its own threads, so the caller needs no runtime.
     ///
     /// # Errors
-    /// Its directory, ports or certificates cannot be made.
+    /// Its directory, ports or certificates cannot be created.
     pub fn start(mut spec: Spec) -> Result<Self, Box<dyn Error + Send + Sync>> {
         let (directory, temporary) = if let Some(directory) = spec.directory.take() {
             (directory, None)
@@ -81,21 +81,21 @@ impl Server {
                 0 => 0,
                 first => first + u16::try_from(index)?,
             };
-            let wanted = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+            let expected = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
             let listener = {
                 let _inside = runtime.enter();
-                let listener = std::net::TcpListener::bind(wanted)?;
+                let listener = std::net::TcpListener::bind(expected)?;
                 listener.set_nonblocking(true)?;
                 TcpListener::from_std(listener)?
             };
             let address = listener.local_addr()?;
-            let (is_up, seen) = watch::channel(true);
+            let (is_up, receiver) = watch::channel(true);
             runtime.spawn(node(
                 Arc::clone(&cluster),
                 name.clone(),
                 listener,
                 acceptor,
-                seen,
+                receiver,
             ));
             nodes.insert(
                 name.clone(),
@@ -115,7 +115,7 @@ impl Server {
         })
     }
 
-    // --- how it is reached
+    // --- addresses and certificates
 
     fn node(&self, node: &str) -> &Node {
         self.nodes
@@ -126,7 +126,7 @@ impl Server {
     /// `https://127.0.0.1:PORT` of a node.
     ///
     /// # Panics
-    /// The cluster has no such node; so in all that follows.
+    /// The cluster has no such node. This applies to all methods that take a node.
     pub fn endpoint(&self, node: &str) -> String {
         format!("https://{}", self.node(node).address)
     }
@@ -160,7 +160,7 @@ impl Server {
             .join(name)
     }
 
-    /// Puts a file on a storage, behind everybody's back.
+    /// Writes a file to a storage directly, bypassing the API.
     ///
     /// # Errors
     /// It cannot be written.
@@ -180,10 +180,10 @@ impl Server {
         Ok(path)
     }
 
-    /// Does what root does on the first node with `pvesh`: a call with its parameters, behind everybody's back.
+    /// Makes a call as root on the first node, like `pvesh`.
     ///
     /// # Errors
-    /// The call is refused.
+    /// The call is rejected.
     pub fn pvesh(
         &self,
         method: &str,
@@ -195,7 +195,7 @@ impl Server {
         let segments: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
         let call = Call {
             cluster: &self.cluster,
-            asked: &self.cluster.spec.nodes[0],
+            entry_node: &self.cluster.spec.nodes[0],
             method,
             segments: &segments,
             parameters: parameters
@@ -234,31 +234,31 @@ impl Server {
         self.cluster.firewall().shown()
     }
 
-    /// Calls so far, in the order of their answers.
-    pub fn calls(&self) -> Vec<Seen> {
-        self.cluster.seen().clone()
+    /// The calls so far, in the order of their responses.
+    pub fn calls(&self) -> Vec<LoggedCall> {
+        self.cluster.call_log().clone()
     }
 
     /// Calls so far with this method whose path contains this.
     pub fn count(&self, method: &str, path: &str) -> usize {
         self.cluster
-            .seen()
+            .call_log()
             .iter()
-            .filter(|seen| seen.method == method && seen.path.contains(path))
+            .filter(|call| call.method == method && call.path.contains(path))
             .count()
     }
 
-    /// Forgets the calls so far.
+    /// Clears the call log.
     pub fn forget_calls(&self) {
-        self.cluster.seen().clear();
+        self.cluster.call_log().clear();
     }
 
-    /// Bytes of uploads that have come in, those of broken ones too.
+    /// Upload bytes received, including those of interrupted uploads.
     pub fn received_bytes(&self) -> u64 {
         self.cluster.received_bytes.load(Ordering::Relaxed)
     }
 
-    /// Uploads whose bytes are coming now.
+    /// The number of uploads in progress.
     pub fn open_uploads(&self) -> usize {
         connection::open_uploads(&self.cluster)
     }
@@ -270,8 +270,8 @@ impl Server {
         self.cluster.faults().calls.push(fault);
     }
 
-    /// Takes all faults of calls and tasks back, also those that still wait for theirs.
-    pub fn mend(&self) {
+    /// Clears all faults of calls and tasks, including those that have not been triggered.
+    pub fn clear_faults(&self) {
         let mut faults = self.cluster.faults();
         faults.calls.clear();
         faults.task_ends.clear();
@@ -283,13 +283,13 @@ impl Server {
     }
 
     /// New tasks are unknown for this many polls.
-    pub fn hide_tasks(&self, looks: u32) {
-        self.cluster.faults().unknown_task_polls = looks;
+    pub fn hide_tasks(&self, polls: u32) {
+        self.cluster.faults().unknown_task_polls = polls;
     }
 
     /// New tasks are reported as running for at least this many polls.
-    pub fn slow_tasks(&self, looks: u32) {
-        self.cluster.faults().running_task_polls = looks;
+    pub fn slow_tasks(&self, polls: u32) {
+        self.cluster.faults().running_task_polls = polls;
     }
 
     /// Tasks wait before they do anything, until [`Self::release_tasks`].
@@ -297,39 +297,39 @@ impl Server {
         self.cluster.gate.set_open(false);
     }
 
-    /// Tasks go on.
+    /// Resumes held tasks.
     pub fn release_tasks(&self) {
         self.cluster.gate.set_open(true);
     }
 
-    /// Uploads to storages of these nodes stop in their middle, until [`Self::release_uploads`].
+    /// Holds uploads to these nodes midway, until [`Self::release_uploads`].
     pub fn hold_uploads(&self, nodes: &[&str]) {
         let nodes = nodes.iter().map(|&node| node.to_owned()).collect();
         self.cluster.faults().held_uploads = nodes;
         self.cluster.upload_gate.set_open(false);
     }
 
-    /// Uploads go on.
+    /// Resumes held uploads.
     pub fn release_uploads(&self) {
         self.cluster.upload_gate.set_open(true);
     }
 
-    /// New files are left out of so many listings of each node.
+    /// Omits new files from this many listings of each node.
     pub fn lag_listings(&self, listings: u32) {
         self.cluster.faults().listing_lag = listings;
     }
 
-    /// All tickets are no longer good.
+    /// Invalidates all tickets.
     pub fn expire_tickets(&self) {
         self.cluster.tickets.expire();
     }
 
-    /// The token (`USER@REALM!NAME`) is no longer good.
+    /// Revokes a token (`USER@REALM!NAME`).
     pub fn expire_token(&self, id: &str) {
         self.cluster.faults().expired_tokens.insert(id.to_owned());
     }
 
-    /// The storage does not answer these nodes; any node for none.
+    /// Takes the storage offline on these nodes, or on all if none is given.
     pub fn take_offline(&self, storage: &str, nodes: &[&str]) {
         let nodes = nodes.iter().map(|&node| node.to_owned()).collect();
         self.cluster
@@ -338,12 +338,12 @@ impl Server {
             .insert(storage.to_owned(), nodes);
     }
 
-    /// The storage answers again.
+    /// Brings the storage back online.
     pub fn bring_online(&self, storage: &str) {
         self.cluster.faults().offline.remove(storage);
     }
 
-    /// The storage has so many bytes left.
+    /// Sets the free space of a storage.
     pub fn set_available(&self, storage: &str, bytes: u64) {
         self.cluster
             .faults()
@@ -351,7 +351,7 @@ impl Server {
             .insert(storage.to_owned(), bytes);
     }
 
-    /// The node has so many bytes for uploads that come in.
+    /// Sets the free space for incoming uploads on a node.
     pub fn set_upload_space(&self, node: &str, bytes: u64) {
         self.cluster
             .faults()
@@ -386,7 +386,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // A runtime may not be waited for within another one.
+        // A runtime cannot be shut down synchronously inside another one.
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }
@@ -402,7 +402,7 @@ impl std::fmt::Debug for Server {
     }
 }
 
-/// How nodes fetch: with the system's roots and the given one, never through a proxy.
+/// The nodes' HTTP client. It trusts the system's roots and the given one, and uses no proxy.
 fn fetcher() -> Result<reqwest::Client, Box<dyn Error + Send + Sync>> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
@@ -444,7 +444,7 @@ async fn node(
             }
             match TcpListener::bind(address).await {
                 Ok(open) => listener = Some(open),
-                // Connections of before may still hold the port.
+                // Earlier connections may still hold the port.
                 Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,
             }
             continue;
@@ -472,9 +472,9 @@ async fn node(
     }
 }
 
-/// Waits for the state; false if there will be no other one.
-async fn becomes(is_up: &mut watch::Receiver<bool>, wanted: bool) -> bool {
-    is_up.wait_for(|is_up| *is_up == wanted).await.is_ok()
+/// Waits for the state. Returns false if it can no longer change.
+async fn becomes(is_up: &mut watch::Receiver<bool>, expected: bool) -> bool {
+    is_up.wait_for(|is_up| *is_up == expected).await.is_ok()
 }
 
 async fn serve(
@@ -483,14 +483,14 @@ async fn serve(
     acceptor: TlsAcceptor,
     stream: tokio::net::TcpStream,
 ) {
-    // Answers are small and waited for.
+    // Responses are small, and clients wait for them.
     let _ = stream.set_nodelay(true);
     let Ok(stream) = acceptor.accept(stream).await else {
         return;
     };
     let service =
         service_fn(|request| connection::handle(Arc::clone(&cluster), node.clone(), request));
-    // How a connection ends is the client's business.
+    // Clients may disconnect at any time.
     let _ = http1::Builder::new()
         .title_case_headers(true)
         .serve_connection(TokioIo::new(stream), service)

@@ -1,8 +1,8 @@
-//! What cluster the server pretends to be.
+//! The specification of the mock cluster.
 
 use std::{collections::BTreeSet, path::PathBuf};
 
-/// User that may do everything.
+/// The superuser.
 pub const ROOT: &str = "root@pam";
 
 /// Password of [`ROOT`] in a default [`Spec`].
@@ -14,7 +14,7 @@ pub const ROOT_TOKEN: &str = "root@pam!lab=4a1d6c52-70f5-4a38-9d84-0d9c1a4f5b77"
 /// A cluster.
 #[derive(Clone, Debug)]
 pub struct Spec {
-    /// Names of the nodes; each listens on a port of its own.
+    /// Names of the nodes. Each listens on its own port.
     pub nodes: Vec<String>,
     /// Storages.
     pub storages: Vec<Storage>,
@@ -22,14 +22,13 @@ pub struct Spec {
     pub accounts: Vec<Account>,
     /// The response of `/version`.
     pub version: String,
-    /// Whether error answers repeat the message of the status line in their body, as newer versions
-    /// do.
+    /// Whether error responses repeat the reason phrase in their body, as newer versions do.
     pub has_message_in_body: bool,
     /// Whether a failed copy is removed from the storage, as newer versions do.
     pub is_removing_failed_copies: bool,
-    /// Where everything is kept, and stays; a temporary directory otherwise.
+    /// A persistent data directory. By default a temporary one is used.
     pub directory: Option<PathBuf>,
-    /// Port of the first node on 127.0.0.1, the others follow; any free ports for 0.
+    /// The first node's port on 127.0.0.1. The others use the following ports; 0 selects free ones.
     pub port: u16,
 }
 
@@ -45,16 +44,16 @@ pub struct Storage {
     pub contents: BTreeSet<String>,
     /// Whether all nodes see the same files.
     pub is_shared: bool,
-    /// Nodes that it is meant for; all for an empty set.
+    /// The nodes that have it. An empty set means all nodes.
     pub nodes: BTreeSet<String>,
-    /// Whether it is switched off.
+    /// Whether it is disabled.
     pub is_disabled: bool,
     /// Its size.
     pub total_bytes: u64,
 }
 
 impl Storage {
-    /// A storage for all nodes; shared if its kind is one of the network.
+    /// A storage on all nodes. Network storage types are shared.
     pub fn new(id: &str, kind: &str, contents: &[&str]) -> Self {
         Self {
             id: id.to_owned(),
@@ -67,7 +66,7 @@ impl Storage {
         }
     }
 
-    /// The same for these nodes only.
+    /// Restricts the storage to these nodes.
     #[must_use]
     pub fn on(mut self, nodes: &[&str]) -> Self {
         self.nodes = nodes.iter().map(|&node| node.to_owned()).collect();
@@ -90,7 +89,7 @@ pub struct Account {
     pub user: String,
     /// The password, if the user has one.
     pub password: Option<String>,
-    /// What the user may do.
+    /// The user's privileges.
     pub grants: Vec<Grant>,
     /// API tokens.
     pub tokens: Vec<Token>,
@@ -98,7 +97,7 @@ pub struct Account {
     pub has_second_factor: bool,
 }
 
-/// Privileges on an object and everything below it. A grant further down takes its place there.
+/// Privileges on an object and everything below it. A more specific grant overrides them.
 #[derive(Clone, Debug)]
 pub struct Grant {
     /// `/`, `/storage/resources`, `/nodes/pve01`.
@@ -124,13 +123,12 @@ pub struct Token {
     pub id: String,
     /// The secret.
     pub secret: String,
-    /// What it may do at most, of what its user may do; all of that for `None` (no privilege
-    /// separation).
+    /// Limits the token to a subset of its user's privileges. `None` disables privilege separation.
     pub grants: Option<Vec<Grant>>,
 }
 
 impl Account {
-    /// A user who may do nothing.
+    /// A user without privileges.
     pub fn new(user: &str) -> Self {
         Self {
             user: user.to_owned(),
@@ -141,21 +139,21 @@ impl Account {
         }
     }
 
-    /// The same with a password.
+    /// Sets a password.
     #[must_use]
     pub fn password(mut self, password: &str) -> Self {
         self.password = Some(password.to_owned());
         self
     }
 
-    /// The same with privileges.
+    /// Adds privileges.
     #[must_use]
     pub fn grant(mut self, path: &str, privileges: &[&str]) -> Self {
         self.grants.push(Grant::new(path, privileges));
         self
     }
 
-    /// The same with a token that may do all that the user may do.
+    /// Adds a token with all of the user's privileges.
     #[must_use]
     pub fn token(mut self, id: &str, secret: &str) -> Self {
         self.tokens.push(Token {

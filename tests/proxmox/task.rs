@@ -7,7 +7,7 @@ use tokio::sync::watch;
 
 use crate::{privilege::Subject, upid::Upid};
 
-/// A task that runs or has ended.
+/// A running or finished task.
 #[derive(Debug)]
 pub(crate) struct Task {
     pub(crate) upid: Upid,
@@ -49,11 +49,11 @@ impl Task {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn say(&self, line: impl Into<String>) {
+    pub(crate) fn log_line(&self, line: impl Into<String>) {
         self.inner().log.push(line.into());
     }
 
-    /// Ends it, with the line that Proxmox writes last.
+    /// Finishes the task, with Proxmox's final log line.
     pub(crate) fn end(&self, result: Result<String, String>) {
         let mut inner = self.inner();
         let (exit, line) = match result {
@@ -69,7 +69,7 @@ impl Task {
         self.inner().exit.is_some()
     }
 
-    /// The log; `None` while the task is not known yet. Looking counts.
+    /// The log, or `None` while the task is still unknown. Counts as a poll.
     pub(crate) fn log(&self) -> Option<Vec<String>> {
         let mut inner = self.inner();
         if inner.unknown_polls > 0 {
@@ -144,8 +144,8 @@ impl Gate {
     }
 
     pub(crate) async fn pass(&self) {
-        let mut seen = self.0.subscribe();
+        let mut receiver = self.0.subscribe();
         // The sender lives as long as the cluster.
-        let _ = seen.wait_for(|is_open| *is_open).await;
+        let _ = receiver.wait_for(|is_open| *is_open).await;
     }
 }

@@ -1,11 +1,11 @@
-//! Names of tasks (pve-common, `src/PVE/UPID.pm`).
+//! Task IDs (pve-common, `src/PVE/UPID.pm`).
 
 use std::{
     sync::atomic::{AtomicU32, Ordering},
     time::{SystemTime, UNIX_EPOCH},
 };
 
-/// A name, and what it is made of.
+/// A task ID and its fields.
 #[derive(Clone, Debug)]
 pub(crate) struct Upid {
     pub(crate) text: String,
@@ -30,7 +30,7 @@ impl Upid {
         let pid = NEXT.fetch_add(1, Ordering::Relaxed);
         let start = 0x00C0_0000 + pid;
         let time_s = now_s();
-        // Colons part the name.
+        // Colons separate the fields.
         let id = id.replace('%', "%25").replace(':', "%3A");
         Self {
             text: format!("UPID:{node}:{pid:08X}:{start:08X}:{time_s:08X}:{kind}:{id}:{user}:"),

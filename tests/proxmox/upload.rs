@@ -33,7 +33,7 @@ pub(crate) struct Received {
 
 impl Drop for Received {
     fn drop(&mut self) {
-        // It may be gone: the task removes it when it has copied it.
+        // The task may have removed it after copying it.
         let _ = fs::remove_file(&self.path);
     }
 }
@@ -106,7 +106,7 @@ pub(crate) async fn receive(
     Ok(received)
 }
 
-/// Counts an upload as long as its bytes come.
+/// Counts an upload while it is in progress.
 struct Open<'a>(&'a Cluster);
 
 impl<'a> Open<'a> {
@@ -145,11 +145,11 @@ impl Write for Limited {
 
 const KNOWN: [&str; 4] = ["content", "filename", "checksum", "checksum-algorithm"];
 
-/// Takes what the node `asked` received for a storage of `node`.
+/// Accepts the upload that the node `entry_node` received for a storage of `node`.
 pub(crate) fn accept(
     cluster: &Arc<Cluster>,
     subject: &Subject,
-    asked: &str,
+    entry_node: &str,
     node: &str,
     storage: &str,
     received: Received,
@@ -172,7 +172,7 @@ pub(crate) fn accept(
         );
         return Err(Reply::thrown(text));
     }
-    let is_remote = asked != node;
+    let is_remote = entry_node != node;
     if is_remote && cluster.faults().down.contains(node) {
         let text = format!(
             "can't activate storage '{storage}' on node '{node}': command '/usr/bin/ssh' failed: exit code 255"
@@ -184,7 +184,7 @@ pub(crate) fn accept(
     let is_cleaning = cluster.spec.is_removing_failed_copies;
     let node = node.to_owned();
     let worker_cluster = Arc::clone(cluster);
-    let task = cluster.start(asked, "imgcopy", "", subject, |task, end| {
+    let task = cluster.start(entry_node, "imgcopy", "", subject, |task, end| {
         let copy = Copy {
             cluster: worker_cluster,
             task,
@@ -225,27 +225,27 @@ impl Copy {
     fn run(self) -> Result<(), String> {
         let source = &self.received.path;
         let task = &self.task;
-        task.say(format!("starting file import from: {}", source.display()));
+        task.log_line(format!("starting file import from: {}", source.display()));
         let fields = &self.received.fields;
-        if let (Some(wanted), Some(algorithm)) =
+        if let (Some(expected), Some(algorithm)) =
             (fields.get("checksum"), fields.get("checksum-algorithm"))
         {
             let got = checksum::of_file(source, algorithm)?;
-            if !got.eq_ignore_ascii_case(wanted) {
-                task.say("calculating checksum...");
+            if !got.eq_ignore_ascii_case(expected) {
+                task.log_line("calculating checksum...");
                 return Err(format!(
-                    "checksum mismatch: got '{got}' != expect '{wanted}'"
+                    "checksum mismatch: got '{got}' != expect '{expected}'"
                 ));
             }
-            task.say("calculating checksum...OK, checksum verified");
+            task.log_line("calculating checksum...OK, checksum verified");
         }
         let target = &self.place.path;
         let size = fs::metadata(source).map_or(0, |data| data.len());
         let program = if self.is_remote { "/usr/bin/scp" } else { "cp" };
-        task.say(format!("target node: {}", self.node));
-        task.say(format!("target file: {}", target.display()));
-        task.say(format!("file size is: {size}"));
-        task.say(format!(
+        task.log_line(format!("target node: {}", self.node));
+        task.log_line(format!("target file: {}", target.display()));
+        task.log_line(format!("file size is: {size}"));
+        task.log_line(format!(
             "command: {program} -- {} {}",
             source.display(),
             target.display()
@@ -257,7 +257,7 @@ impl Copy {
             return Err(format!("import failed: {error}"));
         }
         self.cluster.hide(target);
-        task.say("finished file import successfully");
+        task.log_line("finished file import successfully");
         Ok(())
     }
 

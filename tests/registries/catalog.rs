@@ -26,7 +26,7 @@ pub struct Overlay {
     pub image: String,
 }
 
-/// A version of Talos with what belongs to it.
+/// A Talos version with its extensions and overlays.
 #[derive(Clone, Debug)]
 pub struct Release {
     /// With `v`.
@@ -116,7 +116,7 @@ impl Catalog {
 }
 
 impl Release {
-    /// The lists of an `extensions` image: references with digests, and words about each.
+    /// The lists in an `extensions` image: references with digests, and their descriptions.
     fn extension_files(&self) -> Vec<(String, String)> {
         let (mut digests, mut descriptions) = (String::new(), String::new());
         for Extension {

@@ -27,9 +27,9 @@ pub struct Cut {
 
 #[derive(Debug)]
 struct State {
-    /// Bytes to the server until it breaks; below zero: never.
+    /// Bytes to the server until the connection breaks; never if negative.
     up: AtomicI64,
-    /// Bytes from the server until it breaks; below zero: never.
+    /// Bytes from the server until the connection breaks; never if negative.
     down: AtomicI64,
     breaks: AtomicUsize,
     /// What `up` is set to after a break.
@@ -38,7 +38,7 @@ struct State {
 }
 
 impl Cut {
-    /// A way to `host`, whole at first.
+    /// Starts a proxy to `host`, without faults.
     pub async fn to(host: &str) -> Self {
         let listener = http::listener().await;
         let address = listener.local_addr().expect("it is bound");
@@ -75,7 +75,7 @@ impl Cut {
         }
     }
 
-    /// Where it begins: to be used in the place of the server's host.
+    /// The proxy's address, to use instead of the server's.
     pub fn host(&self) -> String {
         self.address.to_string()
     }
@@ -101,7 +101,7 @@ impl Cut {
         self.state.sent.load(Ordering::SeqCst)
     }
 
-    /// How often it broke.
+    /// The number of broken connections.
     pub fn breaks(&self) -> usize {
         self.state.breaks.load(Ordering::SeqCst)
     }
@@ -114,7 +114,7 @@ impl Drop for Cut {
 }
 
 impl State {
-    /// Carries bytes until an end is closed, or those that are `left` are used up.
+    /// Forwards bytes until one side closes or `left` is used up.
     async fn carry(
         &self,
         from: &mut (impl AsyncReadExt + Unpin),

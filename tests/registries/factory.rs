@@ -1,4 +1,5 @@
-//! The real image factory, offline: it reads its catalog from a registry of ours and keeps schematics there.
+//! The real Image Factory, offline. It reads its catalog from a local registry and stores
+//! schematics there.
 
 use std::{ffi::OsStr, fs, net::TcpListener};
 
@@ -18,27 +19,28 @@ use crate::{
 /// Attempts to find a port that stays free until the factory binds it.
 const TRIES: usize = 10;
 
-/// A real image factory that runs, with the registry that it works on and the front that answers for it.
+/// A running Image Factory, with its registry and the proxy in front of it.
 #[derive(Debug)]
 pub struct Factory {
     registry: RegistryServer,
     front: Front,
     process: Process,
-    /// Keeps the port when another factory takes the place of this one.
+    /// Keeps the port when the factory is replaced.
     listener: TcpListener,
     _directory: TempDir,
 }
 
 impl Factory {
-    /// Starts a factory that offers `catalog`, and waits until it answers.
+    /// Starts a factory that offers `catalog`, and waits until it responds.
     pub async fn start(catalog: &Catalog) -> Self {
         let listener = http::listener().await;
         let listener = listener.into_std().expect("it is a listener");
         Self::start_at(listener, catalog).await
     }
 
-    /// Puts another factory in the place of this one, at the same address: it offers `catalog`, and knows no schematic.
-    pub async fn begin_anew(&mut self, catalog: &Catalog) {
+    /// Replaces the factory at the same address with one that offers `catalog` and knows no
+    /// schematic.
+    pub async fn restart_with(&mut self, catalog: &Catalog) {
         self.front.close();
         self.process.kill().await;
         let listener = self.listener.try_clone().expect("it is a listener");
@@ -112,7 +114,7 @@ impl Factory {
         self.front.url()
     }
 
-    /// Its host with the port, as references of installers begin.
+    /// Its host and port, as in installer references.
     pub fn host(&self) -> String {
         self.front.host()
     }
@@ -122,14 +124,14 @@ impl Factory {
         &self.front
     }
 
-    /// The registry that it works on.
+    /// Its registry.
     pub fn registry(&self) -> &RegistryServer {
         &self.registry
     }
 
-    /// What it printed last.
-    pub fn said(&self) -> String {
-        self.process.said()
+    /// The end of its output.
+    pub fn last_output(&self) -> String {
+        self.process.last_output()
     }
 
     /// Stops the real factory, after which the proxy returns 502.
@@ -149,9 +151,9 @@ fn client() -> reqwest::Client {
 /// Waits until the factory responds. Returns false if it exited because its port was taken.
 async fn answers(client: &reqwest::Client, real: &str, process: &mut Process) -> bool {
     let end = tokio::time::Instant::now() + PATIENCE;
-    let mut looks = tokio::time::interval(std::time::Duration::from_millis(20));
+    let mut polls = tokio::time::interval(std::time::Duration::from_millis(20));
     loop {
-        looks.tick().await;
+        polls.tick().await;
         let answer = client.get(format!("{real}/healthz")).send().await;
         // Another process may have taken the port.
         if process.has_ended() {
@@ -163,7 +165,7 @@ async fn answers(client: &reqwest::Client, real: &str, process: &mut Process) ->
         assert!(
             tokio::time::Instant::now() < end,
             "the image factory does not answer; it said {}",
-            process.said()
+            process.last_output()
         );
     }
 }

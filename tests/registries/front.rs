@@ -41,17 +41,17 @@ use crate::{
 pub(crate) const INSTALLERS: &str = "installers";
 /// The default size of an image in bytes.
 const SIZE: u64 = 1024 * 1024;
-/// End of the name of what is packed.
+/// The suffix of compressed images.
 const PACKED: &str = ".zst";
 /// Who owns schematics, where a login is required.
 const OWNER: &str = "lab";
 
-/// How a request is to fail.
+/// A fault of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// Answered with this status and nothing done.
+    /// The request is rejected with this status.
     Status(u16),
-    /// The connection breaks when so many bytes of the image have been sent.
+    /// The connection breaks after this many bytes of the image.
     CutAfter(u64),
 }
 
@@ -67,25 +67,25 @@ struct State {
     client: reqwest::Client,
     /// Address of the real factory.
     real: String,
-    /// Host of the registry that the real one works on.
+    /// The host of the real factory's registry.
     registry: String,
     registries: Registries,
     key: Key,
     port: u16,
     size: AtomicU64,
-    /// Times that everything built was lost.
+    /// The number of times that all builds were discarded.
     rebuilds: AtomicU64,
     redirects: AtomicBool,
     held: watch::Sender<bool>,
     faults: Mutex<VecDeque<Fault>>,
-    /// What everything is answered with, while there is an outage.
+    /// The status of every response during an outage.
     outage: Mutex<Option<StatusCode>>,
     /// The required header.
     login: Mutex<Option<String>>,
     refuses_installers: AtomicBool,
-    /// Whether the login is of no interest to the factory.
+    /// Whether the login is checked only by the proxy.
     is_proxy: AtomicBool,
-    /// Ids with an owner, and those of the same schematics without.
+    /// Maps the ID of a schematic with an owner to its ID without one.
     owned: Mutex<HashMap<String, (String, String)>>,
     built: Mutex<HashMap<String, watch::Receiver<bool>>>,
     builds: Mutex<Vec<String>>,
@@ -135,33 +135,33 @@ impl Front {
         self.server.address.to_string()
     }
 
-    /// Answers nothing more.
+    /// Stops the proxy.
     pub(crate) fn close(&self) {
         self.server.close();
     }
 
-    /// Images have so many bytes from now on.
+    /// Sets the size of future images.
     pub fn set_image_size(&self, bytes: u64) {
         self.state.size.store(bytes, Ordering::SeqCst);
     }
 
-    /// Images that were built are lost, and get other bytes of the same number when they are asked for again.
+    /// Discards all builds. Rebuilt images have the same size and different content.
     pub fn rebuild(&self) {
         self.state.rebuilds.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// The image that is given for a path such as `nocloud-amd64.iso`. What is given for `nocloud-amd64.raw.zst` is that of
-    /// `nocloud-amd64.raw`, packed.
+    /// The image for a path such as `nocloud-amd64.iso`. `nocloud-amd64.raw.zst` is the compressed
+    /// `nocloud-amd64.raw`.
     pub fn image(&self, schematic: &str, version: &str, path: &str) -> StandIn {
         self.state.image(schematic, version, path)
     }
 
-    /// Builds that begin from now on do not end before [`Front::release`].
+    /// Holds future builds until [`Front::release`].
     pub fn hold(&self) {
         self.state.held.send_replace(true);
     }
 
-    /// Lets all builds end.
+    /// Lets all builds finish.
     pub fn release(&self) {
         self.state.held.send_replace(false);
     }
@@ -171,7 +171,7 @@ impl Front {
         self.state.builds.lock().expect("no panic").clone()
     }
 
-    /// What was asked so far, in order: method and path.
+    /// The method and path of each request so far, in order.
     pub fn requests(&self) -> Vec<String> {
         self.state.requests.lock().expect("no panic").clone()
     }
@@ -181,18 +181,19 @@ impl Front {
         self.state.faults.lock().expect("no panic").extend(faults);
     }
 
-    /// Answers every request with this status until the fault is cleared.
+    /// Responds to every request with this status until the fault is cleared.
     pub fn set_outage(&self, status: Option<u16>) {
         let status = status.map(|status| StatusCode::from_u16(status).expect("a status"));
         *self.state.outage.lock().expect("no panic") = status;
     }
 
-    /// Whether GET of an image answers 302 to another host, as a factory with a store of a cloud behind it does.
+    /// Whether a GET of an image redirects to another host, as with a factory that uses cloud
+    /// storage.
     pub fn set_redirects(&self, redirects: bool) {
         self.state.redirects.store(redirects, Ordering::SeqCst);
     }
 
-    /// Whether installers are refused, as where the factory's own registry is out of order.
+    /// Whether installer requests fail, as when the factory's own registry is down.
     pub fn refuse_installers(&self, refuses: bool) {
         self.state
             .refuses_installers
@@ -225,8 +226,8 @@ impl State {
             }
             if !self.is_let_in(&request) {
                 let mut refusal = answer(StatusCode::UNAUTHORIZED, "unauthorized\n");
-                let wanted = "Basic realm=\"factory\"".parse().expect("a header");
-                refusal.headers_mut().insert(WWW_AUTHENTICATE, wanted);
+                let expected = "Basic realm=\"factory\"".parse().expect("a header");
+                refusal.headers_mut().insert(WWW_AUTHENTICATE, expected);
                 return refusal;
             }
         }
@@ -288,8 +289,9 @@ impl State {
 
     fn is_let_in(&self, request: &Request<Incoming>) -> bool {
         let shown = request.headers().get(AUTHORIZATION);
-        self.login()
-            .is_none_or(|wanted| shown.is_some_and(|shown| shown.as_bytes() == wanted.as_bytes()))
+        self.login().is_none_or(|expected| {
+            shown.is_some_and(|shown| shown.as_bytes() == expected.as_bytes())
+        })
     }
 
     fn owned(&self, schematic: &str) -> Option<(String, String)> {
@@ -312,7 +314,7 @@ impl State {
         StandIn::new(name, size)
     }
 
-    /// The stand-in for an image; nothing if the real factory has an answer of its own.
+    /// The stand-in for an image, or `None` if the real factory's response applies.
     async fn give(
         self: Arc<Self>,
         request: &Request<Incoming>,
@@ -322,12 +324,12 @@ impl State {
     ) -> Option<Response<Body>> {
         semver::Version::parse(version.trim_start_matches('v')).ok()?;
         let id = self.real_id(schematic);
-        let asked = format!("{}/image/{id}/{version}/{file}", self.real);
-        let said = self.client.head(asked).send().await.ok()?;
+        let outgoing = format!("{}/image/{id}/{version}/{file}", self.real);
+        let reply = self.client.head(outgoing).send().await.ok()?;
         // A request whose build was cancelled by another client's disconnect gets an empty
         // response, which HTTP treats as success.
         let has_tried =
-            said.status() == StatusCode::INTERNAL_SERVER_ERROR || said.status().is_success();
+            reply.status() == StatusCode::INTERNAL_SERVER_ERROR || reply.status().is_success();
         if !has_tried {
             return None;
         }
@@ -342,7 +344,7 @@ impl State {
         let redirects = self.redirects.load(Ordering::SeqCst);
         if redirects && request.method() == Method::GET {
             let mut found = answer(StatusCode::FOUND, "");
-            // Another host than the one that was asked, as a store is.
+            // A different host name, as with cloud storage.
             let place = format!(
                 "http://localhost:{}/stored/{schematic}/{version}/{file}?{name}",
                 self.port
@@ -457,28 +459,30 @@ impl State {
 
     /// Whether the real factory knows the version.
     async fn offers(&self, version: &str) -> bool {
-        let asked = self.client.get(format!("{}/versions", self.real)).send();
-        let Ok(said) = asked.await else { return false };
-        let said = said.bytes().await.unwrap_or_default();
-        let versions: Vec<String> = serde_json::from_slice(&said).unwrap_or_default();
+        let outgoing = self.client.get(format!("{}/versions", self.real)).send();
+        let Ok(reply) = outgoing.await else {
+            return false;
+        };
+        let reply = reply.bytes().await.unwrap_or_default();
+        let versions: Vec<String> = serde_json::from_slice(&reply).unwrap_or_default();
         versions.iter().any(|known| known == version)
     }
 
     /// Whether the real factory knows the schematic.
     async fn knows(&self, id: &str) -> bool {
-        let asked = self.client.get(format!("{}/schematics/{id}", self.real));
-        let said = asked.send().await;
-        said.is_ok_and(|said| said.status().is_success())
+        let outgoing = self.client.get(format!("{}/schematics/{id}", self.real));
+        let reply = outgoing.send().await;
+        reply.is_ok_and(|reply| reply.status().is_success())
     }
 
-    /// Takes a schematic and gives it an owner, which changes its id.
+    /// Creates a schematic with an owner, which changes its ID.
     async fn own(&self, request: Request<Incoming>) -> Response<Body> {
         let body = request.into_body().collect().await;
         let body = body.map(Collected::to_bytes).unwrap_or_default();
         let post = self.client.post(format!("{}/schematics", self.real));
-        let said = post.body(body).send().await.expect("the real one answers");
-        let status = said.status();
-        let text = said.bytes().await.expect("the real one answers");
+        let reply = post.body(body).send().await.expect("the real one answers");
+        let status = reply.status();
+        let text = reply.bytes().await.expect("the real one answers");
         if !status.is_success() {
             return answer(status, text);
         }
@@ -489,15 +493,15 @@ impl State {
         let kept = kept.text().await.expect("the real one answers");
         let text = format!("owner: {OWNER}\n{kept}");
         let id = Digest::of(text.as_bytes()).hex();
-        let said = json!({"id": id, "schematic": text}).to_string();
+        let reply = json!({"id": id, "schematic": text}).to_string();
         self.owned
             .lock()
             .expect("no panic")
             .insert(id, (real, text));
-        answer(StatusCode::CREATED, said)
+        answer(StatusCode::CREATED, reply)
     }
 
-    /// Passes a request to the real factory, and its answer back.
+    /// Forwards a request to the real factory.
     async fn pass_on(&self, request: Request<Incoming>) -> Response<Body> {
         let (parts, body) = request.into_parts();
         let mut path = parts
@@ -520,28 +524,28 @@ impl State {
         }
         let body = body.collect().await;
         let body = body.map(Collected::to_bytes).unwrap_or_default();
-        let asked = self
+        let outgoing = self
             .client
             .request(parts.method, format!("{}{path}", self.real))
             .headers(headers)
             .body(body);
-        let said = match asked.send().await {
-            Ok(said) => said,
+        let reply = match outgoing.send().await {
+            Ok(reply) => reply,
             Err(error) => return answer(StatusCode::BAD_GATEWAY, format!("{error}\n")),
         };
         let mut response = Response::new(whole(""));
-        *response.status_mut() = said.status();
-        *response.headers_mut() = said.headers().clone();
+        *response.status_mut() = reply.status();
+        *response.headers_mut() = reply.headers().clone();
         for name in [CONNECTION, TRANSFER_ENCODING] {
             response.headers_mut().remove(name);
         }
-        let pieces = said.bytes_stream().map_err(io::Error::other);
+        let pieces = reply.bytes_stream().map_err(io::Error::other);
         *response.body_mut() = StreamBody::new(pieces.map_ok(Frame::data).boxed()).boxed_unsync();
         response
     }
 }
 
-/// The image's bytes; with `cut`, only so many, and then the connection breaks.
+/// The image's bytes. With `cut`, the connection breaks after that many.
 fn body(image: &StandIn, cut: Option<u64>) -> Body {
     let mut left = cut;
     let pieces = image.stream().then(move |piece: Bytes| {

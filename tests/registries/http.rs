@@ -1,4 +1,4 @@
-//! A server on loopback that answers by a function.
+//! An HTTP server on loopback with a handler function.
 
 use std::{convert::Infallible, io, net::SocketAddr, sync::Arc};
 
@@ -10,7 +10,7 @@ use hyper::{
 use hyper_util::rt::TokioIo;
 use tokio::{net::TcpListener, task::JoinHandle};
 
-/// What an answer consists of.
+/// A response body.
 pub(crate) type Body = UnsyncBoxBody<Bytes, io::Error>;
 
 /// A server that stops when dropped.
@@ -27,7 +27,7 @@ impl Drop for Server {
 }
 
 impl Server {
-    /// Answers nothing more.
+    /// Stops the server.
     pub(crate) fn close(&self) {
         self.task.abort();
     }
@@ -40,7 +40,7 @@ pub(crate) async fn listener() -> TcpListener {
         .expect("loopback has a free port")
 }
 
-/// Answers what comes to `listener` by `answer`.
+/// Serves `listener` with the handler `answer`.
 pub(crate) fn serve<F, A>(listener: TcpListener, answer: F) -> Server
 where
     F: Fn(Request<Incoming>) -> A + Send + Sync + 'static,
@@ -69,7 +69,7 @@ where
     Server { address, task }
 }
 
-/// An answer with a whole body.
+/// A response with a complete body.
 pub(crate) fn answer(status: StatusCode, body: impl Into<Bytes>) -> Response<Body> {
     let mut response = Response::new(whole(body));
     *response.status_mut() = status;

@@ -19,7 +19,7 @@ pub struct Layer {
     pub diff_id: Digest,
 }
 
-/// A layer of these files, always the same for the same files.
+/// A deterministic layer of these files.
 pub fn layer(files: &[(&str, &[u8])]) -> Layer {
     let plain = tar_of(files.iter().map(|(name, content)| (*name, *content)));
     // Stored, not compressed: a test pins a digest, which must not depend on the compressor.
@@ -114,7 +114,7 @@ impl Layout {
         }
     }
 
-    /// Adds a blob; returns what points to it.
+    /// Adds a blob, and returns its descriptor.
     pub(crate) fn blob(&self, media_type: &str, content: &[u8]) -> Value {
         let digest = Digest::of(content);
         let path = self.directory.join("blobs/sha256").join(digest.hex());
@@ -143,7 +143,7 @@ impl Layout {
         )
     }
 
-    /// Writes what names the images.
+    /// Writes the index.
     pub(crate) fn finish(&self, manifests: &[Value]) {
         let index = json!({"schemaVersion": 2, "manifests": manifests});
         let write = |name: &str, value: Value| {

@@ -27,7 +27,7 @@ fn program(name: &str) -> PathBuf {
         .unwrap_or_else(|| panic!("{PROGRAMS} names no directory: run `cargo lab test real`"));
     let directory = Path::new(&directory);
     let entries = fs::read_dir(directory)
-        .unwrap_or_else(|error| panic!("read {}: {error}", directory.display()));
+        .unwrap_or_else(|error| panic!("failed to read {}: {error}", directory.display()));
     let mut found: Vec<PathBuf> = entries
         .filter_map(|entry| {
             let entry = entry.ok()?;
@@ -38,7 +38,7 @@ fn program(name: &str) -> PathBuf {
             (is_version && binary.is_file()).then_some(binary)
         })
         .collect();
-    // Of several builds the last one is of the present sources.
+    // The latest build is that of the current sources.
     found.sort_by_key(|path| {
         path.metadata()
             .and_then(|metadata| metadata.modified())
@@ -75,7 +75,7 @@ impl Process {
             .stderr(Stdio::piped())
             .kill_on_drop(true)
             .spawn()
-            .unwrap_or_else(|error| panic!("start {name}: {error}"));
+            .unwrap_or_else(|error| panic!("failed to start {name}: {error}"));
         let (sender, lines) = watch::channel(Vec::new());
         let stdout = child.stdout.take().expect("its output is piped");
         let stderr = child.stderr.take().expect("its errors are piped");
@@ -88,22 +88,28 @@ impl Process {
         }
     }
 
-    /// Waits for an output line in which `look` finds a value.
-    pub(crate) async fn until_line<T>(&mut self, look: impl Fn(&str) -> Option<T>) -> T {
+    /// Waits for an output line in which `extract` finds a value.
+    pub(crate) async fn until_line<T>(&mut self, extract: impl Fn(&str) -> Option<T>) -> T {
         let mut lines = self.lines.clone();
         let found = async {
             loop {
-                let found = lines.borrow_and_update().iter().find_map(|line| look(line));
+                let found = lines
+                    .borrow_and_update()
+                    .iter()
+                    .find_map(|line| extract(line));
                 if found.is_some() || lines.changed().await.is_err() {
                     return found;
                 }
             }
         };
         let found = timeout(PATIENCE, found).await;
-        found
-            .ok()
-            .flatten()
-            .unwrap_or_else(|| panic!("{} did not say it; it said {}", self.name, self.said()))
+        found.ok().flatten().unwrap_or_else(|| {
+            panic!(
+                "{} did not say it; it said {}",
+                self.name,
+                self.last_output()
+            )
+        })
     }
 
     /// Whether the process has exited.
@@ -111,14 +117,14 @@ impl Process {
         matches!(self.child.try_wait(), Ok(Some(_)))
     }
 
-    /// What it printed last.
-    pub(crate) fn said(&self) -> String {
+    /// The end of its output.
+    pub(crate) fn last_output(&self) -> String {
         let lines = self.lines.borrow();
         let start = lines.len().saturating_sub(20);
         lines[start..].join("\n")
     }
 
-    /// How many lines it printed that have `text` in them.
+    /// The number of output lines that contain `text`.
     pub(crate) fn lines_with(&self, text: &str) -> usize {
         let lines = self.lines.borrow();
         lines.iter().filter(|line| line.contains(text)).count()

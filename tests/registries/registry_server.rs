@@ -1,4 +1,4 @@
-//! The real registry (`distribution`) with a storage of its own.
+//! The real registry (`distribution`), with its own storage.
 
 use std::{ffi::OsStr, fmt::Write as _, fs};
 
@@ -11,9 +11,9 @@ use crate::{
 
 /// The one user, where a login is required.
 pub const USER: &str = "ops";
-/// The user's password; with what must be escaped somewhere.
+/// The user's password, with characters that need escaping.
 pub const PASSWORD: &str = "correct horse: battery";
-/// bcrypt of the password, the one kind that the registry takes.
+/// The bcrypt hash of the password. The registry supports no other kind.
 const PASSWORD_HASH: &str = "$2y$04$abcdefghijklmnopqrstuuLWwnUiysqxaAvQXpJaPAchjKHrkmxwG";
 
 /// The authentication that a registry requires.
@@ -28,16 +28,17 @@ pub enum Login {
     Bearer,
 }
 
-/// How a registry is to behave.
+/// The options of a registry.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options {
     /// The required authentication.
     pub login: Login,
-    /// Whether it refuses all writing.
+    /// Whether it is read-only.
     pub is_read_only: bool,
     /// Where it listens, if not on loopback: hosts of a lab reach this machine by the address of their bridge.
     pub address: Option<std::net::IpAddr>,
-    /// Whether it speaks TLS. It then listens on 127.0.0.2, which is not taken for a place of plain HTTP.
+    /// Whether it uses TLS. It then listens on 127.0.0.2, which clients do not assume to use plain
+    /// HTTP.
     pub has_tls: bool,
 }
 
@@ -103,33 +104,33 @@ impl RegistryServer {
         }
     }
 
-    /// Its host with the port, as references begin.
+    /// Its host and port, as in references.
     pub fn host(&self) -> &str {
         &self.host
     }
 
-    /// The certificate of the CA to trust, if it speaks TLS.
+    /// The CA certificate to trust, if it uses TLS.
     pub fn ca_pem(&self) -> Option<&str> {
         self.ca_pem.as_deref()
     }
 
-    /// Tokens that its service gave out so far.
+    /// The number of tokens issued so far.
     pub fn tokens_given(&self) -> usize {
         self.token.as_ref().map_or(0, TokenService::given)
     }
 
-    /// Bytes of all that it holds, also of what is unfinished.
+    /// The size of its storage in bytes, including unfinished uploads.
     pub fn stored_bytes(&self) -> u64 {
         size(&self.directory.path().join("storage"))
     }
 
-    /// What it printed last.
-    pub fn said(&self) -> String {
-        self.process.said()
+    /// The end of its output.
+    pub fn last_output(&self) -> String {
+        self.process.last_output()
     }
 
-    /// Lines with `text` that it printed so far; it prints one for each request, by its method and path.
-    pub fn said_lines(&self, text: &str) -> usize {
+    /// The number of output lines that contain `text`. It logs the method and path of each request.
+    pub fn count_lines(&self, text: &str) -> usize {
         self.process.lines_with(text)
     }
 

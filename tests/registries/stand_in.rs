@@ -1,10 +1,10 @@
-//! Bytes in the place of an image that would take gigabytes to build.
+//! Stand-ins for images that would take gigabytes to build.
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
 use registry::{Digest, Hasher};
 
-/// Bytes of a piece.
+/// The chunk size in bytes.
 const PIECE: usize = 64 * 1024;
 
 /// Deterministic bytes derived from a name, with the ISO and qcow2 magic numbers at their offsets.

@@ -1,4 +1,5 @@
-//! A token service as registries send their clients to (distribution, "Token Authentication Specification").
+//! The token service that a registry refers its clients to (distribution, "Token Authentication
+//! Specification").
 
 use std::sync::{
     Arc,
@@ -23,15 +24,15 @@ use crate::{
     registry_server::{PASSWORD, USER},
 };
 
-/// The identity token that the service takes in the place of name and password.
+/// The identity token that the service accepts instead of a name and password.
 pub const IDENTITY: &str = "identity-of-the-lab";
-/// What the registry calls itself to the service.
+/// The registry's service name, which is the audience of tokens.
 pub(crate) const SERVICE: &str = "registry of the lab";
-/// What the service calls itself to the registry.
+/// The issuer of tokens.
 pub(crate) const ISSUER: &str = "token service of the lab";
 const KEY_ID: &str = "lab";
 
-/// A token service that lets in one user.
+/// A token service with one user.
 #[derive(Debug)]
 pub(crate) struct TokenService {
     server: Server,
@@ -67,7 +68,7 @@ impl TokenService {
         format!("http://{}/token", self.server.address)
     }
 
-    /// Tokens given out so far.
+    /// The number of tokens issued so far.
     pub(crate) fn given(&self) -> usize {
         self.given.load(Ordering::Relaxed)
     }
@@ -98,9 +99,9 @@ async fn answer_to(
             .flat_map(|(_, value)| value.split(' ').map(str::to_owned).collect::<Vec<_>>())
             .collect()
     } else {
-        let wanted = format!("Basic {}", STANDARD.encode(format!("{USER}:{PASSWORD}")));
+        let expected = format!("Basic {}", STANDARD.encode(format!("{USER}:{PASSWORD}")));
         let shown = request.headers().get(AUTHORIZATION);
-        if shown.is_none_or(|shown| shown.as_bytes() != wanted.as_bytes()) {
+        if shown.is_none_or(|shown| shown.as_bytes() != expected.as_bytes()) {
             return refused();
         }
         let fields = fields(request.uri().query().unwrap_or_default());

@@ -155,7 +155,7 @@ async fn limits_retries_and_does_not_retry_permanent_errors() {
         describe(&error)
     );
     assert_eq!(server.count("GET", "/content"), 5);
-    server.mend();
+    server.clear_faults();
     server.forget_calls();
     server.fault(Fault::once("/content", answer(500, "something is wrong")).times(99));
     let error = client

@@ -1,4 +1,4 @@
-//! The one form of an upload, and what follows a good one.
+//! The only accepted upload form, and the effects of a valid upload.
 
 use std::{fs, time::Duration};
 

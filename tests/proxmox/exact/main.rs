@@ -1,4 +1,4 @@
-//! What the server does at the points where clients of Proxmox VE stumble, byte for byte.
+//! Byte-exact tests of the behaviour that Proxmox VE clients commonly get wrong.
 
 mod form;
 mod raw;

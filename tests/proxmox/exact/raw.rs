@@ -1,4 +1,4 @@
-//! Requests as bytes, and the status lines that come back.
+//! Sends raw requests, and parses the status lines of the responses.
 
 use std::{error::Error, sync::Arc};
 
@@ -17,9 +17,9 @@ use tokio_rustls::TlsConnector;
 pub(crate) type Failure = Box<dyn Error + Send + Sync>;
 pub(crate) type Outcome = Result<(), Failure>;
 
-/// An answer as it came.
+/// A raw response.
 pub(crate) struct Raw {
-    /// Without the version of the protocol.
+    /// The status line without the protocol version.
     pub(crate) line: String,
     pub(crate) body: String,
 }
@@ -54,7 +54,7 @@ pub(crate) async fn send(
     stream.write_all(body).await?;
     let mut bytes = Vec::new();
     let mut piece = [0; 4096];
-    // The server may close without a farewell when it has not read everything.
+    // The server may close the connection abruptly if it has not read the whole request.
     while let Ok(count) = stream.read(&mut piece).await {
         if count == 0 {
             break;

@@ -1,4 +1,4 @@
-//! Reasons in status lines, and who may do what.
+//! Reason phrases in status lines, and permissions.
 
 use proxmox_server::{Account, ROOT_PASSWORD, Server, Spec};
 

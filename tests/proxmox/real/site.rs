@@ -21,7 +21,7 @@ pub(crate) struct Site {
     directory: tempfile::TempDir,
 }
 
-/// What a run came to.
+/// The result of a CLI run.
 pub(crate) struct Run {
     pub(crate) code: i32,
     pub(crate) text: String,
@@ -37,7 +37,7 @@ impl Run {
 
     /// Fails the test unless the output contains the text, ignoring line breaks.
     #[track_caller]
-    pub(crate) fn says(&self, words: &str) {
+    pub(crate) fn expect_output(&self, words: &str) {
         let bare = self.text.replace(['│', '╷', '╵'], " ");
         let flat = bare.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(
@@ -90,7 +90,7 @@ impl Site {
         })
     }
 
-    /// Writes the configuration, all of it but the provider.
+    /// Writes the configuration, apart from the provider block.
     pub(crate) fn configure(&self, text: &str) -> Outcome {
         Ok(fs::write(self.directory.path().join("main.tf"), text)?)
     }

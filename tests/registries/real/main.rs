@@ -1,4 +1,4 @@
-//! The real factory answers as it should, and the front where the real one cannot.
+//! Tests of the real factory's responses, and of the proxy's stand-ins for builds.
 
 use registries::{Catalog, Factory, Fault};
 use registry::{Digest, Keychain, Registries, Settings};
@@ -18,8 +18,8 @@ fn client() -> Client {
 
 async fn post(factory: &Factory, text: &str) -> (StatusCode, String) {
     let url = format!("{}/schematics", factory.url());
-    let said = client().post(url).body(text.to_owned()).send().await;
-    read(said.expect("it answers")).await
+    let reply = client().post(url).body(text.to_owned()).send().await;
+    read(reply.expect("it answers")).await
 }
 
 async fn get(factory: &Factory, path: &str) -> (StatusCode, String) {
@@ -27,21 +27,26 @@ async fn get(factory: &Factory, path: &str) -> (StatusCode, String) {
 }
 
 async fn response(factory: &Factory, path: &str) -> Response {
-    let said = client().get(format!("{}{path}", factory.url())).send();
-    said.await.expect("it answers")
+    let reply = client().get(format!("{}{path}", factory.url())).send();
+    reply.await.expect("it answers")
 }
 
-async fn read(said: Response) -> (StatusCode, String) {
-    (said.status(), said.text().await.expect("a text"))
+async fn read(reply: Response) -> (StatusCode, String) {
+    (reply.status(), reply.text().await.expect("a text"))
 }
 
 #[tokio::test]
 async fn keeps_schematics_under_known_ids() {
     let factory = Factory::start(&Catalog::default()).await;
     let (status, text) = post(&factory, "customization: {}\n").await;
-    assert_eq!(status, StatusCode::CREATED, "{text}: {}", factory.said());
-    let said: Value = serde_json::from_str(&text).expect("JSON");
-    assert_eq!(said, json!({"id": VANILLA}));
+    assert_eq!(
+        status,
+        StatusCode::CREATED,
+        "{text}: {}",
+        factory.last_output()
+    );
+    let reply: Value = serde_json::from_str(&text).expect("JSON");
+    assert_eq!(reply, json!({"id": VANILLA}));
     let agent =
         "customization: {systemExtensions: {officialExtensions: [siderolabs/qemu-guest-agent]}}";
     let (_, text) = post(&factory, agent).await;
@@ -68,7 +73,7 @@ async fn offers_the_contents_of_the_catalog() {
     for version in ["v1.11.5", "1.11.5"] {
         let path = format!("/version/{version}/extensions/official");
         let (status, text) = get(&factory, &path).await;
-        assert_eq!(status, StatusCode::OK, "{text}: {}", factory.said());
+        assert_eq!(status, StatusCode::OK, "{text}: {}", factory.last_output());
         let offered: Vec<Value> = serde_json::from_str(&text).expect("JSON");
         let agent = offered
             .iter()
@@ -113,8 +118,8 @@ async fn refuses_images_as_the_real_one_does() {
     }
     let unknown = "customization: {systemExtensions: {officialExtensions: [siderolabs/nothing]}}";
     let (_, text) = post(&factory, unknown).await;
-    let said: Value = serde_json::from_str(&text).expect("JSON");
-    let id = said["id"].as_str().expect("an id");
+    let reply: Value = serde_json::from_str(&text).expect("JSON");
+    let id = reply["id"].as_str().expect("an id");
     let (is, text) = status(format!("{id}/v1.11.5/nocloud-amd64.iso")).await;
     assert_eq!(is, StatusCode::BAD_REQUEST, "{text}");
     assert!(text.contains("siderolabs/nothing"), "{text}");
@@ -140,12 +145,12 @@ async fn gives_images_built_once() {
     drop(first);
     assert!(front.builds().is_empty());
     front.release();
-    let said = response(&factory, &format!("{path}?filename=x.iso")).await;
-    assert_eq!(said.status(), StatusCode::OK, "{}", factory.said());
-    let disposition = said.headers()["content-disposition"].to_str();
+    let reply = response(&factory, &format!("{path}?filename=x.iso")).await;
+    assert_eq!(reply.status(), StatusCode::OK, "{}", factory.last_output());
+    let disposition = reply.headers()["content-disposition"].to_str();
     assert_eq!(disposition.expect("text"), "attachment; filename=\"x.iso\"");
-    assert_eq!(said.content_length(), Some(1024 * 1024));
-    let bytes = said.bytes().await.expect("all of it");
+    assert_eq!(reply.content_length(), Some(1024 * 1024));
+    let bytes = reply.bytes().await.expect("all of it");
     let image = front.image(VANILLA, "v1.11.5", "nocloud-amd64.iso");
     assert_eq!(Digest::of(&bytes), image.digest());
     assert_eq!(
@@ -167,9 +172,9 @@ async fn returns_injected_failures() {
     assert_eq!(cut.status(), StatusCode::OK);
     assert!(cut.bytes().await.is_err(), "it breaks");
     front.set_redirects(true);
-    let said = response(&factory, &path).await;
-    assert_eq!(said.status(), StatusCode::FOUND);
-    let place = said.headers()["location"]
+    let reply = response(&factory, &path).await;
+    assert_eq!(reply.status(), StatusCode::FOUND);
+    let place = reply.headers()["location"]
         .to_str()
         .expect("text")
         .to_owned();
@@ -195,7 +200,7 @@ async fn serves_installers_that_its_key_has_signed() {
     };
     let tag = at("nocloud-installer", VANILLA, "v1.11.5");
     let found = registries.find(&tag).await.expect("it answers");
-    let found = found.unwrap_or_else(|| panic!("it is there: {}", factory.said()));
+    let found = found.unwrap_or_else(|| panic!("it is there: {}", factory.last_output()));
     let index = registries
         .read(&tag)
         .await
@@ -209,9 +214,9 @@ async fn serves_installers_that_its_key_has_signed() {
     // The real factory, not the proxy, verified the signature and passed the digest to its
     // registry.
     assert!(
-        factory.said().contains("proxying manifest/blob"),
+        factory.last_output().contains("proxying manifest/blob"),
         "{}",
-        factory.said()
+        factory.last_output()
     );
     let wrong = registries.find(&at("wrong", VANILLA, "v1.11.5")).await;
     assert!(wrong.expect_err("a wrong name").to_string().contains("400"));
@@ -230,14 +235,14 @@ async fn gives_schematics_an_owner_when_login_is_required() {
     let (status, _) = post(&factory, "customization: {}\n").await;
     assert_eq!(status, StatusCode::UNAUTHORIZED);
     let url = format!("{}/schematics", factory.url());
-    let said = client().post(url).header("authorization", login);
-    let said = said.body("customization: {}\n").send().await;
-    let (_, text) = read(said.expect("it answers")).await;
-    let said: Value = serde_json::from_str(&text).expect("JSON");
-    let id = said["id"].as_str().expect("an id");
+    let reply = client().post(url).header("authorization", login);
+    let reply = reply.body("customization: {}\n").send().await;
+    let (_, text) = read(reply.expect("it answers")).await;
+    let reply: Value = serde_json::from_str(&text).expect("JSON");
+    let id = reply["id"].as_str().expect("an id");
     assert_ne!(id, VANILLA);
-    assert_eq!(said["schematic"], "owner: lab\ncustomization: {}\n");
+    assert_eq!(reply["schematic"], "owner: lab\ncustomization: {}\n");
     let url = format!("{}/image/{id}/v1.11.5/nocloud-amd64.iso", factory.url());
-    let said = client().head(url).header("authorization", login).send();
-    assert_eq!(said.await.expect("it answers").status(), StatusCode::OK);
+    let reply = client().head(url).header("authorization", login).send();
+    assert_eq!(reply.await.expect("it answers").status(), StatusCode::OK);
 }

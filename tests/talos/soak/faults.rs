@@ -23,7 +23,7 @@ fn the_next_apply_recovers_from_failed_uploads() -> Outcome {
     // The completed uploads are in the state, and the resource is not tainted.
     assert_ne!(scene.state("status")?, "ready");
     assert_eq!(scene.proxmox.files().len(), 2, "no partial file remains");
-    scene.proxmox.mend();
+    scene.proxmox.clear_faults();
     scene
         .proxmox
         .end_task("imgcopy", TaskEnd::Early("disk quota exceeded".to_owned()));
@@ -168,7 +168,7 @@ fn registers_a_schematic_that_the_factory_lost() -> Outcome {
     let id = id.as_str().unwrap_or_default().to_owned();
     // Restart the factory with an empty store.
     let catalog = registries::Catalog::default();
-    scene.runtime.block_on(scene.factory.begin_anew(&catalog));
+    scene.runtime.block_on(scene.factory.restart_with(&catalog));
     let plan = scene.changes()?;
     plan.expect_says(&format!("no longer has schematic {id}"));
     plan.expect_says(&format!(

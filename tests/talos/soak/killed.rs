@@ -122,13 +122,13 @@ fn in_the_middle_of_an_upload() -> Outcome {
     let proxmox = &scene.proxmox;
     let log = scene.desk.directory().join("provider.log");
     kill_when(&scene, || {
-        let is_whole = |seen: &proxmox_server::Seen| {
-            seen.method == "GET" && seen.path.contains("/content?") && seen.status == 200
+        let is_whole = |call: &proxmox_server::LoggedCall| {
+            call.method == "GET" && call.path.contains("/content?") && call.status == 200
         };
         let listings = |node: &str| {
             let calls = proxmox.calls();
             let path = format!("/nodes/{node}/storage/local/upload");
-            let sent = calls.iter().rposition(|seen| seen.path == path);
+            let sent = calls.iter().rposition(|call| call.path == path);
             sent.is_some_and(|sent| calls[sent..].iter().any(is_whole))
         };
         // Progress is logged at level info.
@@ -176,7 +176,7 @@ fn between_upload_and_state() -> Outcome {
         let is_whole = files.any(|file| file.metadata().is_ok_and(|data| data.len() == 1 << 20));
         !is_held.get() && is_whole
     })?;
-    scene.proxmox.mend();
+    scene.proxmox.clear_faults();
     completes(&scene, 1, 1)
 }
 

@@ -58,12 +58,12 @@ async fn mounts_blobs_within_one_registry() {
         .await
         .expect("the push succeeds");
     let to = tag(server.host(), "x/two:v1");
-    let before = server.said_lines("PATCH");
+    let before = server.count_lines("PATCH");
     registries
         .copy(&from, &to, false, &silent)
         .await
         .expect("copied");
-    assert_eq!(server.said_lines("PATCH"), before, "blobs were mounted");
+    assert_eq!(server.count_lines("PATCH"), before, "blobs were mounted");
     assert!(registries.find(&to).await.expect("a response").is_some());
 }
 

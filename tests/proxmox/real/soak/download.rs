@@ -34,8 +34,10 @@ async fn downloads_detects_drift_and_removes() -> Outcome {
     let checksum = hex::encode(Sha256::digest(&bytes));
     site.configure(&configuration(&files.url("talos.iso"), &checksum))?;
     let applied = site.apply().await?;
-    applied.expect(0).says("id = \"local:iso/talos.iso\"");
-    applied.says("size = 1048576");
+    applied
+        .expect(0)
+        .expect_output("id = \"local:iso/talos.iso\"");
+    applied.expect_output("size = 1048576");
     assert_eq!(site.server.count("GET", "/query-url-metadata"), 1);
     let there = site.server.path("pve02", "local", "iso", "talos.iso");
     assert!(fs::read(&there)? == bytes);
@@ -44,7 +46,10 @@ async fn downloads_detects_drift_and_removes() -> Outcome {
     fs::write(&there, b"cut off")?;
     site.plan().await?.expect(2);
     fs::remove_file(&there)?;
-    site.plan().await?.expect(2).says("will be created");
+    site.plan()
+        .await?
+        .expect(2)
+        .expect_output("will be created");
     site.apply().await?.expect(0);
     site.plan().await?.expect(0);
 
@@ -62,7 +67,7 @@ async fn an_existing_file_and_a_wrong_checksum_are_refused() -> Outcome {
     site.apply()
         .await?
         .expect(1)
-        .says("checksum mismatch: got '");
+        .expect_output("checksum mismatch: got '");
     assert!(site.server.files().is_empty());
 
     site.server

@@ -1,5 +1,5 @@
-//! Data sources: what the cluster has. Not the one of the version: 0.80.0 reads no version that
-//! Proxmox VE writes.
+//! Data sources. The version data source is omitted, because 0.80.0 cannot parse any version that
+//! Proxmox VE reports.
 
 use crate::site::{Login, Outcome, Site};
 
@@ -24,6 +24,6 @@ output "told" {
     let applied = site.apply().await?;
     applied
         .expect(0)
-        .says("told = \"pve01,pve02,pve03 resources 0\"");
+        .expect_output("told = \"pve01,pve02,pve03 resources 0\"");
     Ok(())
 }

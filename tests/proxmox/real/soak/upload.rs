@@ -37,14 +37,17 @@ async fn uploads_detects_drift_and_removes_with_a_token_and_with_a_ticket() -> O
         let applied = site.apply().await?;
         applied
             .expect(0)
-            .says(&format!("id = \"{storage}:iso/talos.iso\""));
+            .expect_output(&format!("id = \"{storage}:iso/talos.iso\""));
         let there = site.server.path(node, storage, "iso", "talos.iso");
         assert!(fs::read(&there)? == bytes);
         assert_eq!(site.server.count("POST", "/upload"), 1);
         site.plan().await?.expect(0);
 
         fs::remove_file(&there)?;
-        site.plan().await?.expect(2).says("will be created");
+        site.plan()
+            .await?
+            .expect(2)
+            .expect_output("will be created");
         site.apply().await?.expect(0);
         assert!(fs::read(&there)? == bytes);
 
@@ -67,7 +70,7 @@ async fn a_task_that_fails_late_fails_the_apply() -> Outcome {
     site.apply()
         .await?
         .expect(1)
-        .says("import failed: cp: error writing: Input/output error");
+        .expect_output("import failed: cp: error writing: Input/output error");
     assert!(site.server.files().is_empty());
     site.apply().await?.expect(0);
     Ok(())
@@ -88,6 +91,6 @@ async fn a_reason_in_the_status_line_is_shown() -> Outcome {
     site.apply()
         .await?
         .expect(1)
-        .says("Permission check failed (/storage/local, Datastore.AllocateTemplate)");
+        .expect_output("Permission check failed (/storage/local, Datastore.AllocateTemplate)");
     Ok(())
 }
