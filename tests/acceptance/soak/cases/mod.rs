@@ -29,14 +29,14 @@ type Case = (&'static str, fn(&Scene) -> Outcome);
 
 /// Runs every case. After a failure the next case gets a new lab, to keep results independent.
 #[expect(clippy::print_stdout, reason = "each case has a verdict")]
-fn run(story: &str, hosts: usize, members: usize, cases: &[Case]) -> Outcome {
+fn run(scenario: &str, hosts: usize, members: usize, cases: &[Case]) -> Outcome {
     let words = env::var("CASES").unwrap_or_default();
     let is_chosen = |(name, _): &&Case| words.split(',').any(|word| name.contains(word));
     let (mut kept, mut failed) = (None, Vec::new());
     for (name, case) in cases.iter().filter(is_chosen) {
         let scene = kept
             .take()
-            .map_or_else(|| Scene::new(story, hosts, members), Ok)?;
+            .map_or_else(|| Scene::new(scenario, hosts, members), Ok)?;
         let result = catch_unwind(AssertUnwindSafe(|| case(&scene)));
         if let Err(error) = result.unwrap_or_else(|_| Err("see above".into())) {
             println!("case {name}: FAILED: {error}");

@@ -12,7 +12,7 @@ use std::{
 use tests::{Outcome, cluster::until, plugin::kill_provider};
 
 use super::{
-    Story,
+    Scenario,
     config::{Config, VERSIONS},
 };
 use crate::killed::{Kill, event};
@@ -20,7 +20,7 @@ use crate::killed::{Kill, event};
 /// The plan must be empty after so many applies on healed hosts.
 const TRIES: usize = 3;
 
-impl Story<'_> {
+impl Scenario<'_> {
     pub(super) fn write(&self, config: &Config) -> Outcome {
         let resources = config.render(self.site, &self.bucket, &self.recipient);
         self.site
@@ -81,9 +81,9 @@ impl Story<'_> {
                 .split_whitespace()
                 .take(120)
                 .collect();
-            self.say(&format!("  try {tries}: {}", why.join(" ")));
+            self.report(&format!("  try {tries}: {}", why.join(" ")));
             if let Some(detour) = detour.filter(|_| is_refused) {
-                self.say("  refused: one change after the other");
+                self.report("  refused: one change after the other");
                 return Ok(tries + self.converge(detour, None)? + self.converge(config, None)?);
             }
             said.push(run.to_string());
@@ -131,7 +131,7 @@ impl Story<'_> {
                     state["id"].as_str().ok_or("an id")?,
                 );
                 host.root_text(&["/opt/etcd-node/current/etcd-node", "leave", &name, id])?;
-                self.say(&format!("  {name} was left on host {}", host.name()));
+                self.report(&format!("  {name} was left on host {}", host.name()));
             }
         }
         Ok(())

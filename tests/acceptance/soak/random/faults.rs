@@ -5,7 +5,7 @@ use std::fs;
 use lab::Host;
 use tests::{Outcome, cluster::Member};
 
-use super::Story;
+use super::Scenario;
 use crate::{
     renewal::{EXPIRED, sign_again},
     soak::changes::Fault as Outage,
@@ -50,7 +50,7 @@ impl Fault {
         )
     }
 
-    pub(super) fn strike(self, story: &Story<'_>, host: &Host) -> Outcome {
+    pub(super) fn strike(self, scenario: &Scenario<'_>, host: &Host) -> Outcome {
         match self {
             Self::Off | Self::LostCa => Outage::Off.set(host, true),
             Self::Frozen => Outage::Frozen.set(host, true),
@@ -60,17 +60,19 @@ impl Fault {
                 .fill_disk(64 << 10)
                 .or_else(|_| host.fill_disk(1 << 20))?),
             Self::LostBucket => {
-                let aside = story.bucket.path(&format!("../../lost-{}", story.faults));
-                Ok(fs::rename(story.bucket.path(""), aside)?)
+                let aside = scenario
+                    .bucket
+                    .path(&format!("../../lost-{}", scenario.faults));
+                Ok(fs::rename(scenario.bucket.path(""), aside)?)
             }
-            Self::Wiped | Self::Expired | Self::ClockAhead => self.damage_members(story, host),
+            Self::Wiped | Self::Expired | Self::ClockAhead => self.damage_members(scenario, host),
         }
     }
 
-    fn damage_members(self, story: &Story<'_>, host: &Host) -> Outcome {
-        let ca = &story.site.hosts()[story.config.active_ca];
-        for cluster in &story.config.clusters {
-            let members = cluster.members(story.site);
+    fn damage_members(self, scenario: &Scenario<'_>, host: &Host) -> Outcome {
+        let ca = &scenario.site.hosts()[scenario.config.active_ca];
+        for cluster in &scenario.config.clusters {
+            let members = cluster.members(scenario.site);
             let is_here = |member: &&Member<'_>| member.host.address() == host.address();
             let Some(member) = members.iter().find(is_here) else {
                 continue;
@@ -91,13 +93,13 @@ impl Fault {
         Ok(())
     }
 
-    pub(super) fn heal(self, story: &Story<'_>, host: &Host) -> Outcome {
+    pub(super) fn heal(self, scenario: &Scenario<'_>, host: &Host) -> Outcome {
         match self {
             Self::Off => Outage::Off.set(host, false),
             Self::Frozen => Outage::Frozen.set(host, false),
             Self::CutOff => Outage::CutOff.set(host, false),
             Self::FullDisk => Ok(host.free_disk()?),
-            Self::LostBucket => Ok(fs::create_dir_all(story.bucket.path(""))?),
+            Self::LostBucket => Ok(fs::create_dir_all(scenario.bucket.path(""))?),
             Self::LostCa => {
                 fs::remove_dir_all(host.root_directory().join("etc/step-ca"))?;
                 Outage::Off.set(host, false)

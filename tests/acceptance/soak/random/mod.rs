@@ -39,7 +39,7 @@ const WRITES: Duration = Duration::from_millis(500);
 /// How long a fault lasts: longer than an election, and than the provider waits for a connection.
 const OUTAGE: Duration = Duration::from_secs(25);
 
-struct Story<'a> {
+struct Scenario<'a> {
     site: &'a Site,
     bucket: Bucket,
     recipient: String,
@@ -51,8 +51,8 @@ struct Story<'a> {
     faults: usize,
 }
 
-impl Story<'_> {
-    fn say(&self, line: &str) {
+impl Scenario<'_> {
+    fn report(&self, line: &str) {
         let (seed, seconds) = (self.seed, self.begun.elapsed().as_secs());
         let _ = writeln!(io::stderr(), "seed {seed}, {seconds} s: {line}");
     }
@@ -98,7 +98,7 @@ impl Story<'_> {
             || "kill".to_owned(),
             |fault| format!("{fault:?} at host {}", host.name()),
         );
-        self.say(&format!("{name}: {edit}, {what}, then {then}"));
+        self.report(&format!("{name}: {edit}, {what}, then {then}"));
         self.operations += 1 + usize::from(last != wanted);
 
         self.write(&wanted)?;
@@ -123,11 +123,11 @@ impl Story<'_> {
         if let Some(fault) = fault {
             fault.heal(self, host)?;
         }
-        self.say(&format!("  after \"{event}\"; killed: {is_killed}"));
+        self.report(&format!("  after \"{event}\"; killed: {is_killed}"));
 
         let detour = if last == wanted { &before } else { &wanted };
         let applies = self.converge(&last, Some(detour))?;
-        self.say(&format!("  applies until the plan was empty: {applies}"));
+        self.report(&format!("  applies until the plan was empty: {applies}"));
         self.config = last;
         (0..KEYS.len()).try_for_each(|host| self.clear(host))
     }
@@ -157,7 +157,7 @@ fn no_write_is_lost_whatever_users_and_hosts_do() -> Outcome {
     let host = HostSpec::new(Release::Bookworm).disk(8 << 30);
     let site = Site::new("random", vec![host; KEYS.len()])?;
     let network = site.lab.network().ok_or("a network")?;
-    let mut story = Story {
+    let mut scenario = Scenario {
         site: &site,
         bucket: Bucket::start_at(network.gateway(Family::V4))?,
         recipient: Age::new(site.directory())?.recipient,
@@ -169,24 +169,26 @@ fn no_write_is_lost_whatever_users_and_hosts_do() -> Outcome {
     };
     site.write("main.tf", &site.head())?;
     site.init()?;
-    story.converge(&story.config, None)?;
+    scenario.converge(&scenario.config, None)?;
 
-    story.begun = Instant::now();
-    let [demo, events] = story.config.clusters.clone();
+    scenario.begun = Instant::now();
+    let [demo, events] = scenario.config.clusters.clone();
     let (inner, first) = record(&demo.possible_members(&site), WRITES, || {
-        record(&events.possible_members(&site), WRITES, || story.rounds())
+        record(&events.possible_members(&site), WRITES, || {
+            scenario.rounds()
+        })
     })?;
     let (result, second) = inner?;
-    let minutes = story.begun.elapsed().as_secs() / 60;
+    let minutes = scenario.begun.elapsed().as_secs() / 60;
     if let Err(error) = &result {
-        story.say(&format!("failed: {error}"));
+        scenario.report(&format!("failed: {error}"));
     }
     let lost =
         lost(&site, &demo, &first).and_then(|count| Ok(count + lost(&site, &events, &second)?));
-    story.say(&format!(
+    scenario.report(&format!(
         "| {seed} | {minutes} | {} | {} | {} | {} | {:.1} s | {:.1} s |",
-        story.operations,
-        story.faults,
+        scenario.operations,
+        scenario.faults,
         first.written.len() + second.written.len(),
         lost.as_ref()
             .map_or_else(ToString::to_string, ToString::to_string),
@@ -200,7 +202,7 @@ fn no_write_is_lost_whatever_users_and_hosts_do() -> Outcome {
     );
     assert_eq!(lost?, 0, "lost writes");
     assert!(result.is_ok(), "a round has failed: SOAK_SEED={seed}");
-    for (cluster, history) in story.config.clusters.iter().zip([first, second]) {
+    for (cluster, history) in scenario.config.clusters.iter().zip([first, second]) {
         for member in cluster.members(&site) {
             assert!(
                 history.lost(&member)?.is_empty(),
