@@ -39,12 +39,15 @@ pub enum Kind {
     },
     /// The certificate matches no pinned fingerprint.
     #[error(
-        "the certificate has the fingerprint {seen}, which does not match the configured fingerprint"
+        "the certificate has the fingerprint {presented}, which does not match the configured fingerprint"
     )]
-    Fingerprint { seen: Fingerprint },
+    Fingerprint { presented: Fingerprint },
     /// The certificate is not signed by a trusted CA.
-    #[error("the certificate with the fingerprint {seen} is not trusted: {message}")]
-    Certificate { seen: Fingerprint, message: String },
+    #[error("the certificate with the fingerprint {presented} is not trusted: {message}")]
+    Certificate {
+        presented: Fingerprint,
+        message: String,
+    },
     /// The token or ticket has expired.
     #[error("the credentials have expired: {message}")]
     Expired { message: String },
@@ -199,12 +202,12 @@ impl Error {
             Kind::Unreachable { .. } => {
                 "check that the node is running and that this machine can reach its API port.".to_owned()
             }
-            Kind::Fingerprint { seen } => format!(
-                "compare {seen} with the fingerprint in the node's web interface, and trust it \
+            Kind::Fingerprint { presented } => format!(
+                "compare {presented} with the fingerprint in the node's web interface, and trust it \
                  if they match."
             ),
-            Kind::Certificate { seen, .. } => format!(
-                "trust the cluster's CA (/etc/pve/pve-root-ca.pem), or the fingerprint {seen} after comparing it with the node's."
+            Kind::Certificate { presented, .. } => format!(
+                "trust the cluster's CA (/etc/pve/pve-root-ca.pem), or the fingerprint {presented} after comparing it with the node's."
             ),
             Kind::Expired { .. } => {
                 "create a new API token, or extend the expiry date of this one.".to_owned()

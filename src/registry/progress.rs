@@ -101,8 +101,8 @@ mod tests {
 
     #[test]
     fn counts_over_several_blobs() {
-        let seen = Arc::new(Mutex::new(Vec::new()));
-        let shared = seen.clone();
+        let reported = Arc::new(Mutex::new(Vec::new()));
+        let shared = reported.clone();
         let progress = Progress::to(move |at| shared.lock().expect("one thread").push(at.done));
         let meter = Meter::new(&progress, 10);
         meter.add(3);
@@ -110,6 +110,6 @@ mod tests {
         meter.finish(4);
         meter.add(6);
         meter.finish(6);
-        assert_eq!(*seen.lock().expect("one thread"), [3, 1, 4, 10, 10]);
+        assert_eq!(*reported.lock().expect("one thread"), [3, 1, 4, 10, 10]);
     }
 }

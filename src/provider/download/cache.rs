@@ -103,7 +103,7 @@ impl LockedArchive {
             path: self.path.clone(),
             source,
         };
-        let mut response = source::ask(client, Method::GET, url).await?;
+        let mut response = source::send_request(client, Method::GET, url).await?;
         let directory = self.path.parent().expect("a slot has a parent directory");
         let mut file = tempfile::Builder::new()
             .prefix(PARTIAL)

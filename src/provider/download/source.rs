@@ -71,7 +71,7 @@ pub(super) fn client() -> Result<reqwest::Client, http::Error> {
 pub(super) async fn head(client: &reqwest::Client, url: &str) -> Result<(), Error> {
     let mut retries = Retries::new();
     loop {
-        match ask(client, Method::HEAD, url).await {
+        match send_request(client, Method::HEAD, url).await {
             Ok(_) => return Ok(()),
             Err(error) => retries.wait(error).await?,
         }
@@ -85,7 +85,7 @@ const TEXT_MIB: usize = 1;
 pub(super) async fn text(client: &reqwest::Client, url: &str) -> Result<String, Error> {
     let mut retries = Retries::new();
     loop {
-        let text = match ask(client, Method::GET, url).await {
+        let text = match send_request(client, Method::GET, url).await {
             Ok(response) => match http::beginning(response, TEXT_MIB << 20).await {
                 (text, End::Whole) => Ok(planner::text::decode(text)),
                 (_, End::Cut) => Err(Error::TooLarge {
@@ -111,7 +111,7 @@ pub(super) fn failed(url: &str, source: reqwest::Error) -> Error {
 }
 
 /// Sends one request, and returns the response with its body unread.
-pub(super) async fn ask(
+pub(super) async fn send_request(
     client: &reqwest::Client,
     method: Method,
     url: &str,

@@ -140,7 +140,9 @@ impl ArtifactError {
         match self {
             Self::Factory(error) => error.hint(),
             Self::Proxmox(error) => match error.kind() {
-                proxmox::Kind::Fingerprint { seen: observed } => format!(
+                proxmox::Kind::Fingerprint {
+                    presented: observed,
+                } => format!(
                     "compare it with the fingerprint in the node's web interface. If they \
                      match, set fingerprint = \"{observed}\" in the provider's proxmox block."
                 ),

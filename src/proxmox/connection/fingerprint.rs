@@ -63,11 +63,11 @@ mod tests {
 
     #[test]
     fn parses_fingerprints_with_and_without_colons() {
-        let seen = Fingerprint::of(b"certificate");
-        let text = seen.to_string();
+        let presented = Fingerprint::of(b"certificate");
+        let text = presented.to_string();
         assert_eq!(text.len(), 95);
-        assert_eq!(text.parse(), Ok(seen));
-        assert_eq!(text.replace(':', "").to_lowercase().parse(), Ok(seen));
+        assert_eq!(text.parse(), Ok(presented));
+        assert_eq!(text.replace(':', "").to_lowercase().parse(), Ok(presented));
         assert_eq!("AA:BB".parse::<Fingerprint>(), Err(ParseFingerprintError));
     }
 }

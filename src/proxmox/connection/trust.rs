@@ -17,17 +17,22 @@ use crate::{Fingerprint, Kind, Setting, Trust};
 /// A rejected certificate. It passes through the TLS and HTTP libraries as an error source.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum Untrusted {
-    #[error("the certificate has the fingerprint {seen}")]
-    Fingerprint { seen: Fingerprint },
-    #[error("the certificate with the fingerprint {seen} is not trusted: {message}")]
-    Certificate { seen: Fingerprint, message: String },
+    #[error("the certificate has the fingerprint {presented}")]
+    Fingerprint { presented: Fingerprint },
+    #[error("the certificate with the fingerprint {presented} is not trusted: {message}")]
+    Certificate {
+        presented: Fingerprint,
+        message: String,
+    },
 }
 
 impl From<Untrusted> for Kind {
     fn from(untrusted: Untrusted) -> Self {
         match untrusted {
-            Untrusted::Fingerprint { seen } => Self::Fingerprint { seen },
-            Untrusted::Certificate { seen, message } => Self::Certificate { seen, message },
+            Untrusted::Fingerprint { presented } => Self::Fingerprint { presented },
+            Untrusted::Certificate { presented, message } => {
+                Self::Certificate { presented, message }
+            }
         }
     }
 }
@@ -127,18 +132,18 @@ impl ServerCertVerifier for Verifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let seen = Fingerprint::of(end_entity);
+        let presented = Fingerprint::of(end_entity);
         match &self.policy {
             Policy::Any => Ok(ServerCertVerified::assertion()),
-            Policy::Fingerprints(expected) if expected.contains(&seen) => {
+            Policy::Fingerprints(expected) if expected.contains(&presented) => {
                 Ok(ServerCertVerified::assertion())
             }
-            Policy::Fingerprints(_) => Err(to_tls_error(Untrusted::Fingerprint { seen })),
+            Policy::Fingerprints(_) => Err(to_tls_error(Untrusted::Fingerprint { presented })),
             Policy::Roots(roots) => roots
                 .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
                 .map_err(|error| {
                     to_tls_error(Untrusted::Certificate {
-                        seen,
+                        presented,
                         message: error.to_string(),
                     })
                 }),

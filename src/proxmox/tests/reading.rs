@@ -31,9 +31,9 @@ async fn reads_storage_status() -> Outcome {
 #[tokio::test]
 async fn distinguishes_clusters_with_identical_names() -> Outcome {
     let (one, other) = (server(), server());
-    let seen = client(&one).cluster_ca().await?.ok_or("a CA")?;
-    assert_eq!(client(&one).cluster_ca().await?, Some(seen.clone()));
-    assert_ne!(client(&other).cluster_ca().await?, Some(seen));
+    let first = client(&one).cluster_ca().await?.ok_or("a CA")?;
+    assert_eq!(client(&one).cluster_ca().await?, Some(first.clone()));
+    assert_ne!(client(&other).cluster_ca().await?, Some(first));
     Ok(())
 }
 

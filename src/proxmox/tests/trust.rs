@@ -39,9 +39,9 @@ async fn reports_the_actual_fingerprint_and_does_not_retry() {
         .storage_status("pve01", "local")
         .await
         .expect_err("it is another");
-    let seen = fingerprint(&server, "pve01");
+    let presented = fingerprint(&server, "pve01");
     assert!(
-        matches!(error.kind(), Kind::Fingerprint { seen: found } if *found == seen),
+        matches!(error.kind(), Kind::Fingerprint { presented: found } if *found == presented),
         "{}",
         describe(&error)
     );
@@ -59,9 +59,9 @@ async fn reports_the_fingerprint_of_an_untrusted_certificate() {
             .nodes()
             .await
             .expect_err("the CA is not trusted");
-        let seen = fingerprint(&server, "pve01");
+        let presented = fingerprint(&server, "pve01");
         assert!(
-            matches!(error.kind(), Kind::Certificate { seen: found, .. } if *found == seen),
+            matches!(error.kind(), Kind::Certificate { presented: found, .. } if *found == presented),
             "{}",
             describe(&error)
         );

@@ -74,21 +74,21 @@ pub async fn distribute(
     });
     // Group the nodes of each shared storage. Nodes with their own endpoint are tried first.
     let mut shared: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    let mut alone: Vec<Target> = Vec::new();
+    let mut unshared: Vec<Target> = Vec::new();
     let mut outcomes: Vec<Outcome> = Vec::new();
     for (target, status) in join_all(statuses).await {
         match status {
             Ok(status) if status.is_shared => {
                 shared.entry(target.storage).or_default().push(target.node);
             }
-            Ok(_) => alone.push(target),
+            Ok(_) => unshared.push(target),
             Err(error) => outcomes.push(Outcome {
                 target,
                 result: Err(error),
             }),
         }
     }
-    let single = alone.into_iter().map(async |target| {
+    let single = unshared.into_iter().map(async |target| {
         let result = send(client, distribution, &target, watch.clone()).await;
         vec![Outcome { target, result }]
     });

@@ -43,7 +43,7 @@ struct Answer {
 }
 
 /// Gets the credentials for `key` from the helper `name`.
-pub(super) async fn ask(name: &str, key: &str) -> Result<Option<Credentials>, HelperError> {
+pub(super) async fn query(name: &str, key: &str) -> Result<Option<Credentials>, HelperError> {
     let program = format!("docker-credential-{name}");
     let command = Command::new(&program);
     run(command, program, key).await
@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     /// Runs a shell script as a helper. `$1` is the subcommand.
-    async fn asked(script: &str) -> Result<Option<Credentials>, HelperError> {
+    async fn run_script(script: &str) -> Result<Option<Credentials>, HelperError> {
         let mut command = Command::new("sh");
         command.args(["-c", script, "sh"]);
         run(command, "docker-credential-test".to_owned(), "a.example").await
@@ -127,22 +127,25 @@ mod tests {
             user: "get a.example".to_owned(),
             password: Secret::new("s"),
         };
-        assert_eq!(asked(script).await.expect("a response"), Some(known));
+        assert_eq!(run_script(script).await.expect("a response"), Some(known));
         let script = r#"echo '{"Username":"<token>","Secret":"t"}'"#;
         let identity = Credentials::Identity(Secret::new("t"));
-        assert_eq!(asked(script).await.expect("a response"), Some(identity));
+        assert_eq!(
+            run_script(script).await.expect("a response"),
+            Some(identity)
+        );
     }
 
     #[tokio::test]
     async fn distinguishes_missing_credentials_from_failure() {
-        let nothing = asked("echo credentials not found in native keychain; exit 1").await;
+        let nothing = run_script("echo credentials not found in native keychain; exit 1").await;
         assert_eq!(nothing.expect("a response"), None);
-        let failed = asked("echo locked >&2; exit 3").await;
+        let failed = run_script("echo locked >&2; exit 3").await;
         let failed = failed.expect_err("a failure").to_string();
         assert!(failed.ends_with("locked"), "{failed}");
-        let odd = asked("echo hunter2").await.expect_err("no JSON");
+        let odd = run_script("echo hunter2").await.expect_err("no JSON");
         assert!(!format!("{odd:?} {odd}").contains("hunter2"));
-        let absent = ask("that-nobody-has", "a.example").await;
+        let absent = query("that-nobody-has", "a.example").await;
         assert!(matches!(absent, Err(HelperError::Start { .. })));
     }
 }

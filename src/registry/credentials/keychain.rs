@@ -73,7 +73,7 @@ impl Keychain {
                 match source {
                     Source::Stored(credentials) => return Ok(credentials),
                     Source::Helper { name, key } => {
-                        if let Some(credentials) = helper::ask(&name, &key).await? {
+                        if let Some(credentials) = helper::query(&name, &key).await? {
                             return Ok(credentials);
                         }
                     }

@@ -119,7 +119,7 @@ impl Store {
                 })
             }
             Parts::Archive(entries) => {
-                let mut seen = BTreeSet::new();
+                let mut visited = BTreeSet::new();
                 let mut name = plain(name);
                 loop {
                     match entries.get(&name).ok_or_else(missing)? {
@@ -132,7 +132,7 @@ impl Store {
                         }
                         Entry::Link(target) => {
                             let target = target.clone();
-                            if !seen.insert(std::mem::replace(&mut name, target)) {
+                            if !visited.insert(std::mem::replace(&mut name, target)) {
                                 return Err(missing());
                             }
                         }

@@ -177,10 +177,10 @@ async fn does_not_send_credentials_to_a_redirect_target() {
         .await
         .expect("it is where the registry says");
     assert_eq!(bytes, b"content");
-    let asked = server.requests();
-    assert!(!asked[0].contains("authorization"), "{}", asked[0]);
+    let received = server.requests();
+    assert!(!received[0].contains("authorization"), "{}", received[0]);
     let shown = "authorization: Basic b3BzOmh1bnRlcjI=";
-    assert!(asked[1].contains(shown), "{}", asked[1]);
+    assert!(received[1].contains(shown), "{}", received[1]);
     let stored = store.requests();
     assert!(!stored[0].contains("authorization"), "{}", stored[0]);
 }

@@ -74,11 +74,11 @@ impl Server {
         let address = listener.local_addr().expect("it is bound");
         let answers = Arc::new(Mutex::new(answers.into_iter().collect()));
         let requests = Arc::new(Mutex::new(Vec::new()));
-        let (prepared, asked) = (answers.clone(), requests.clone());
+        let (prepared, recorded) = (answers.clone(), requests.clone());
         let task = tokio::spawn(async move {
             let mut connections = tokio::task::JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
-                connections.spawn(answer(stream, prepared.clone(), asked.clone()));
+                connections.spawn(answer(stream, prepared.clone(), recorded.clone()));
             }
         });
         Self {
