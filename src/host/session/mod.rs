@@ -2,76 +2,39 @@
 //!
 //! The host key is always checked. The launcher decides what runs over the connection.
 
+mod algorithms;
+mod dial;
+mod peer;
+
 use std::{
     io,
-    net::SocketAddr,
     sync::{Arc, Mutex, PoisonError},
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::Duration,
 };
 
-use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
+use futures::future::BoxFuture;
 use russh::{
-    Channel, Preferred, cipher,
-    client::{self, ChannelOpenHandle, Handle, Msg},
-    kex,
-    keys::{Algorithm, EcdsaCurve, HashAlg, PublicKey, PublicKeyOrCertificate},
+    Preferred,
+    client::{self, Handle},
+    keys::{Algorithm, PublicKey},
 };
-use tokio::{net::TcpStream, time::timeout};
-use tracing::debug;
+use tokio::time::timeout;
+
+use algorithms::{ALGORITHMS, CIPHERS, key_exchanges, same_type, without};
+use dial::dial;
+pub(crate) use peer::Peer;
 
 use crate::{
     Error, FirstUse, HostKey, Identity, Target, Timing, auth,
     error::{HostKeyError, LOGGING_IN},
-    host_key,
-    known_hosts::{self, KnownKeys, Verdict},
+    known_hosts::{self, KnownKeys},
     profile::{self, Bastion},
     proxy_command::ProxyProcess,
     resolve::Resolver,
-    text,
 };
-
-/// GCM first: servers compute it in hardware, and archives and snapshots go through it.
-const CIPHERS: [cipher::Name; 6] = [
-    cipher::AES_256_GCM,
-    cipher::AES_128_GCM,
-    cipher::CHACHA20_POLY1305,
-    cipher::AES_256_CTR,
-    cipher::AES_192_CTR,
-    cipher::AES_128_CTR,
-];
-
-/// Also secure, and the only ones that some hardened servers offer.
-const NIST_CURVES: [kex::Name; 3] = [
-    kex::ECDH_SHA2_NISTP256,
-    kex::ECDH_SHA2_NISTP384,
-    kex::ECDH_SHA2_NISTP521,
-];
-
-/// The delay before the next address of a name is tried in parallel (RFC 8305, section 5).
-const NEXT_ADDRESS: Duration = Duration::from_millis(250);
 
 /// The SSH channel window, large enough for high-latency links.
 const WINDOW_BYTES: u32 = 16 << 20;
-
-/// Host key algorithms without those that depend on SHA-1, best first.
-const ALGORITHMS: [Algorithm; 6] = [
-    Algorithm::Ed25519,
-    Algorithm::Ecdsa {
-        curve: EcdsaCurve::NistP256,
-    },
-    Algorithm::Ecdsa {
-        curve: EcdsaCurve::NistP384,
-    },
-    Algorithm::Ecdsa {
-        curve: EcdsaCurve::NistP521,
-    },
-    Algorithm::Rsa {
-        hash: Some(HashAlg::Sha512),
-    },
-    Algorithm::Rsa {
-        hash: Some(HashAlg::Sha256),
-    },
-];
 
 /// A connection with a user logged in.
 pub(crate) struct Session {
@@ -95,9 +58,6 @@ struct Hop<'a> {
     proxy_command: Option<&'a str>,
     timing: &'a Timing,
 }
-
-/// The verdict on the host key of a handshake. An accepted key is returned unless a certificate vouched for it.
-type KeyCheck = Result<Option<PublicKey>, HostKeyError>;
 
 impl Session {
     /// Connects to the target, through its bastions.
@@ -325,7 +285,8 @@ impl Hop<'_> {
             vec![]
         };
         let interval = self.timing.keepalive_interval;
-        let silent = self.timing.keepalive_timeout.as_millis() / interval.as_millis().max(1);
+        let missed_keepalives =
+            self.timing.keepalive_timeout.as_millis() / interval.as_millis().max(1);
         client::Config {
             preferred: Preferred {
                 key: algorithms.to_vec().into(),
@@ -336,7 +297,7 @@ impl Hop<'_> {
             },
             window_size: WINDOW_BYTES,
             keepalive_interval: Some(interval),
-            keepalive_max: usize::try_from(silent).unwrap_or(1).max(1),
+            keepalive_max: usize::try_from(missed_keepalives).unwrap_or(1).max(1),
             nodelay: true,
             ..client::Config::default()
         }
@@ -378,33 +339,6 @@ impl Hop<'_> {
     }
 }
 
-/// The defaults of russh, with the NIST curves before finite-field Diffie-Hellman. Servers in FIPS mode offer both and
-/// no curve25519, and russh would compute in a group of 8192 bits on the async runtime.
-fn key_exchanges() -> Vec<kex::Name> {
-    let mut names = Preferred::DEFAULT.kex.to_vec();
-    let first_slow = names
-        .iter()
-        .position(|name| name.as_ref().starts_with("diffie-hellman"));
-    let slow = names.split_off(first_slow.unwrap_or(names.len()));
-    [names.as_slice(), &NIST_CURVES[..], slow.as_slice()].concat()
-}
-
-/// One key type can have several signature algorithms.
-fn same_type(one: &Algorithm, other: &Algorithm) -> bool {
-    one == other || matches!((one, other), (Algorithm::Rsa { .. }, Algorithm::Rsa { .. }))
-}
-
-fn without(algorithms: &[Algorithm], kind: &str) -> Vec<Algorithm> {
-    algorithms
-        .iter()
-        .filter(|algorithm| match algorithm {
-            Algorithm::Rsa { .. } => kind != "ssh-rsa",
-            other => other.as_str() != kind,
-        })
-        .cloned()
-        .collect()
-}
-
 fn forward_text(error: &russh::Error) -> String {
     match error {
         russh::Error::ChannelOpenFailure(reason) => match reason {
@@ -415,223 +349,5 @@ fn forward_text(error: &russh::Error) -> String {
             other => format!("{other:?}"),
         },
         other => other.to_string(),
-    }
-}
-
-/// Connects to the first address that responds. The attempts overlap, each starting after a short delay.
-async fn dial(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
-    let mut dialled = FuturesUnordered::new();
-    let mut next = addresses.iter();
-    let mut last = io::Error::new(io::ErrorKind::AddrNotAvailable, "the name has no address");
-    dialled.extend(next.next().map(TcpStream::connect));
-    while !dialled.is_empty() {
-        match timeout(NEXT_ADDRESS, dialled.next()).await {
-            Ok(Some(Ok(stream))) => return Ok(stream),
-            Ok(Some(Err(error))) => last = error,
-            Ok(None) | Err(_) => {}
-        }
-        dialled.extend(next.next().map(TcpStream::connect));
-    }
-    Err(last)
-}
-
-/// The server, as the key exchange sees it.
-pub(crate) struct Peer {
-    host: String,
-    /// As in known hosts.
-    name: String,
-    pinned: Option<HostKey>,
-    known: KnownKeys,
-    first_use: Option<FirstUse>,
-    verdict: Arc<Mutex<Option<KeyCheck>>>,
-}
-
-impl Peer {
-    /// Whether the host presents a certificate of an authority that `known_hosts` trusts.
-    fn is_certified(&self, presented: &PublicKeyOrCertificate) -> bool {
-        presented
-            .certificate()
-            .is_some_and(|certificate| self.known.trusts_signer(certificate))
-    }
-
-    /// Why the key cannot be trusted; none if it can.
-    fn verify(&self, presented: &PublicKeyOrCertificate) -> Option<HostKeyError> {
-        let key = presented.public_key();
-        let (kind, fingerprint) = (key.algorithm().to_string(), host_key::fingerprint(&key));
-        let host = self.name.clone();
-        if let Some(pinned) = &self.pinned {
-            return if pinned.matches(&key) {
-                None
-            } else {
-                let (pinned, key) = (pinned.to_string(), host_key::line(&key));
-                Some(HostKeyError::NotPinned {
-                    host,
-                    kind,
-                    fingerprint,
-                    pinned,
-                    key,
-                })
-            };
-        }
-        let verdict = match presented.certificate() {
-            None => self.known.check(&key),
-            Some(certificate) => {
-                let now = SystemTime::now()
-                    .duration_since(UNIX_EPOCH)
-                    .unwrap_or_default()
-                    .as_secs();
-                self.known.check_certificate(certificate, &self.host, now)
-            }
-        };
-        if let Some(first_use) = &self.first_use {
-            let is_pinned = first_use.key().is_some();
-            match &verdict {
-                // An authority may rotate the keys that it certifies.
-                Verdict::Known if self.is_certified(presented) => {}
-                Verdict::Revoked { .. } | Verdict::BadCertificate { .. } => {}
-                _ if is_pinned => {
-                    return first_use
-                        .verify(&host, &key)
-                        .err()
-                        .map(Arc::unwrap_or_clone);
-                }
-                Verdict::Unknown { others } if others.is_empty() => return None,
-                _ => {}
-            }
-        }
-        let line = format!("{host} {}", host_key::line(&key));
-        match verdict {
-            Verdict::Known => None,
-            Verdict::Unknown { others } => {
-                let sources = self.known.sources().to_vec();
-                Some(HostKeyError::Unknown {
-                    host,
-                    kind,
-                    fingerprint,
-                    line,
-                    sources,
-                    others,
-                })
-            }
-            Verdict::Changed { place, known } => Some(HostKeyError::Changed {
-                host,
-                kind,
-                fingerprint,
-                known,
-                place,
-                line,
-            }),
-            Verdict::Revoked { place } => Some(HostKeyError::Revoked {
-                host,
-                kind,
-                fingerprint,
-                place,
-            }),
-            Verdict::BadCertificate { why } => Some(HostKeyError::Certificate { host, why }),
-        }
-    }
-}
-
-impl client::Handler for Peer {
-    type Error = russh::Error;
-
-    async fn check_server_key(
-        &mut self,
-        presented: &PublicKeyOrCertificate,
-    ) -> Result<bool, russh::Error> {
-        let rejection = self.verify(presented);
-        let is_trusted = rejection.is_none();
-        let key = (!self.is_certified(presented)).then(|| presented.public_key());
-        *self.verdict.lock().unwrap_or_else(PoisonError::into_inner) =
-            Some(rejection.map_or(Ok(key), Err));
-        Ok(is_trusted)
-    }
-
-    async fn auth_banner(
-        &mut self,
-        banner: &str,
-        _: &mut client::Session,
-    ) -> Result<(), russh::Error> {
-        let banner = text::printable(banner, &[]);
-        debug!(host = self.host, banner, "received the SSH banner");
-        Ok(())
-    }
-
-    // The provider never requests channels that the server opens. Dropping the handle rejects one.
-
-    async fn server_channel_open_session(
-        &mut self,
-        _: Channel<Msg>,
-        _: ChannelOpenHandle,
-        _: &mut client::Session,
-    ) -> Result<(), russh::Error> {
-        Ok(())
-    }
-
-    async fn server_channel_open_agent_forward(
-        &mut self,
-        _: Channel<Msg>,
-        _: ChannelOpenHandle,
-        _: &mut client::Session,
-    ) -> Result<(), russh::Error> {
-        Ok(())
-    }
-
-    async fn server_channel_open_forwarded_streamlocal(
-        &mut self,
-        _: Channel<Msg>,
-        _: &str,
-        _: ChannelOpenHandle,
-        _: &mut client::Session,
-    ) -> Result<(), russh::Error> {
-        Ok(())
-    }
-
-    async fn server_channel_open_forwarded_tcpip(
-        &mut self,
-        _: Channel<Msg>,
-        _: &str,
-        _: u32,
-        _: &str,
-        _: u32,
-        _: ChannelOpenHandle,
-        _: &mut client::Session,
-    ) -> Result<(), russh::Error> {
-        Ok(())
-    }
-
-    async fn server_channel_open_direct_tcpip(
-        &mut self,
-        _: Channel<Msg>,
-        _: &str,
-        _: u32,
-        _: &str,
-        _: u32,
-        _: ChannelOpenHandle,
-        _: &mut client::Session,
-    ) -> Result<(), russh::Error> {
-        Ok(())
-    }
-
-    async fn server_channel_open_x11(
-        &mut self,
-        _: Channel<Msg>,
-        _: &str,
-        _: u32,
-        _: ChannelOpenHandle,
-        _: &mut client::Session,
-    ) -> Result<(), russh::Error> {
-        Ok(())
-    }
-
-    /// Like the default, but without logging every disconnect.
-    async fn disconnected(
-        &mut self,
-        reason: client::DisconnectReason<russh::Error>,
-    ) -> Result<(), russh::Error> {
-        match reason {
-            client::DisconnectReason::ReceivedDisconnect(_) => Ok(()),
-            client::DisconnectReason::Error(error) => Err(error),
-        }
     }
 }
