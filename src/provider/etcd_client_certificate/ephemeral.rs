@@ -13,11 +13,10 @@ use tf_plugin::{
 
 use super::{config::check_common_name, schema};
 use crate::{
-    common::{self, text},
-    config::{attributes::CLUSTER_REFERENCE, cluster_handle},
+    config::{attributes::CLUSTER_REFERENCE, cluster_handle, values::text},
     context::ready,
     etcd_cluster::handle_type,
-    lifecycle::diagnostics,
+    lifecycle::{computed, diagnostics},
     pki::{issuance, root_certificate},
     provider::Shared,
     remote::hosts::Hosts,
@@ -79,7 +78,7 @@ impl DataSource for EphemeralCertificate {
 
     async fn read(&self, mut config: Value) -> (Value, Diagnostics) {
         if !config.is_wholly_known() {
-            common::unknown(
+            computed::unknown(
                 &mut config,
                 &["certificate", "private_key", "root_certificate"],
             );

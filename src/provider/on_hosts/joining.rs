@@ -13,7 +13,7 @@ use tf_plugin::{Diagnostic, Diagnostics, Path};
 
 use super::{Kind, Target, observe::PROBE_TIMEOUT};
 use crate::{
-    common::now_ms,
+    clock::now_ms,
     lifecycle::diagnostics,
     remote::facts::{Facts, from_response},
 };

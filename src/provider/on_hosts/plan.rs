@@ -16,11 +16,14 @@ use tf_plugin::{
 
 use super::{Kind, Read, Target, observe::probe, titled};
 use crate::{
-    common::{self, text, texts},
-    config::{change_plan, nodes},
+    clock::now_ms,
+    config::{
+        change_plan, nodes,
+        values::{text, texts},
+    },
     context::{Setup, ready},
     lifecycle::{
-        creation,
+        computed, creation,
         diagnostics::{self, errors},
         import,
         outcome::stores_settings,
@@ -102,7 +105,7 @@ async fn plan_creation<K: Kind>(
 ) {
     for attribute in K::schema().block.attributes {
         if attribute.mode == Mode::Computed {
-            common::unknown(planned, &[attribute.name]);
+            computed::unknown(planned, &[attribute.name]);
         }
     }
     planned.set("drift", Value::List(Vec::new()));
@@ -128,9 +131,9 @@ async fn observe<K: Kind>(
     let Target { hosts, desired, .. } = target;
     let owner = desired.owner();
     let request = |key: &_| K::request(desired, key, Stage::PlanCreation);
-    let started_ms = common::now_ms();
+    let started_ms = now_ms();
     let mut facts = probe(hosts, &owner, request, diagnostics).await;
-    let period_ms = started_ms..=common::now_ms();
+    let period_ms = started_ms..=now_ms();
     creation::drop_finished(hosts, &mut facts, &desired.creation_fingerprint());
     creation::take_ports(hosts, &desired.claimed_ports(), diagnostics);
     match creation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
@@ -164,11 +167,11 @@ async fn plan_change<K: Kind>(
     // Also while inputs are unknown: Core plans again during the apply, and compares the results.
     planned.set("drift", Value::List(Vec::new()));
     let Some(desired) = &read.desired else {
-        common::unknown(planned, K::DERIVED);
-        common::unknown(planned, &["change_plan", "status"]);
+        computed::unknown(planned, K::DERIVED);
+        computed::unknown(planned, &["change_plan", "status"]);
         let what = titled::<K::Desired>(&text(prior, "name").unwrap_or_default());
         let unknown = K::unknown(planned);
-        common::warn_unannounced(&what, K::MAY, &unknown, diagnostics);
+        computed::warn_unannounced(&what, K::MAY, &unknown, diagnostics);
         return Consent::default();
     };
     let configured = match &before {
@@ -215,7 +218,7 @@ async fn plan_change<K: Kind>(
     outlook.steps.splice(place..place, departures);
     if let Some((attribute, summary, detail)) = outlook.refusal {
         // The apply will fail with this refusal.
-        common::unknown(planned, &["status"]);
+        computed::unknown(planned, &["status"]);
         let warning = Diagnostic::warning(summary, detail).at(Path::attribute(attribute));
         diagnostics.push(warning);
         return Consent::default();
@@ -232,7 +235,7 @@ async fn plan_change<K: Kind>(
         view.has_new_machine() || view.before.is_some_and(|before| before.is_other(desired));
     // An apply that reaches a host by a new route reports the status that it finds there.
     if has_steps || view.connection_changed || is_changed {
-        common::unknown(planned, &["status"]);
+        computed::unknown(planned, &["status"]);
     }
     if has_drift || planned != prior {
         for reason in outlook.blocked {

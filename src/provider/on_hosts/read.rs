@@ -15,7 +15,7 @@ use tf_plugin::{
 
 use super::{Kind, Target, observe::warn_unseen, titled};
 use crate::{
-    common::now_ms,
+    clock::now_ms,
     config::timeouts,
     context::{Setup, ready},
     lifecycle::{

@@ -16,12 +16,12 @@ use planner::{
 
 use super::{ClusterWork, OBSERVE_TIMEOUT, Waiting, held};
 use crate::{
-    common::{self, control, control_within, ensured},
     etcd_cluster::observe,
     lifecycle::{
         diagnostics::{HostError, sentence},
         executor::{Ensure, Retry},
     },
+    remote::requests::{self, control, control_within, ensured},
 };
 
 /// How long members may take to become voters with a quorum. Elections take seconds, and replaying a large database
@@ -224,7 +224,7 @@ impl ClusterWork<'_> {
             "" => String::new(),
             reason => format!(". etcd logged:{}", host::indented(reason)),
         };
-        let mut hint = common::journal(&unit, &self.hosts.target(key).host);
+        let mut hint = requests::journal(&unit, &self.hosts.target(key).host);
         if !self.desired.change.former.is_empty() && held(&self.last).members().is_none() {
             hint.push_str(" An apply does not repair a member that is being removed. If the quorum needs it, revert nodes \
              and apply first.");
@@ -428,7 +428,7 @@ impl ClusterWork<'_> {
         let writes = notes.into_iter().map(|(key, manifest)| async move {
             let mut request = self.request(Vec::new());
             request.manifest = Some(manifest.to_json());
-            common::ensure(self.hosts, key, request).await?;
+            requests::ensure(self.hosts, key, request).await?;
             held(&self.notes).wrote(key, &manifest);
             Ok(())
         });
