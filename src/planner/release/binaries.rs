@@ -41,7 +41,7 @@ pub(crate) fn other_archive(
 ) -> Option<String> {
     let directory = program.directory(version);
     let found = &host.files.get(&directory)?.recorded_sha256;
-    let desired = archives.wanted(&Release {
+    let desired = archives.expected(&Release {
         program,
         version: version.clone(),
         architecture: Architecture::from_machine(&host.architecture)?,

@@ -12,7 +12,7 @@ const DIGITS: usize = 64;
 
 /// The expected checksum of an archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wanted {
+pub struct ExpectedChecksum {
     /// Lower-case hex.
     pub sha256: String,
     /// Its source, for messages.
@@ -55,12 +55,12 @@ impl Archives {
     }
 
     /// The expected checksum of a release's archive, if it is known.
-    pub fn wanted(&self, release: &Release) -> Option<Wanted> {
+    pub fn expected(&self, release: &Release) -> Option<ExpectedChecksum> {
         self.known(release).or_else(|| {
             let architecture = release.architecture.to_string();
             let sha256 = self.cluster.get(&architecture);
             let sha256 = sha256.filter(|_| release.program == Program::Etcd)?;
-            Some(Wanted {
+            Some(ExpectedChecksum {
                 sha256: sha256.to_ascii_lowercase(),
                 origin: "release_sha256",
             })
@@ -68,10 +68,10 @@ impl Archives {
     }
 
     /// The expected checksum, ignoring the cluster's own checksums.
-    pub fn known(&self, release: &Release) -> Option<Wanted> {
+    pub fn known(&self, release: &Release) -> Option<ExpectedChecksum> {
         let file = release.file_name();
         let from = |checksums: &str, origin| {
-            listed(checksums, &file).map(|sha256| Wanted { sha256, origin })
+            listed(checksums, &file).map(|sha256| ExpectedChecksum { sha256, origin })
         };
         from(self.own.as_ref()?, "download.sha256sums")
             .or_else(|| from(PUBLISHED, "the provider's checksum table"))
@@ -137,12 +137,16 @@ mod tests {
             &version::default_version(),
             Architecture::Amd64,
         );
-        let desired = archives.wanted(&etcd).expect("a hash");
+        let desired = archives.expected(&etcd).expect("a hash");
         assert_eq!(desired.sha256, NEWEST);
         for line in version::LINES {
             let newest = Version::new(3, line.minor, line.newest);
             let newest = release(Program::Etcd, &newest, Architecture::Amd64);
-            assert!(archives.wanted(&newest).is_some(), "{}", newest.file_name());
+            assert!(
+                archives.expected(&newest).is_some(),
+                "{}",
+                newest.file_name()
+            );
         }
         for architecture in [Architecture::Amd64, Architecture::Arm64] {
             for (program, version) in [
@@ -151,7 +155,7 @@ mod tests {
             ] {
                 let release = release(program, &version, architecture);
                 assert!(
-                    archives.wanted(&release).is_some(),
+                    archives.expected(&release).is_some(),
                     "{}",
                     release.file_name()
                 );
@@ -187,7 +191,7 @@ mod tests {
         let cluster = BTreeMap::from([("amd64".to_owned(), other.clone())]);
         let file = format!("# mine\n\n{own} *archives/{}\n", etcd.file_name());
         let checksum = |archives: Archives| {
-            let desired = archives.of_cluster(cluster.clone()).wanted(&etcd);
+            let desired = archives.of_cluster(cluster.clone()).expected(&etcd);
             desired.map(|desired| (desired.sha256, desired.origin))
         };
         let trusting = |file: &str| Archives::trusting(file).expect("checksums");

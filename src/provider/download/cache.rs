@@ -9,7 +9,7 @@ use std::{
 use reqwest::Method;
 use sha2::{Digest, Sha256};
 
-use super::{Archive, Error, Wanted, retries::Retries, source};
+use super::{Archive, Error, ExpectedChecksum, retries::Retries, source};
 
 /// Several times the size of the largest release.
 const ARCHIVE_MIB: usize = 256;
@@ -82,7 +82,7 @@ impl LockedArchive {
         &self,
         client: &reqwest::Client,
         url: &str,
-        desired: &Wanted,
+        desired: &ExpectedChecksum,
     ) -> Result<Archive, Error> {
         let mut retries = Retries::new();
         loop {
@@ -97,7 +97,7 @@ impl LockedArchive {
         &self,
         client: &reqwest::Client,
         url: &str,
-        desired: &Wanted,
+        desired: &ExpectedChecksum,
     ) -> Result<Archive, Error> {
         let failed = |source| Error::File {
             path: self.path.clone(),

@@ -15,7 +15,7 @@ use std::{
 };
 
 use host::proto::SharedArchive;
-use planner::release::checksums::{self, Wanted};
+use planner::release::checksums::{self, ExpectedChecksum};
 use tokio::sync::{Mutex, OnceCell};
 
 use store::web as http;
@@ -158,7 +158,7 @@ pub(crate) struct Downloads {
 #[derive(Debug, Default)]
 pub(crate) struct Transfer {
     /// Its checksum according to the source, if no other is known.
-    published: OnceCell<Wanted>,
+    published: OnceCell<ExpectedChecksum>,
     archive: OnceCell<Archive>,
     /// The host that most recently offered it to others. Locked while it is uploaded, so that other hosts wait for the offer.
     pub(crate) offer: Mutex<Option<SharedArchive>>,
@@ -195,13 +195,13 @@ impl Downloads {
         Arc::clone(transfers.entry(release.file_name()).or_default())
     }
 
-    /// The checksum that the archive must have: `wanted`, or else the one in the source's checksum file. That file is
+    /// The checksum that the archive must have: `expected`, or else the one in the source's checksum file. That file is
     /// read once, so that all hosts get the same archive.
     pub(crate) async fn checksum(
         &self,
         release: &Release,
-        desired: Option<&Wanted>,
-    ) -> Result<Wanted, Error> {
+        desired: Option<&ExpectedChecksum>,
+    ) -> Result<ExpectedChecksum, Error> {
         if let Some(desired) = desired {
             return Ok(desired.clone());
         }
@@ -229,7 +229,7 @@ impl Downloads {
     pub(crate) async fn archive(
         &self,
         release: &Release,
-        desired: Option<&Wanted>,
+        desired: Option<&ExpectedChecksum>,
     ) -> Result<Archive, Error> {
         let transfer = self.transfer(release).await;
         let archive = transfer
@@ -259,7 +259,7 @@ impl Downloads {
     pub(crate) async fn offers(
         &self,
         release: &Release,
-        desired: Option<&Wanted>,
+        desired: Option<&ExpectedChecksum>,
     ) -> Result<(), Error> {
         if desired.is_none() {
             self.source.check_way(release)?;
@@ -281,7 +281,11 @@ impl Downloads {
         }
     }
 
-    async fn obtain(&self, release: &Release, desired: Option<&Wanted>) -> Result<Archive, Error> {
+    async fn obtain(
+        &self,
+        release: &Release,
+        desired: Option<&ExpectedChecksum>,
+    ) -> Result<Archive, Error> {
         let desired = self.checksum(release, desired).await?;
         if let Source::Directory(directory) = &self.source {
             return check(directory.join(release.mirror_path()), &desired).await;
@@ -305,9 +309,9 @@ impl Downloads {
 }
 
 /// The line of a `sha256sum` file that names the archive.
-fn checksum(text: &str, release: &Release, place: &str) -> Result<Wanted, Error> {
+fn checksum(text: &str, release: &Release, place: &str) -> Result<ExpectedChecksum, Error> {
     let file = release.file_name();
-    let desired = checksums::listed(text, &file).map(|sha256| Wanted {
+    let desired = checksums::listed(text, &file).map(|sha256| ExpectedChecksum {
         sha256,
         origin: "the release's checksum file",
     });
@@ -332,7 +336,7 @@ async fn read(path: &Path) -> Result<String, Error> {
         })
 }
 
-async fn check(path: PathBuf, desired: &Wanted) -> Result<Archive, Error> {
+async fn check(path: PathBuf, desired: &ExpectedChecksum) -> Result<Archive, Error> {
     let (path, found) = tokio::task::spawn_blocking(move || {
         let found = cache::sha256(&path);
         (path, found)

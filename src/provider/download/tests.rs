@@ -130,8 +130,8 @@ fn release_of(status: u16, short: usize) -> Vec<(String, u16, Vec<u8>, usize)> {
     ]
 }
 
-fn wanted() -> Wanted {
-    Wanted {
+fn expected() -> ExpectedChecksum {
+    ExpectedChecksum {
         sha256: sha256(),
         origin: "the table",
     }
@@ -155,10 +155,10 @@ async fn fetches_once_and_caches_for_all_processes() {
     let (url, asked) = server(release_of(200, 0));
     for _ in 0..2 {
         let process = by_http(&url, cache.path());
-        let (release, wanted) = (release(), wanted());
+        let (release, expected) = (release(), expected());
         let both = futures::join!(
-            process.archive(&release, Some(&wanted)),
-            process.archive(&release, Some(&wanted))
+            process.archive(&release, Some(&expected)),
+            process.archive(&release, Some(&expected))
         );
         for archive in [both.0, both.1] {
             let archive = archive.expect("an archive");
@@ -171,7 +171,7 @@ async fn fetches_once_and_caches_for_all_processes() {
     let path = cache.path().join(sha256()).join(ARCHIVE);
     std::fs::write(&path, b"damaged").expect("a file");
     let damaged = by_http(&url, cache.path());
-    let archive = damaged.archive(&release(), Some(&wanted())).await;
+    let archive = damaged.archive(&release(), Some(&expected())).await;
     assert_eq!(archive.expect("an archive").sha256, sha256());
     assert_eq!(asked_for_archives(&asked), 2);
 }
@@ -187,7 +187,7 @@ async fn reports_mirror_failures_and_leaves_no_files() {
         let cache = tempfile::tempdir().expect("a temporary directory");
         let (url, asked) = server(release_of(status, short));
         let error = by_http(&url, cache.path())
-            .archive(&release(), Some(&wanted()))
+            .archive(&release(), Some(&expected()))
             .await
             .expect_err("a fault");
         let text = error.to_string();
@@ -211,7 +211,7 @@ async fn a_plan_checks_availability_without_fetching() {
     let cache = tempfile::tempdir().expect("a temporary directory");
     let (url, asked) = server(release_of(200, 0));
     let downloads = by_http(&url, cache.path());
-    let offered = downloads.offers(&release(), Some(&wanted())).await;
+    let offered = downloads.offers(&release(), Some(&expected())).await;
     offered.expect("it is there");
     let asked = held(&asked).clone();
     assert_eq!(asked, [format!("HEAD /etcd/v3.5.35/{ARCHIVE}")]);
@@ -224,8 +224,8 @@ async fn waits_for_a_download_by_another_process() {
     let slot = cache::LockedArchive::lock(cache.path(), &sha256(), ARCHIVE).await;
     let slot = slot.expect("a lock");
     let downloads = by_http(&url, cache.path());
-    let (release, wanted) = (release(), wanted());
-    let mut fetch = Box::pin(downloads.archive(&release, Some(&wanted)));
+    let (release, expected) = (release(), expected());
+    let mut fetch = Box::pin(downloads.archive(&release, Some(&expected)));
     assert!(futures::poll!(&mut fetch).is_pending());
     std::fs::write(slot.path(), b"archive").expect("a file");
     drop(slot);
@@ -238,7 +238,7 @@ async fn waits_for_a_download_by_another_process() {
 async fn a_known_checksum_overrides_the_mirrors_checksum_file() {
     let (url, asked) = server(release_of(200, 0));
     let cache = tempfile::tempdir().expect("a temporary directory");
-    let known = Wanted {
+    let known = ExpectedChecksum {
         sha256: SHA256.to_owned(),
         origin: "the table",
     };
@@ -270,7 +270,7 @@ async fn aborts_a_download_that_exceeds_the_size_limit() {
     let (url, _) = server(vec![(ARCHIVE.to_owned(), 200, endless, 0)]);
     let cache = tempfile::tempdir().expect("a temporary directory");
     let downloads = by_http(&url, cache.path());
-    let error = downloads.archive(&release(), Some(&wanted())).await;
+    let error = downloads.archive(&release(), Some(&expected())).await;
     let text = error.expect_err("too large").to_string();
     assert!(text.contains("more than 256 MiB"), "{text}");
 }

@@ -188,7 +188,7 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
     }
     for release in releases {
         let version = &release.version;
-        let configured = desired.archives.wanted(&release);
+        let configured = desired.archives.expected(&release);
         let Err(error) = context
             .downloads
             .offers(&release, configured.as_ref())

@@ -24,7 +24,7 @@ pub(super) async fn check(target: &Target<Desired>, hosts: &Facts, diagnostics: 
                 version,
                 architecture,
             };
-            let checksum = target.desired.archives.wanted(&release);
+            let checksum = target.desired.archives.expected(&release);
             if let Err(error @ (Error::NoSuchRelease { .. } | Error::Unverified { .. })) =
                 downloads.offers(&release, checksum.as_ref()).await
             {

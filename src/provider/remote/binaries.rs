@@ -6,7 +6,7 @@ use host::proto::{InstallHeader, InstallProgram, InstallResponse, Link};
 use planner::{
     name::NodeKey,
     release::{
-        checksums::{Archives, Wanted},
+        checksums::{Archives, ExpectedChecksum},
         version,
     },
 };
@@ -90,7 +90,7 @@ struct Route<'a> {
     key: &'a NodeKey,
     address: Option<IpAddr>,
     release: Release,
-    checksum: Wanted,
+    checksum: ExpectedChecksum,
     header: InstallHeader,
 }
 
@@ -112,7 +112,7 @@ impl<'a> Route<'a> {
             architecture,
         };
         let downloads = &hosts.context().downloads;
-        let desired = installation.archives.wanted(&release);
+        let desired = installation.archives.expected(&release);
         let checksum = downloads.checksum(&release, desired.as_ref()).await?;
         if downloads.direct_url(&release).is_none() {
             downloads.archive(&release, Some(&checksum)).await?;
