@@ -48,7 +48,7 @@ pub(super) fn remove(
 ) -> Result<Outcome, Failed> {
     if let Some(shared) = ledger.shared.get_mut(path) {
         let was_user = shared.owners.remove(owner);
-        if !shared.owners.is_empty() || !shared.made {
+        if !shared.owners.is_empty() || !shared.is_created {
             return Ok(if was_user {
                 Outcome::Updated
             } else {

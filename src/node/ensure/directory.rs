@@ -88,7 +88,7 @@ pub(super) fn create(root: &Root, ledger: &Ledger, desired: &Directory) -> Resul
     let is_preexisting = ledger
         .shared
         .get(&desired.path)
-        .is_some_and(|shared| !shared.made);
+        .is_some_and(|shared| !shared.is_created);
     if Ids::of(&found) == ids && found.mode() & 0o7777 == desired.mode {
         return Ok(if content_was_chowned {
             Outcome::Updated

@@ -106,7 +106,7 @@ pub(super) fn track(
             // Treat an adopted file as created by the helper, so that it is removed with its last
             // owner. Otherwise it would block the next CA with the same name.
             if let Some(shared) = ledger.shared.get_mut(desired.path) {
-                shared.made |= !is_known;
+                shared.is_created |= !is_known;
             }
         }
     }

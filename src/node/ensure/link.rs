@@ -45,7 +45,7 @@ pub(crate) fn track(
     if desired.shared {
         ledger.share(root, owner, &desired.path, SharedKind::Link, None);
         if let Some(link) = ledger.shared.get_mut(&desired.path).filter(|_| is_new) {
-            link.made = true;
+            link.is_created = true;
         }
     } else {
         ledger.track(root, owner, &desired.path, ItemKind::Link, None);
@@ -54,7 +54,7 @@ pub(crate) fn track(
             .and_then(|items| items.get_mut(&desired.path))
             .filter(|_| is_new)
         {
-            link.made = true;
+            link.is_created = true;
         }
     }
     Ok(true)

@@ -250,7 +250,7 @@ fn adopts_an_identical_shared_file_after_the_ledger_is_lost() {
     let ledger = Ledger::load(host.root()).expect("a ledger");
     assert_eq!(ledger.ownership(ROOT, A), Ownership::Shared);
     assert!(
-        ledger.made(ROOT),
+        ledger.is_created(ROOT),
         "it must be removed with its last owner, or it would block the next CA with this name"
     );
 }
@@ -276,7 +276,7 @@ fn adopts_a_link_with_the_desired_target() {
     point_to(UNIT);
     assert_eq!(entered().expect("ours"), [Outcome::NotNeeded]);
     let ledger = Ledger::load(host.root()).expect("a ledger");
-    assert!(ledger.made(WANTS), "it is removed with its owner");
+    assert!(ledger.is_created(WANTS), "it is removed with its owner");
 }
 
 #[test]

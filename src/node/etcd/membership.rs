@@ -185,7 +185,7 @@ pub(crate) fn set_data_aside(root: &Root, request: &SetDataAsideRequest) -> Resu
             format!("{unit} must be stopped, but is {}", fact.active_state),
         ));
     }
-    Ok(remove::set_aside(root, path, item.made, *now_ms)?.unwrap_or_default())
+    Ok(remove::set_aside(root, path, item.is_created, *now_ms)?.unwrap_or_default())
 }
 
 #[cfg(test)]

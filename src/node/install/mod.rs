@@ -155,7 +155,7 @@ fn present(root: &Root, header: &InstallHeader) -> Result<Option<Vec<InstalledPr
     let Some(known) = ledger.shared.get(&header.directory) else {
         return Ok(None);
     };
-    if known.kind != SharedKind::Programs {
+    if known.kind != SharedKind::Binaries {
         return Err(Failed::unmanaged(&header.directory));
     }
     if known.sha256 != header.archive_sha256 {
@@ -235,7 +235,7 @@ fn track(
         root,
         owner,
         &header.directory,
-        SharedKind::Programs,
+        SharedKind::Binaries,
         Some(sum),
     );
     for program in programs {

@@ -47,7 +47,7 @@ pub(super) fn repair(root: &Root, header: &InstallHeader) -> Result<bool, Failed
         } else {
             (path, found)
         };
-        if !ledger.made(directory) {
+        if !ledger.is_created(directory) {
             changed |= ensure::secure_preexisting(&path, &found)? != Outcome::NotNeeded;
         } else if needs_repair(&found, ids) {
             atomic::protect_directory(&path, ids, MODE)?;

@@ -27,7 +27,7 @@ pub(super) fn fact(
         path: query.path.clone(),
         owner: owner.to_owned(),
         recorded_sha256: recorded.to_owned(),
-        made: ledger.made(&query.path),
+        made: ledger.is_created(&query.path),
         ..FileFact::default()
     };
     let Ok(found) = fs::symlink_metadata(&path) else {

@@ -21,7 +21,7 @@ use crate::{
 pub(crate) fn set_aside(
     root: &Root,
     path: &str,
-    made: bool,
+    is_created: bool,
     now_ms: i64,
 ) -> Result<Option<String>, Failed> {
     let place = root.at(path);
@@ -32,7 +32,7 @@ pub(crate) fn set_aside(
     let failed = |error: &io::Error| Failed::io("moving aside", &place, error);
     let (parent, name) = split(path);
     let base_name = format!("{name}-{}", clock::stamp(now_ms));
-    if made {
+    if is_created {
         let above = Tree::open(&root.at(parent))?;
         let kept = above.private(KEPT)?;
         let new_name = kept.unused(&base_name);
@@ -72,17 +72,17 @@ pub(crate) fn set_aside(
 }
 
 /// Deletes a directory recursively. A pre-existing directory is only emptied.
-pub(super) fn remove(root: &Root, path: &str, made: bool) -> Result<(), Failed> {
+pub(super) fn remove(root: &Root, path: &str, is_created: bool) -> Result<(), Failed> {
     let Some(directory) = Tree::find(&root.at(path))? else {
         return Ok(());
     };
     for name in directory.names()? {
-        if made || name != LOST_AND_FOUND {
+        if is_created || name != LOST_AND_FOUND {
             directory.remove(&name)?;
         }
     }
     directory.sync()?;
-    if made {
+    if is_created {
         remove_if_empty(root, path)?;
     }
     Ok(())

@@ -209,15 +209,15 @@ fn remove_items(
         let place = root.at(path);
         match item.kind {
             ItemKind::Data if !request.delete_data => {
-                match set_aside(root, path, item.made, request.now_ms)? {
+                match set_aside(root, path, item.is_created, request.now_ms)? {
                     Some(place) => kept.push(place),
-                    None if item.made => data::remove_if_empty(root, path)?,
+                    None if item.is_created => data::remove_if_empty(root, path)?,
                     None => {}
                 }
                 disown(&place)?;
             }
             ItemKind::Data | ItemKind::Directory => {
-                data::remove(root, path, item.made)?;
+                data::remove(root, path, item.is_created)?;
                 disown(&place)?;
             }
             ItemKind::File | ItemKind::Unit | ItemKind::Key | ItemKind::Link => {}
@@ -239,7 +239,11 @@ fn release_shared(root: &Root, ledger: &mut Ledger, owner: &str) -> Result<(), F
     unused.sort();
     let mut units_changed = false;
     for (_, _, key) in unused {
-        let Some(shared) = ledger.shared.remove(&key).filter(|shared| shared.made) else {
+        let Some(shared) = ledger
+            .shared
+            .remove(&key)
+            .filter(|shared| shared.is_created)
+        else {
             continue;
         };
         let place = root.at(&key);
@@ -252,7 +256,7 @@ fn release_shared(root: &Root, ledger: &mut Ledger, owner: &str) -> Result<(), F
                 units_changed = true;
             }
             SharedKind::Link | SharedKind::File => remove_file(&place)?,
-            SharedKind::Programs | SharedKind::Directory => remove_shared_directory(&place)?,
+            SharedKind::Binaries | SharedKind::Directory => remove_shared_directory(&place)?,
             SharedKind::User => account::remove(root, ledger, &key)?,
         }
     }
@@ -283,7 +287,7 @@ fn repair_links(root: &Root, ledger: &Ledger) -> Result<(), Failed> {
             continue;
         };
         let others =
-            of_kind(SharedKind::Programs).filter(|other| Path::new(other).parent() == Some(home));
+            of_kind(SharedKind::Binaries).filter(|other| Path::new(other).parent() == Some(home));
         let newest = others
             .map(|other| Path::new(other).join(name))
             .filter(|program| root.at(&program.to_string_lossy()).exists())

@@ -184,7 +184,7 @@ fn a_shared_link_moves_to_the_newest_remaining_version() {
     for (owner, version) in [(A, "3.5.9"), (A, "3.5.35"), (B, "3.6.16")] {
         let home = format!("/opt/etcd/{version}");
         host.write(&format!("{home}/etcdctl"), version);
-        ledger.share(host.root(), owner, &home, SharedKind::Programs, None);
+        ledger.share(host.root(), owner, &home, SharedKind::Binaries, None);
         ledger.share(
             host.root(),
             owner,

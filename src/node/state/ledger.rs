@@ -61,7 +61,8 @@ pub(crate) struct Owner {
 pub(crate) struct Item {
     pub(crate) kind: ItemKind,
     /// Whether the helper created it, as opposed to adopting it.
-    pub(crate) made: bool,
+    #[serde(rename = "made")]
+    pub(crate) is_created: bool,
     /// The hash at the last write. Empty for items without content, and for files that renewal
     /// rewrites.
     pub(crate) sha256: String,
@@ -88,7 +89,8 @@ pub(crate) enum ItemKind {
 pub(crate) struct Shared {
     pub(crate) kind: SharedKind,
     /// Whether the helper created it. If not, it is kept when its last owner is removed.
-    pub(crate) made: bool,
+    #[serde(rename = "made")]
+    pub(crate) is_created: bool,
     pub(crate) owners: BTreeSet<String>,
     pub(crate) sha256: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -105,7 +107,8 @@ pub(crate) enum SharedKind {
     Link,
     File,
     /// A directory with the binaries of a release.
-    Programs,
+    #[serde(rename = "programs")]
+    Binaries,
     Directory,
     User,
 }
@@ -249,15 +252,15 @@ impl Ledger {
     }
 
     /// Whether the helper created a path, as opposed to adopting it.
-    pub(crate) fn made(&self, path: &str) -> bool {
+    pub(crate) fn is_created(&self, path: &str) -> bool {
         let item = || {
             let mut owners = self.owners.values();
             owners.find_map(|owner| owner.items.get(path))
         };
         self.shared
             .get(path)
-            .map(|shared| shared.made)
-            .or_else(|| item().map(|item| item.made))
+            .map(|shared| shared.is_created)
+            .or_else(|| item().map(|item| item.is_created))
             .unwrap_or_default()
     }
 
@@ -271,13 +274,13 @@ impl Ledger {
         pending: Option<String>,
     ) {
         self.track_parents(root, owner, path);
-        let made = !exists(&root.at(path));
+        let is_created = !exists(&root.at(path));
         let Some(entry) = self.owners.get_mut(owner) else {
             return;
         };
         let item = entry.items.entry(path.to_owned()).or_insert_with(|| Item {
             kind,
-            made,
+            is_created,
             sha256: String::new(),
             pending: None,
         });
@@ -294,9 +297,9 @@ impl Ledger {
         kind: SharedKind,
         pending: Option<String>,
     ) {
-        let made = !exists(&root.at(path));
+        let is_created = !exists(&root.at(path));
         self.track_parents(root, owner, path);
-        self.share_key(owner, path, kind, made, pending);
+        self.share_key(owner, path, kind, is_created, pending);
     }
 
     /// Like [`Self::share`], for users and groups.
@@ -305,18 +308,24 @@ impl Ledger {
         owner: &str,
         key: &str,
         kind: SharedKind,
-        made: bool,
+        is_created: bool,
         pending: Option<String>,
     ) {
-        let shared = self.add_owner(owner, key, kind, made);
+        let shared = self.add_owner(owner, key, kind, is_created);
         shared.pending = pending.filter(|pending| *pending != shared.sha256);
     }
 
     /// Adds an owner to a shared item without changing its pending hash.
-    fn add_owner(&mut self, owner: &str, key: &str, kind: SharedKind, made: bool) -> &mut Shared {
+    fn add_owner(
+        &mut self,
+        owner: &str,
+        key: &str,
+        kind: SharedKind,
+        is_created: bool,
+    ) -> &mut Shared {
         let shared = self.shared.entry(key.to_owned()).or_insert_with(|| Shared {
             kind,
-            made,
+            is_created,
             owners: BTreeSet::new(),
             sha256: String::new(),
             pending: None,

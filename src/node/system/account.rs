@@ -100,11 +100,11 @@ pub(crate) fn track(
     let name = group_of(desired);
     let key = format!("group:{name}");
     let namesake = ledger.shared.get(&format!("user:{name}")).cloned();
-    let was_made = namesake.as_ref().is_some_and(|user| user.made);
-    let is_made = was_made || group(root, name).is_none();
+    let was_created = namesake.as_ref().is_some_and(|user| user.is_created);
+    let is_created_here = was_created || group(root, name).is_none();
     let others = namesake.into_iter().flat_map(|user| user.owners);
     for owner in others.chain([owner.to_owned()]) {
-        ledger.share_key(&owner, &key, SharedKind::User, is_made, None);
+        ledger.share_key(&owner, &key, SharedKind::User, is_created_here, None);
     }
     Ok(())
 }
@@ -299,7 +299,7 @@ mod tests {
         let needed = |key: &str| {
             let shared = &ledger.shared[key];
             let owners = shared.owners.iter().map(|owner| owner.rsplit('/').next());
-            (shared.made, owners.flatten().collect::<String>())
+            (shared.is_created, owners.flatten().collect::<String>())
         };
         assert_eq!(needed("group:etcd"), (true, "ab".to_owned()));
         assert_eq!(needed("user:etcd"), (true, "a".to_owned()));

@@ -294,7 +294,7 @@ fn move_data(root: &Root, request: &TakeOverRequest, operator: &str) -> Result<(
     let items = ledger.owner_mut(owner, id)?.items.get_mut(to);
     if let Some(item) = items {
         // From now on, it is removed with its owner.
-        item.made = true;
+        item.is_created = true;
     }
     ledger.save(root)?;
     if from == to {
@@ -352,7 +352,7 @@ mod tests {
                 assert_eq!(host.read(&format!("{DATA}/member/wal/0.wal")), "log");
             }
             let ledger = Ledger::load(host.root()).expect("a ledger");
-            assert!(ledger.is_data(DATA) && ledger.made(DATA));
+            assert!(ledger.is_data(DATA) && ledger.is_created(DATA));
         }
     }
 
