@@ -2,12 +2,12 @@
 
 use tests::{
     Outcome,
-    client::{Failure, Life, Plugin, configuration, errors},
+    client::{Failure, Lifecycle, Plugin, configuration, errors},
 };
 use tf_plugin::Value;
 
 use crate::{
-    plan::pretend_made,
+    plan::as_if_applied,
     provider::{cluster, running},
 };
 
@@ -18,41 +18,41 @@ fn recipients() -> (&'static str, Value) {
     ("recipients", Value::strings([RECIPIENT.to_owned()]))
 }
 
-fn block<const N: usize>(life: &Life, name: &str, members: [(&str, Value); N]) -> Value {
-    let mut blocks = life.block.block_types.iter();
+fn block<const N: usize>(lifecycle: &Lifecycle, name: &str, members: [(&str, Value); N]) -> Value {
+    let mut blocks = lifecycle.block.block_types.iter();
     let nested = blocks.find(|nested| nested.type_name == name);
     let schema = nested.and_then(|nested| nested.block.as_ref());
     configuration(schema.expect("the schema has this block"), members)
 }
 
 /// A schedule for a cluster that the same apply creates.
-async fn schedule(plugin: &Plugin) -> Result<(Life, Value), Failure> {
-    let life = Life::new(plugin, "etcd_backup_schedule").await?;
-    let config = life.config([
+async fn schedule(plugin: &Plugin) -> Result<(Lifecycle, Value), Failure> {
+    let lifecycle = Lifecycle::new(plugin, "etcd_backup_schedule").await?;
+    let config = lifecycle.config([
         ("name", Value::string("k8s")),
         ("cluster", Value::unknown()),
         ("directory", Value::string("/srv/backups")),
         recipients(),
     ]);
-    Ok((life, config))
+    Ok((lifecycle, config))
 }
 
-async fn plan_errors(life: &mut Life, config: &Value) -> Result<String, Failure> {
-    Ok(errors(&life.ask_plan(config).await?.diagnostics).join("\n"))
+async fn plan_errors(lifecycle: &mut Lifecycle, config: &Value) -> Result<String, Failure> {
+    Ok(errors(&lifecycle.request_plan(config).await?.diagnostics).join("\n"))
 }
 
 #[tokio::test]
 async fn cron_syntax_is_refused_before_the_cluster_exists() -> Outcome {
     let plugin = running().await?;
-    let (mut life, mut config) = schedule(&plugin).await?;
-    assert_eq!(plan_errors(&mut life, &config).await?, "");
+    let (mut lifecycle, mut config) = schedule(&plugin).await?;
+    assert_eq!(plan_errors(&mut lifecycle, &config).await?, "");
     config.set("schedule", Value::string("0 3 * * *"));
     let rehearsal = [
         ("node", Value::string("1")),
         ("schedule", Value::string("30 4 * * 0")),
     ];
-    config.set("rehearsal", block(&life, "rehearsal", rehearsal));
-    let refused = plan_errors(&mut life, &config).await?;
+    config.set("rehearsal", block(&lifecycle, "rehearsal", rehearsal));
+    let refused = plan_errors(&mut lifecycle, &config).await?;
     for expected in [
         ".schedule: Invalid schedule",
         "\"*-*-* 03:00\"",
@@ -67,13 +67,13 @@ async fn cron_syntax_is_refused_before_the_cluster_exists() -> Outcome {
 #[tokio::test]
 async fn secrets_version_without_secrets_is_refused() -> Outcome {
     let plugin = running().await?;
-    let (mut life, mut config) = schedule(&plugin).await?;
+    let (mut lifecycle, mut config) = schedule(&plugin).await?;
     config.set("secrets_version", Value::integer(1));
-    let refused = plan_errors(&mut life, &config).await?;
+    let refused = plan_errors(&mut lifecycle, &config).await?;
     assert!(refused.starts_with(".secrets_version: "), "{refused}");
     for url in [Value::string("http://127.0.0.1/ping"), Value::unknown()] {
-        config.set("ping", block(&life, "ping", [("success_url", url)]));
-        assert_eq!(plan_errors(&mut life, &config).await?, "");
+        config.set("ping", block(&lifecycle, "ping", [("success_url", url)]));
+        assert_eq!(plan_errors(&mut lifecycle, &config).await?, "");
     }
     plugin.shutdown().await?;
     Ok(())
@@ -82,7 +82,7 @@ async fn secrets_version_without_secrets_is_refused() -> Outcome {
 #[tokio::test]
 async fn a_rehearsal_that_cannot_decrypt_is_refused() -> Outcome {
     let plugin = running().await?;
-    let (mut life, mut config) = schedule(&plugin).await?;
+    let (mut lifecycle, mut config) = schedule(&plugin).await?;
     for (identity, expected) in [
         (Value::Null, "rehearsal.identity is not set"),
         (Value::string(RECIPIENT), "line 1 is a recipient"),
@@ -90,8 +90,8 @@ async fn a_rehearsal_that_cannot_decrypt_is_refused() -> Outcome {
         let version = identity.as_str().map_or(Value::Null, |_| Value::integer(1));
         config.set("secrets_version", version);
         let rehearsal = [("node", Value::string("1")), ("identity", identity)];
-        config.set("rehearsal", block(&life, "rehearsal", rehearsal));
-        let refused = plan_errors(&mut life, &config).await?;
+        config.set("rehearsal", block(&lifecycle, "rehearsal", rehearsal));
+        let refused = plan_errors(&mut lifecycle, &config).await?;
         assert!(refused.contains(expected), "{expected} in {refused}");
     }
     plugin.shutdown().await?;
@@ -103,22 +103,25 @@ async fn a_cluster_is_not_destroyed_with_its_only_snapshot_in_a_cache() -> Outco
     let plugin = running().await?;
     let directory = "/srv/live/.terragrunt-cache/a/b/snapshots";
     let place = || [("directory", Value::string(directory)), recipients()];
-    let (mut life, mut config) = cluster(&plugin).await?;
+    let (mut lifecycle, mut config) = cluster(&plugin).await?;
     config.set("deletion_protection", Value::Bool(false));
-    config.set("final_snapshot", block(&life, "final_snapshot", place()));
-    let mut snapshot = Life::new(&plugin, "etcd_snapshot").await?;
+    config.set(
+        "final_snapshot",
+        block(&lifecycle, "final_snapshot", place()),
+    );
+    let mut snapshot = Lifecycle::new(&plugin, "etcd_snapshot").await?;
     let mut snapshot_config = snapshot.config(place());
     snapshot_config.set("cluster", Value::unknown());
     for found in [
-        life.validate(&config).await?,
+        lifecycle.validate(&config).await?,
         snapshot.validate(&snapshot_config).await?,
     ] {
         assert_eq!(errors(&found), [""; 0]);
         let warns = found.iter().any(|found| found.detail.contains(directory));
         assert!(warns, "{found:?}");
     }
-    life.stored.state = pretend_made(&life.plan(&config).await?.state);
-    let refused = plan_errors(&mut life, &Value::Null).await?;
+    lifecycle.stored.state = as_if_applied(&lifecycle.plan(&config).await?.state);
+    let refused = plan_errors(&mut lifecycle, &Value::Null).await?;
     assert!(refused.contains("Terragrunt's cache"), "{refused}");
     plugin.shutdown().await?;
     Ok(())

@@ -97,14 +97,14 @@ impl Site {
             .env_remove("TF_LOG")
             .output()
             .await?;
-        let said = [output.stdout, output.stderr].concat();
-        let said = String::from_utf8_lossy(&said).into_owned();
-        Ok((output.status.code().unwrap_or(-1), said))
+        let printed = [output.stdout, output.stderr].concat();
+        let printed = String::from_utf8_lossy(&printed).into_owned();
+        Ok((output.status.code().unwrap_or(-1), printed))
     }
 
     #[track_caller]
-    fn expect(&self, wanted: i32, (code, said): &(i32, String)) {
-        assert_eq!(*code, wanted, "{}: {said}", self.cli.display());
+    fn expect(&self, expected: i32, (code, printed): &(i32, String)) {
+        assert_eq!(*code, expected, "{}: {printed}", self.cli.display());
     }
 
     fn names(&self, directory: &str) -> Result<Vec<String>, Failure> {
@@ -160,8 +160,12 @@ async fn every_cli_accepts_the_plans_and_results() -> Outcome {
         )?;
         site.expect(2, &site.run(&refresh).await?);
         site.expect(2, &site.run(&["plan", "-detailed-exitcode"]).await?);
-        let mended = site.run(&["apply", "-auto-approve"]).await?;
-        assert!(mended.1.contains("1 changed, 0 destroyed"), "{}", mended.1);
+        let repaired = site.run(&["apply", "-auto-approve"]).await?;
+        assert!(
+            repaired.1.contains("1 changed, 0 destroyed"),
+            "{}",
+            repaired.1
+        );
         site.expect(0, &site.run(&["plan", "-detailed-exitcode"]).await?);
 
         let changed = ["apply", "-auto-approve", "-var", "flag=true"];

@@ -8,7 +8,7 @@ use std::{fs, path::Path};
 
 use tests::{
     Outcome,
-    client::{Life, Plugin},
+    client::{Lifecycle, Plugin},
     frozen::state::{check_update, configuration, load},
 };
 use tf_plugin::Value;
@@ -33,30 +33,32 @@ const REPAIRS: [(&str, &str); 6] = [
 /// A cluster keeps the version that was the default when it was created.
 async fn keeps_its_version(plugin: &Plugin, fixture: &Path) -> Outcome {
     let text = fs::read_to_string(fixture)?;
-    let told: serde_json::Value = serde_json::from_str(&text)?;
-    let newest = told["attributes"]["version"].as_str().ok_or("a version")?;
+    let reported: serde_json::Value = serde_json::from_str(&text)?;
+    let newest = reported["attributes"]["version"]
+        .as_str()
+        .ok_or("a version")?;
     let earlier = "3.5.34";
     assert_ne!(newest, earlier, "the fixture has the default");
-    let told: serde_json::Value = serde_json::from_str(&text.replace(newest, earlier))?;
-    let mut life = Life::new(plugin, "etcd_cluster").await?;
-    life.stored.state = life.upgrade_from(0, &told["attributes"]).await?;
-    let mut config = configuration(&life);
+    let reported: serde_json::Value = serde_json::from_str(&text.replace(newest, earlier))?;
+    let mut lifecycle = Lifecycle::new(plugin, "etcd_cluster").await?;
+    lifecycle.stored.state = lifecycle.upgrade_from(0, &reported["attributes"]).await?;
+    let mut config = configuration(&lifecycle);
     config.set("version", Value::Null);
-    let planned = life.plan(&config).await?.state;
+    let planned = lifecycle.plan(&config).await?.state;
     assert_eq!(planned.get("version").as_str(), Some(earlier));
-    assert_eq!(planned, life.stored.state, "nothing is planned");
+    assert_eq!(planned, lifecycle.stored.state, "nothing is planned");
     Ok(())
 }
 
 async fn check(plugin: &Plugin, fixture: &Path) -> Outcome {
-    let told: serde_json::Value = serde_json::from_str(&fs::read_to_string(fixture)?)?;
-    let name = told["type"].as_str().ok_or("a type")?;
-    let version = told["schema_version"].as_i64().ok_or("a version")?;
-    let mut life = load(plugin, &told).await?;
-    let config = configuration(&life);
-    let mut planned = life.plan(&config).await?.state;
+    let reported: serde_json::Value = serde_json::from_str(&fs::read_to_string(fixture)?)?;
+    let name = reported["type"].as_str().ok_or("a type")?;
+    let version = reported["schema_version"].as_i64().ok_or("a version")?;
+    let mut lifecycle = load(plugin, &reported).await?;
+    let config = configuration(&lifecycle);
+    let mut planned = lifecycle.plan(&config).await?.state;
     let is_old = fixture.to_string_lossy().ends_with("-v0.json");
-    if is_old && planned != life.stored.state {
+    if is_old && planned != lifecycle.stored.state {
         let steps = planned.get("change_plan").as_list().unwrap_or_default();
         let is_repair = |step: &Value| {
             let text = step.as_str().unwrap_or_default();
@@ -64,15 +66,15 @@ async fn check(plugin: &Plugin, fixture: &Path) -> Outcome {
             repairs.any(|(_, repair)| text.contains(repair))
         };
         assert!(steps.iter().all(is_repair), "{name} v{version}: {steps:?}");
-        for told in ["change_plan", "status"] {
-            planned.set(told, life.stored.state.get(told).clone());
+        for reported in ["change_plan", "status"] {
+            planned.set(reported, lifecycle.stored.state.get(reported).clone());
         }
     }
     assert_eq!(
-        planned, life.stored.state,
+        planned, lifecycle.stored.state,
         "{name} v{version}: the same configuration plans nothing"
     );
-    check_update(&mut life).await
+    check_update(&mut lifecycle).await
 }
 
 #[tokio::test]
@@ -87,7 +89,7 @@ async fn an_unconfigured_version_is_kept() -> Outcome {
 #[tokio::test]
 async fn states_of_earlier_releases_load_and_plan_no_changes() -> Outcome {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/state");
-    let mut seen = 0;
+    let mut observed = 0;
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
         let stem = path.file_stem().and_then(|stem| stem.to_str());
@@ -98,8 +100,8 @@ async fn states_of_earlier_releases_load_and_plan_no_changes() -> Outcome {
         let plugin = trusting(release).await?;
         check(&plugin, &path).await?;
         plugin.shutdown().await?;
-        seen += 1;
+        observed += 1;
     }
-    assert!(seen >= 8, "two for each resource");
+    assert!(observed >= 8, "two for each resource");
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! What it writes to standard error, and where secrets are.
+//! The provider's log on standard error, which must not contain secrets.
 
 use tests::{Outcome, client::Trust};
 use tf_plugin::Value;
@@ -15,24 +15,24 @@ async fn no_secret_is_in_a_line_a_plan_a_state_or_an_error() -> Outcome {
         .await?;
     let secrets = SECRETS.map(|name| (name, Value::string(format!("planted-{name}"))));
     configure(&plugin, secrets).await?;
-    let (mut life, config) = ca_with_short_timeout(&plugin).await?;
-    let planned = life.plan(&config).await?;
-    let applied = life.ask_apply(&config, &planned).await?;
-    life.stored.state = crate::plan::pretend_made(&planned.state);
-    let seen = life.ask_read().await?;
+    let (mut lifecycle, config) = ca_with_short_timeout(&plugin).await?;
+    let planned = lifecycle.plan(&config).await?;
+    let applied = lifecycle.request_apply(&config, &planned).await?;
+    lifecycle.stored.state = crate::plan::as_if_applied(&planned.state);
+    let observed = lifecycle.request_read().await?;
     let ended = plugin.shutdown().await?;
     let leaks = |text: &str| text.contains("planted");
     let bytes = |bytes: &[u8]| leaks(&String::from_utf8_lossy(bytes));
-    assert!(!leaks(&format!("{planned:?}{applied:?}{seen:?}")));
+    assert!(!leaks(&format!("{planned:?}{applied:?}{observed:?}")));
     assert!(
-        ![&applied.private, &seen.private]
+        ![&applied.private, &observed.private]
             .iter()
             .any(|private| bytes(private))
     );
     for state in [
         planned.response.planned_state,
         applied.new_state,
-        seen.new_state,
+        observed.new_state,
     ] {
         assert!(!bytes(
             &state.map(|state| state.msgpack).unwrap_or_default()
@@ -54,8 +54,8 @@ async fn no_secret_is_in_a_line_a_plan_a_state_or_an_error() -> Outcome {
 async fn logs_nothing_by_default() -> Outcome {
     let plugin = start(Trust::Mutual)?.plugin().await?;
     configure(&plugin, []).await?;
-    let (mut life, config) = ca(&plugin).await?;
-    life.plan(&config).await?;
+    let (mut lifecycle, config) = ca(&plugin).await?;
+    lifecycle.plan(&config).await?;
     assert_eq!(plugin.shutdown().await?.log, Vec::<String>::new());
     Ok(())
 }

@@ -14,4 +14,4 @@ mod plan;
 mod process;
 mod provider;
 mod schema;
-mod unseen;
+mod unreachable;

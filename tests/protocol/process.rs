@@ -23,8 +23,8 @@ async fn without_the_cookie_prints_an_explanation_to_stderr() -> Outcome {
         let output = start.output().await?;
         assert_eq!(output.status.code(), Some(1), "{output:?}");
         assert!(output.stdout.is_empty(), "{output:?}");
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(said.contains("required_providers"), "{said}");
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert!(printed.contains("required_providers"), "{printed}");
     }
     Ok(())
 }
@@ -61,12 +61,12 @@ async fn accepts_only_the_callers_certificate() -> Outcome {
 
 #[tokio::test]
 async fn exits_with_core_and_cleans_up() -> Outcome {
-    for is_told in [true, false] {
+    for is_requested in [true, false] {
         let mut plugin = running().await?;
         plugin.signal(Signal::INT)?;
         plugin.schemas().await?;
-        if is_told {
-            plugin.tell_to_end().await?;
+        if is_requested {
+            plugin.request_shutdown().await?;
         } else {
             plugin.disconnect();
         }
@@ -96,8 +96,8 @@ async fn waiting() -> Result<Waiting, Failure> {
     let host = TcpListener::bind("127.0.0.1:0").await?;
     let port = Value::integer(host.local_addr()?.port());
     let plugin = start(Trust::Mutual)?.plugin().await?;
-    let (mut life, mut config) = crate::provider::ca(&plugin).await?;
-    let planned = life.plan(&config).await?;
+    let (mut lifecycle, mut config) = crate::provider::ca(&plugin).await?;
+    let planned = lifecycle.plan(&config).await?;
     configure(&plugin, [("connect_timeout", Value::string("1h"))]).await?;
     config.set(
         "nodes",
@@ -109,12 +109,12 @@ async fn waiting() -> Result<Waiting, Failure> {
     );
     let mut planned = planned;
     planned.state.set("nodes", config.get("nodes").clone());
-    planned.response.planned_state = Some(tests::client::write(&planned.state, &life.ty));
+    planned.response.planned_state = Some(tests::client::write(&planned.state, &lifecycle.ty));
     let apply = tokio::spawn(async move {
-        let response = life.ask_apply(&config, &planned).await;
+        let response = lifecycle.request_apply(&config, &planned).await;
         response
             .map_err(|error| error.to_string())
-            .map(|response| (life.ty, response))
+            .map(|response| (lifecycle.ty, response))
     });
     let (connection, _) = tokio::time::timeout(tests::client::DEADLINE, host.accept()).await??;
     Ok(Waiting {

@@ -1,4 +1,4 @@
-//! The built provider, and what to ask of it.
+//! Starts the built provider, and builds sample configurations for it.
 
 use std::{
     net::TcpListener,
@@ -6,7 +6,7 @@ use std::{
 };
 
 use tests::client::{
-    Failure, Life, Plugin, Start, Trust, block_type, configuration, errors, write,
+    Failure, Lifecycle, Plugin, Start, Trust, block_type, configuration, errors, write,
 };
 use tf_plugin::{Type, Value, tfplugin5 as wire};
 
@@ -19,7 +19,7 @@ pub(crate) fn program() -> Result<PathBuf, Failure> {
     Ok(path.into())
 }
 
-/// The provider, not started yet, in a home of its own.
+/// The provider with its own home directory, not started yet.
 pub(crate) fn start(trust: Trust) -> Result<Start, Failure> {
     let start = Start::new(&program()?, trust)?;
     let home = start.temporary().to_owned();
@@ -29,12 +29,12 @@ pub(crate) fn start(trust: Trust) -> Result<Start, Failure> {
         .without("SSH_AUTH_SOCK"))
 }
 
-/// A running one that knows no key and no host.
+/// A running provider without SSH keys or known hosts.
 pub(crate) async fn running() -> Result<Plugin, Failure> {
     trusting("v0").await
 }
 
-/// The same, which trusts the builds of the lab that the states of a release name.
+/// A running provider that trusts the lab builds which the states of a release refer to.
 pub(crate) async fn trusting(release: &str) -> Result<Plugin, Failure> {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
     let builds = fixtures.join(format!("SHA256SUMS-{release}"));
@@ -99,8 +99,8 @@ pub(crate) fn closed_port() -> Result<Value, Failure> {
 }
 
 /// Like [`ca`], for tests that apply: a creation waits for its hosts until `timeouts.create`.
-pub(crate) async fn ca_with_short_timeout(plugin: &Plugin) -> Result<(Life, Value), Failure> {
-    let (life, mut config) = ca(plugin).await?;
+pub(crate) async fn ca_with_short_timeout(plugin: &Plugin) -> Result<(Lifecycle, Value), Failure> {
+    let (lifecycle, mut config) = ca(plugin).await?;
     let timeouts = Value::object([
         ("create", Value::string("3s")),
         ("read", Value::Null),
@@ -108,52 +108,52 @@ pub(crate) async fn ca_with_short_timeout(plugin: &Plugin) -> Result<(Life, Valu
         ("delete", Value::Null),
     ]);
     config.set("timeouts", timeouts);
-    Ok((life, config))
+    Ok((lifecycle, config))
 }
 
 /// A CA on a host that refuses connections.
-pub(crate) async fn ca(plugin: &Plugin) -> Result<(Life, Value), Failure> {
-    let life = Life::new(plugin, "etcd_step_ca").await?;
+pub(crate) async fn ca(plugin: &Plugin) -> Result<(Lifecycle, Value), Failure> {
+    let lifecycle = Lifecycle::new(plugin, "etcd_step_ca").await?;
     let node = [
         ("host", Value::string("127.0.0.1")),
         ("port", closed_port()?),
         ("address", Value::string("10.0.1.10")),
     ];
-    let config = life.config([
+    let config = lifecycle.config([
         ("name", Value::string("main")),
         ("nodes", nodes(node)),
         ("active_node", Value::string("1")),
     ]);
-    Ok((life, config))
+    Ok((lifecycle, config))
 }
 
 /// An artifact of a factory that refuses connections.
-pub(crate) async fn artifact(plugin: &Plugin) -> Result<(Life, Value), Failure> {
-    let life = Life::new(plugin, "talos_artifact").await?;
+pub(crate) async fn artifact(plugin: &Plugin) -> Result<(Lifecycle, Value), Failure> {
+    let lifecycle = Lifecycle::new(plugin, "talos_artifact").await?;
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let factory = format!("http://{}", listener.local_addr()?);
-    let config = life.config([
+    let config = lifecycle.config([
         ("talos_version", Value::string("v1.11.5")),
         ("kubernetes_version", Value::string("1.31.4")),
         ("factory_url", Value::string(factory)),
         ("proxmox", Value::List(vec![storage()])),
     ]);
-    Ok((life, config))
+    Ok((lifecycle, config))
 }
 
 /// A copy of that artifact as if it had been created.
-pub(crate) async fn copy(plugin: &Plugin) -> Result<(Life, Value), Failure> {
+pub(crate) async fn copy(plugin: &Plugin) -> Result<(Lifecycle, Value), Failure> {
     let (mut artifact, config) = artifact(plugin).await?;
-    let made = crate::plan::pretend_made(&artifact.plan(&config).await?.state);
-    let mut image = made.get("image").clone();
+    let applied = crate::plan::as_if_applied(&artifact.plan(&config).await?.state);
+    let mut image = applied.get("image").clone();
     let sha256 = "ab".repeat(32);
     let installer = format!("127.0.0.1/installer@sha256:{sha256}");
     image.set("installer_image_digest", Value::string(installer));
     image.set("sha256", Value::string(sha256));
     image.set("size_bytes", Value::integer(1 << 20));
-    let life = Life::new(plugin, "talos_artifact_copy").await?;
-    let config = life.config([("source", image), ("proxmox", Value::List(vec![storage()]))]);
-    Ok((life, config))
+    let lifecycle = Lifecycle::new(plugin, "talos_artifact_copy").await?;
+    let config = lifecycle.config([("source", image), ("proxmox", Value::List(vec![storage()]))]);
+    Ok((lifecycle, config))
 }
 
 /// A storage of a Proxmox cluster for which the provider has no configuration.
@@ -165,8 +165,8 @@ fn storage() -> Value {
     ])
 }
 
-/// One of each resource that reaches something, and nothing of it.
-pub(crate) async fn each(plugin: &Plugin) -> Result<[(Life, Value); 4], Failure> {
+/// One of each resource that connects to a service, with every service unreachable.
+pub(crate) async fn each(plugin: &Plugin) -> Result<[(Lifecycle, Value); 4], Failure> {
     Ok([
         ca(plugin).await?,
         cluster(plugin).await?,
@@ -176,22 +176,22 @@ pub(crate) async fn each(plugin: &Plugin) -> Result<[(Life, Value); 4], Failure>
 }
 
 /// A cluster on a host that refuses connections, with certificates of a CA that is only planned.
-pub(crate) async fn cluster(plugin: &Plugin) -> Result<(Life, Value), Failure> {
+pub(crate) async fn cluster(plugin: &Plugin) -> Result<(Lifecycle, Value), Failure> {
     let (mut ca, mut config) = ca(plugin).await?;
     // A unique name and port, because a run refuses duplicates on one host.
     config.set("name", Value::string("issuing"));
     config.set("port", Value::integer(9100_u16));
     let issuer = ca.plan(&config).await?.state.get("issuer").clone();
-    let life = Life::new(plugin, "etcd_cluster").await?;
+    let lifecycle = Lifecycle::new(plugin, "etcd_cluster").await?;
     let node = [
         ("host", Value::string("127.0.0.1")),
         ("port", closed_port()?),
         ("address", Value::string("10.0.1.10")),
     ];
-    let config = life.config([
+    let config = lifecycle.config([
         ("name", Value::string("k8s")),
         ("issuer", issuer),
         ("nodes", nodes(node)),
     ]);
-    Ok((life, config))
+    Ok((lifecycle, config))
 }

@@ -1,4 +1,4 @@
-//! Its schemas.
+//! The provider's schemas.
 
 use tests::{
     Outcome,

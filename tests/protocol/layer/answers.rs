@@ -1,4 +1,5 @@
-//! Every call is answered, whatever it asks; go-plugin's own services too.
+//! The provider responds to every call with any arguments, including those of go-plugin's own
+//! services.
 
 use tests::{
     Outcome,
@@ -97,7 +98,7 @@ async fn values_of_every_type_round_trip() -> Outcome {
         ..Refinement::default()
     }));
     let number = |text| tf_plugin::Number::parse(text).map_or(Value::Null, Value::Number);
-    let told = |ty, value| Value::Dynamic(Box::new((ty, value)));
+    let reported = |ty, value| Value::Dynamic(Box::new((ty, value)));
     let host = Type::object([("host", Type::String)]);
     let values = [
         ("count_of", number("9223372036854775808")),
@@ -115,9 +116,9 @@ async fn values_of_every_type_round_trip() -> Outcome {
             Value::List(vec![Value::string("a"), Value::unknown()]),
         ),
         ("nodes", Value::unknown()),
-        ("nodes", told(Type::String, Value::Null)),
-        ("nodes", told(Type::map(host.clone()), Value::unknown())),
-        ("nodes", told(host, Value::object([("host", promised)]))),
+        ("nodes", reported(Type::String, Value::Null)),
+        ("nodes", reported(Type::map(host.clone()), Value::unknown())),
+        ("nodes", reported(host, Value::object([("host", promised)]))),
         ("profile", Value::unknown()),
         (
             "zone",
@@ -125,10 +126,14 @@ async fn values_of_every_type_round_trip() -> Outcome {
         ),
     ];
     for (name, value) in values {
-        let (mut life, config) = thing(&plugin, "all", [(name, value.clone())]).await?;
-        let errors = errors(&life.validate(&config).await?);
+        let (mut lifecycle, config) = thing(&plugin, "all", [(name, value.clone())]).await?;
+        let errors = errors(&lifecycle.validate(&config).await?);
         assert!(errors.is_empty(), "{name}: {errors:?}");
-        assert_eq!(life.plan(&config).await?.state.get(name), &value, "{name}");
+        assert_eq!(
+            lifecycle.plan(&config).await?.state.get(name),
+            &value,
+            "{name}"
+        );
     }
     plugin.shutdown().await?;
     Ok(())
@@ -223,8 +228,8 @@ async fn a_function_answers_or_names_the_argument_at_fault() -> Outcome {
 async fn messages_of_many_megabytes_pass() -> Outcome {
     let plugin = running().await?;
     let text = Value::string("x".repeat(40 << 20));
-    let (mut life, config) = thing(&plugin, "large", [("password", text.clone())]).await?;
-    assert_eq!(life.plan(&config).await?.state.get("password"), &text);
+    let (mut lifecycle, config) = thing(&plugin, "large", [("password", text.clone())]).await?;
+    assert_eq!(lifecycle.plan(&config).await?.state.get("password"), &text);
     plugin.shutdown().await?;
     Ok(())
 }

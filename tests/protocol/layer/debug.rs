@@ -31,23 +31,23 @@ async fn prints_reattach_settings_and_serves_until_interrupted() -> Outcome {
         .strip_prefix("TF_REATTACH_PROVIDERS='")
         .and_then(|text| text.strip_suffix('\''))
         .ok_or("a line for the shell")?;
-    let told: serde_json::Value = serde_json::from_str(json)?;
-    let told = &told["registry.example/test/sample"];
+    let reported: serde_json::Value = serde_json::from_str(json)?;
+    let reported = &reported["registry.example/test/sample"];
     assert_eq!(
-        (&told["Protocol"], &told["ProtocolVersion"]),
+        (&reported["Protocol"], &reported["ProtocolVersion"]),
         (&"grpc".into(), &5.into())
     );
     assert_eq!(
-        (&told["Test"], &told["Pid"]),
+        (&reported["Test"], &reported["Pid"]),
         (&true.into(), &child.id().into())
     );
     let line = Line {
         text: text.clone(),
-        network: told["Addr"]["Network"]
+        network: reported["Addr"]["Network"]
             .as_str()
             .unwrap_or_default()
             .to_owned(),
-        address: told["Addr"]["String"]
+        address: reported["Addr"]["String"]
             .as_str()
             .unwrap_or_default()
             .to_owned(),

@@ -1,4 +1,4 @@
-//! How the process ends.
+//! How the provider process exits.
 
 use rustix::process::Signal;
 use tests::{
@@ -8,20 +8,20 @@ use tests::{
 use tf_plugin::{Value, tfplugin5 as wire};
 use tokio::task::JoinHandle;
 
-use crate::sample::{running, start, telling, thing};
+use crate::sample::{running, start, thing, with_logging};
 
 type Applied = Result<wire::apply_resource_change::Response, tonic::Status>;
 
 /// An apply in progress.
 async fn applying(plugin: &mut Plugin, act: &str) -> Result<JoinHandle<Applied>, Failure> {
-    let (mut life, config) = thing(plugin, "slow", [("act", Value::string(act))]).await?;
-    let planned = life.plan(&config).await?;
+    let (mut lifecycle, config) = thing(plugin, "slow", [("act", Value::string(act))]).await?;
+    let planned = lifecycle.plan(&config).await?;
     let mut calls = plugin.calls()?;
     let request = wire::apply_resource_change::Request {
-        type_name: life.type_name.clone(),
+        type_name: lifecycle.type_name.clone(),
         prior_state: None,
         planned_state: planned.response.planned_state,
-        config: Some(tests::client::write(&config, &life.ty)),
+        config: Some(tests::client::write(&config, &lifecycle.ty)),
         planned_private: planned.response.planned_private,
         provider_meta: None,
         planned_identity: planned.response.planned_identity,
@@ -92,7 +92,7 @@ async fn interrupts_are_left_to_core() -> Outcome {
 
 #[tokio::test]
 async fn stop_lets_a_running_apply_reach_a_safe_point() -> Outcome {
-    let mut plugin = telling().await?;
+    let mut plugin = with_logging().await?;
     let apply = applying(&mut plugin, "wait for stop").await?;
     let answer = plugin.calls()?.stop(wire::stop::Request {}).await?;
     assert_eq!(answer.into_inner().error, "");
@@ -105,7 +105,7 @@ async fn stop_lets_a_running_apply_reach_a_safe_point() -> Outcome {
 
 #[tokio::test]
 async fn sigterm_stops_the_provider_gracefully() -> Outcome {
-    let mut plugin = telling().await?;
+    let mut plugin = with_logging().await?;
     let apply = applying(&mut plugin, "wait for stop").await?;
     plugin.signal(Signal::TERM)?;
     apply.await??;
@@ -115,7 +115,7 @@ async fn sigterm_stops_the_provider_gracefully() -> Outcome {
 
 #[tokio::test]
 async fn a_running_apply_reaches_a_safe_point_when_core_is_gone() -> Outcome {
-    let mut plugin = telling().await?;
+    let mut plugin = with_logging().await?;
     let apply = applying(&mut plugin, "wait for stop").await?;
     apply.abort();
     let _ = apply.await;
@@ -140,10 +140,10 @@ async fn a_running_apply_reaches_a_safe_point_when_core_is_gone() -> Outcome {
 
 #[tokio::test]
 async fn a_running_apply_reaches_a_safe_point_when_core_shuts_down() -> Outcome {
-    let mut plugin = telling().await?;
+    let mut plugin = with_logging().await?;
     let apply = applying(&mut plugin, "wait for stop").await?;
-    plugin.tell_to_end().await?;
-    // Its answer is still delivered.
+    plugin.request_shutdown().await?;
+    // Its response is still delivered.
     apply.await??;
     left_nothing(&plugin.ended().await?);
     Ok(())
@@ -151,7 +151,7 @@ async fn a_running_apply_reaches_a_safe_point_when_core_shuts_down() -> Outcome 
 
 #[tokio::test]
 async fn an_apply_that_never_ends_does_not_outlive_shutdown() -> Outcome {
-    let mut plugin = telling().await?;
+    let mut plugin = with_logging().await?;
     let apply = applying(&mut plugin, "hang").await?;
     left_nothing(&plugin.shutdown().await?);
     assert!(apply.await?.is_err());
@@ -160,7 +160,7 @@ async fn an_apply_that_never_ends_does_not_outlive_shutdown() -> Outcome {
 
 #[tokio::test]
 async fn a_cancelled_call_does_not_interrupt_a_change() -> Outcome {
-    let mut plugin = telling().await?;
+    let mut plugin = with_logging().await?;
     let apply = applying(&mut plugin, "wait for stop").await?;
     apply.abort();
     let _ = apply.await;

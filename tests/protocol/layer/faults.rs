@@ -2,7 +2,7 @@
 
 use tests::{
     Outcome,
-    client::{Failure, Life, Plugin, errors, read, write},
+    client::{Failure, Lifecycle, Plugin, errors, read, write},
 };
 use tf_plugin::{Value, tfplugin5 as wire};
 
@@ -20,24 +20,24 @@ fn is_defect(diagnostics: &[wire::Diagnostic]) {
 async fn stored<const N: usize>(
     plugin: &Plugin,
     members: [(&str, Value); N],
-) -> Result<(Life, Value), Failure> {
-    let (mut life, config) = thing(plugin, "a", members).await?;
-    life.apply(&config).await?;
-    Ok((life, config))
+) -> Result<(Lifecycle, Value), Failure> {
+    let (mut lifecycle, config) = thing(plugin, "a", members).await?;
+    lifecycle.apply(&config).await?;
+    Ok((lifecycle, config))
 }
 
 #[tokio::test]
 async fn a_panic_in_read_keeps_state_private_and_identity() -> Outcome {
     let plugin = running().await?;
-    let (mut life, _) = stored(&plugin, [("act", Value::string("panic in read"))]).await?;
-    let answer = life.ask_read().await?;
+    let (mut lifecycle, _) = stored(&plugin, [("act", Value::string("panic in read"))]).await?;
+    let answer = lifecycle.request_read().await?;
     is_defect(&answer.diagnostics);
     assert_eq!(
-        read(answer.new_state.as_ref(), &life.ty)?,
-        life.stored.state
+        read(answer.new_state.as_ref(), &lifecycle.ty)?,
+        lifecycle.stored.state
     );
-    assert_eq!(answer.private, life.stored.private);
-    assert_eq!(answer.new_identity, life.stored.identity);
+    assert_eq!(answer.private, lifecycle.stored.private);
+    assert_eq!(answer.new_identity, lifecycle.stored.identity);
     plugin.shutdown().await?;
     Ok(())
 }
@@ -45,17 +45,17 @@ async fn a_panic_in_read_keeps_state_private_and_identity() -> Outcome {
 #[tokio::test]
 async fn a_panic_in_update_keeps_state_private_and_identity() -> Outcome {
     let plugin = running().await?;
-    let (mut life, mut config) = stored(&plugin, []).await?;
+    let (mut lifecycle, mut config) = stored(&plugin, []).await?;
     config.set("act", Value::string("panic in update"));
-    let planned = life.plan(&config).await?;
-    let answer = life.ask_apply(&config, &planned).await?;
+    let planned = lifecycle.plan(&config).await?;
+    let answer = lifecycle.request_apply(&config, &planned).await?;
     is_defect(&answer.diagnostics);
     assert_eq!(
-        read(answer.new_state.as_ref(), &life.ty)?,
-        life.stored.state
+        read(answer.new_state.as_ref(), &lifecycle.ty)?,
+        lifecycle.stored.state
     );
     assert_eq!(answer.private, planned.response.planned_private);
-    assert_eq!(answer.new_identity, life.stored.identity);
+    assert_eq!(answer.new_identity, lifecycle.stored.identity);
     plugin.shutdown().await?;
     Ok(())
 }
@@ -63,19 +63,19 @@ async fn a_panic_in_update_keeps_state_private_and_identity() -> Outcome {
 #[tokio::test]
 async fn a_panic_in_create_leaves_no_object_and_one_in_delete_leaves_it() -> Outcome {
     let plugin = running().await?;
-    let (mut life, config) =
+    let (mut lifecycle, config) =
         thing(&plugin, "b", [("act", Value::string("panic in create"))]).await?;
-    let planned = life.plan(&config).await?;
-    let answer = life.ask_apply(&config, &planned).await?;
+    let planned = lifecycle.plan(&config).await?;
+    let answer = lifecycle.request_apply(&config, &planned).await?;
     is_defect(&answer.diagnostics);
-    assert_eq!(read(answer.new_state.as_ref(), &life.ty)?, Value::Null);
-    let (mut life, _) = stored(&plugin, [("act", Value::string("panic in delete"))]).await?;
-    let planned = life.plan(&Value::Null).await?;
-    let answer = life.ask_apply(&Value::Null, &planned).await?;
+    assert_eq!(read(answer.new_state.as_ref(), &lifecycle.ty)?, Value::Null);
+    let (mut lifecycle, _) = stored(&plugin, [("act", Value::string("panic in delete"))]).await?;
+    let planned = lifecycle.plan(&Value::Null).await?;
+    let answer = lifecycle.request_apply(&Value::Null, &planned).await?;
     is_defect(&answer.diagnostics);
     assert_eq!(
-        read(answer.new_state.as_ref(), &life.ty)?,
-        life.stored.state
+        read(answer.new_state.as_ref(), &lifecycle.ty)?,
+        lifecycle.stored.state
     );
     plugin.shutdown().await?;
     Ok(())
@@ -84,13 +84,15 @@ async fn a_panic_in_create_leaves_no_object_and_one_in_delete_leaves_it() -> Out
 #[tokio::test]
 async fn a_panic_in_any_other_call_is_an_error_of_that_call() -> Outcome {
     let plugin = running().await?;
-    let (mut life, config) = thing(&plugin, "c", [("act", Value::string("panic in plan"))]).await?;
-    is_defect(&life.ask_plan(&config).await?.diagnostics);
-    let (mut life, config) =
+    let (mut lifecycle, config) =
+        thing(&plugin, "c", [("act", Value::string("panic in plan"))]).await?;
+    is_defect(&lifecycle.request_plan(&config).await?.diagnostics);
+    let (mut lifecycle, config) =
         thing(&plugin, "c", [("act", Value::string("panic in validate"))]).await?;
-    is_defect(&life.validate(&config).await?);
-    let (mut life, _) = stored(&plugin, [("act", Value::string("panic in plan_delete"))]).await?;
-    is_defect(&life.ask_plan(&Value::Null).await?.diagnostics);
+    is_defect(&lifecycle.validate(&config).await?);
+    let (mut lifecycle, _) =
+        stored(&plugin, [("act", Value::string("panic in plan_delete"))]).await?;
+    is_defect(&lifecycle.request_plan(&Value::Null).await?.diagnostics);
     let request = wire::upgrade_resource_state::Request {
         type_name: "sample_thing".to_owned(),
         version: 1,
@@ -130,8 +132,8 @@ async fn a_panic_in_stop_is_reported_and_affects_no_other_call() -> Outcome {
         .await?
         .into_inner();
     assert!(answer.error.contains("asked for"), "{answer:?}");
-    let (mut life, config) = thing(&plugin, "d", []).await?;
-    life.apply(&config).await?;
+    let (mut lifecycle, config) = thing(&plugin, "d", []).await?;
+    lifecycle.apply(&config).await?;
     assert!(plugin.shutdown().await?.status.success());
     Ok(())
 }
@@ -167,8 +169,8 @@ async fn a_panic_is_printed_in_the_format_that_core_recognizes() -> Outcome {
 #[tokio::test]
 async fn an_attribute_missing_from_the_schema_is_reported_as_a_bug() -> Outcome {
     let plugin = running().await?;
-    let (mut life, config) = thing(&plugin, "e", [("act", Value::string("misspell"))]).await?;
-    let errors = errors(&life.ask_plan(&config).await?.diagnostics);
+    let (mut lifecycle, config) = thing(&plugin, "e", [("act", Value::string("misspell"))]).await?;
+    let errors = errors(&lifecycle.request_plan(&config).await?.diagnostics);
     assert!(
         errors.iter().any(|error| error.contains("szie")),
         "{errors:?}"
@@ -180,11 +182,11 @@ async fn an_attribute_missing_from_the_schema_is_reported_as_a_bug() -> Outcome 
 #[tokio::test]
 async fn an_identity_never_changes() -> Outcome {
     let plugin = running().await?;
-    let (mut life, mut config) = stored(&plugin, []).await?;
-    let identity = life.stored.identity.clone();
+    let (mut lifecycle, mut config) = stored(&plugin, []).await?;
+    let identity = lifecycle.stored.identity.clone();
     config.set("act", Value::string("change identity"));
-    life.apply(&config).await?;
-    assert_eq!(life.stored.identity, identity);
+    lifecycle.apply(&config).await?;
+    assert_eq!(lifecycle.stored.identity, identity);
     plugin.shutdown().await?;
     Ok(())
 }
@@ -192,14 +194,14 @@ async fn an_identity_never_changes() -> Outcome {
 #[tokio::test]
 async fn an_error_while_updating_keeps_what_was_done() -> Outcome {
     let plugin = running().await?;
-    let (mut life, mut config) = stored(&plugin, []).await?;
+    let (mut lifecycle, mut config) = stored(&plugin, []).await?;
     config.set("act", Value::string("half"));
-    let planned = life.plan(&config).await?;
-    let answer = life.ask_apply(&config, &planned).await?;
+    let planned = lifecycle.plan(&config).await?;
+    let answer = lifecycle.request_apply(&config, &planned).await?;
     assert_eq!(errors(&answer.diagnostics).len(), 1);
-    let state = read(answer.new_state.as_ref(), &life.ty)?;
+    let state = read(answer.new_state.as_ref(), &lifecycle.ty)?;
     assert_eq!(state.get("size"), &Value::integer(1_i64));
-    assert_eq!(answer.new_identity, life.stored.identity);
+    assert_eq!(answer.new_identity, lifecycle.stored.identity);
     plugin.shutdown().await?;
     Ok(())
 }
@@ -210,10 +212,10 @@ async fn a_write_only_value_requires_client_support() -> Outcome {
     let secret = Value::string("hush");
     let block = Value::object([("key", secret.clone()), ("user", Value::Null)]);
     for (name, value, place) in [("secret", secret, ".secret:"), ("ssh", block, ".ssh.key:")] {
-        let (life, config) = thing(&plugin, "f", [(name, value)]).await?;
+        let (lifecycle, config) = thing(&plugin, "f", [(name, value)]).await?;
         let request = wire::validate_resource_type_config::Request {
-            type_name: life.type_name.clone(),
-            config: Some(write(&config, &life.ty)),
+            type_name: lifecycle.type_name.clone(),
+            config: Some(write(&config, &lifecycle.ty)),
             client_capabilities: None,
         };
         let answer = plugin

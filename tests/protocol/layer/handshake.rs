@@ -1,4 +1,4 @@
-//! Before the first call.
+//! The handshake, which precedes the first call.
 
 use std::os::unix::fs::PermissionsExt;
 
@@ -9,7 +9,7 @@ use tests::{
 
 use crate::sample::{configure, start};
 
-fn said(bytes: &[u8]) -> std::borrow::Cow<'_, str> {
+fn printed(bytes: &[u8]) -> std::borrow::Cow<'_, str> {
     String::from_utf8_lossy(bytes)
 }
 
@@ -17,7 +17,7 @@ async fn refuses(start: Start, why: &str) -> Outcome {
     let output = start.output().await?;
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     assert!(output.stdout.is_empty(), "{output:?}");
-    assert!(said(&output.stderr).contains(why), "{output:?}");
+    assert!(printed(&output.stderr).contains(why), "{output:?}");
     Ok(())
 }
 

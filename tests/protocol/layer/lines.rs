@@ -1,4 +1,4 @@
-//! What is written to standard error.
+//! The provider's log on standard error.
 
 use serde_json::Value as Json;
 use tests::{Outcome, client::Failure};
@@ -17,9 +17,9 @@ async fn lines(variables: &[(&str, &str)]) -> Result<Vec<String>, Failure> {
         ("secret", Value::string("planted-secret")),
         ("password", Value::string("planted-password")),
     ];
-    let (mut life, config) = thing(&plugin, "a", secrets).await?;
-    life.apply(&config).await?;
-    life.refresh().await?;
+    let (mut lifecycle, config) = thing(&plugin, "a", secrets).await?;
+    lifecycle.apply(&config).await?;
+    lifecycle.refresh().await?;
     Ok(plugin.shutdown().await?.log)
 }
 

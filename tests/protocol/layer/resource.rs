@@ -45,23 +45,23 @@ fn everything() -> [(&'static str, Value); 12] {
 #[tokio::test]
 async fn the_plan_is_empty_after_apply() -> Outcome {
     let plugin = running().await?;
-    let (mut life, config) = thing(&plugin, "a", everything()).await?;
-    assert!(errors(&life.validate(&config).await?).is_empty());
-    life.apply(&config).await?;
+    let (mut lifecycle, config) = thing(&plugin, "a", everything()).await?;
+    assert!(errors(&lifecycle.validate(&config).await?).is_empty());
+    lifecycle.apply(&config).await?;
     for _ in 0..3 {
-        assert!(life.is_settled(&config).await?, "without a refresh");
-        let before = life.stored.clone();
-        life.refresh().await?;
-        assert_eq!(life.stored, before, "a refresh changes nothing");
-        assert!(life.is_settled(&config).await?, "with a refresh");
+        assert!(lifecycle.is_settled(&config).await?, "without a refresh");
+        let before = lifecycle.stored.clone();
+        lifecycle.refresh().await?;
+        assert_eq!(lifecycle.stored, before, "a refresh changes nothing");
+        assert!(lifecycle.is_settled(&config).await?, "with a refresh");
         assert_eq!(
-            life.upgrade().await?,
-            life.stored.state,
+            lifecycle.upgrade().await?,
+            lifecycle.stored.state,
             "as the state file has it"
         );
     }
-    life.apply(&Value::Null).await?;
-    assert_eq!(life.stored.state, Value::Null);
+    lifecycle.apply(&Value::Null).await?;
+    assert_eq!(lifecycle.stored.state, Value::Null);
     plugin.shutdown().await?;
     Ok(())
 }
@@ -69,10 +69,10 @@ async fn the_plan_is_empty_after_apply() -> Outcome {
 #[tokio::test]
 async fn destroying_a_missing_object_succeeds() -> Outcome {
     let plugin = running().await?;
-    let (mut life, config) = thing(&plugin, "a", []).await?;
-    life.apply(&config).await?;
+    let (mut lifecycle, config) = thing(&plugin, "a", []).await?;
+    lifecycle.apply(&config).await?;
     std::fs::remove_file(plugin.temporary().join("a"))?;
-    life.apply(&Value::Null).await?;
+    lifecycle.apply(&Value::Null).await?;
     plugin.shutdown().await?;
     Ok(())
 }
@@ -80,22 +80,26 @@ async fn destroying_a_missing_object_succeeds() -> Outcome {
 #[tokio::test]
 async fn drift_is_detected_and_repaired() -> Outcome {
     let plugin = running().await?;
-    let (mut life, config) = thing(&plugin, "a", everything()).await?;
-    life.apply(&config).await?;
+    let (mut lifecycle, config) = thing(&plugin, "a", everything()).await?;
+    lifecycle.apply(&config).await?;
     let path = plugin.temporary().join("a");
     let text = std::fs::read_to_string(&path)?;
     std::fs::write(&path, text.replace("\"north\"", "\"south\""))?;
-    life.refresh().await?;
+    lifecycle.refresh().await?;
     assert!(
-        !life.is_settled(&config).await?,
+        !lifecycle.is_settled(&config).await?,
         "the change is planned away"
     );
-    life.apply(&config).await?;
-    assert!(life.is_settled(&config).await?);
+    lifecycle.apply(&config).await?;
+    assert!(lifecycle.is_settled(&config).await?);
     std::fs::remove_file(&path)?;
-    life.refresh().await?;
-    assert_eq!(life.stored.state, Value::Null, "what is gone is made again");
-    life.apply(&config).await?;
+    lifecycle.refresh().await?;
+    assert_eq!(
+        lifecycle.stored.state,
+        Value::Null,
+        "what is gone is made again"
+    );
+    lifecycle.apply(&config).await?;
     plugin.shutdown().await?;
     Ok(())
 }
@@ -103,15 +107,15 @@ async fn drift_is_detected_and_repaired() -> Outcome {
 #[tokio::test]
 async fn two_processes_plan_the_same_bytes() -> Outcome {
     let (one, other) = (running().await?, running().await?);
-    let (mut life, mut config) = thing(&one, "a", everything()).await?;
-    let created = life.plan(&config).await?.response;
-    life.in_process(&other)?;
-    assert_eq!(life.plan(&config).await?.response, created);
-    life.apply(&config).await?;
+    let (mut lifecycle, mut config) = thing(&one, "a", everything()).await?;
+    let created = lifecycle.plan(&config).await?.response;
+    lifecycle.in_process(&other)?;
+    assert_eq!(lifecycle.plan(&config).await?.response, created);
+    lifecycle.apply(&config).await?;
     config.set("flag", Value::Bool(true));
-    let updated = life.plan(&config).await?.response;
-    life.in_process(&one)?;
-    assert_eq!(life.plan(&config).await?.response, updated);
+    let updated = lifecycle.plan(&config).await?.response;
+    lifecycle.in_process(&one)?;
+    assert_eq!(lifecycle.plan(&config).await?.response, updated);
     one.shutdown().await?;
     other.shutdown().await?;
     Ok(())
@@ -127,16 +131,16 @@ async fn schemas_are_the_same_in_every_process() -> Outcome {
 #[tokio::test]
 async fn computed_values_are_unknown_until_creation_and_then_kept() -> Outcome {
     let plugin = running().await?;
-    let (mut life, mut config) = thing(&plugin, "a", [("labels", labels())]).await?;
-    let planned = life.plan(&config).await?.state;
+    let (mut lifecycle, mut config) = thing(&plugin, "a", [("labels", labels())]).await?;
+    let planned = lifecycle.plan(&config).await?.state;
     for name in ["id", "size", "members", "ratio"] {
         assert!(planned.get(name).is_unknown(), "{name}");
     }
-    life.apply(&config).await?;
+    lifecycle.apply(&config).await?;
     config.set("flag", Value::Bool(true));
-    let planned = life.plan(&config).await?.state;
+    let planned = lifecycle.plan(&config).await?.state;
     assert_eq!(planned.get("id"), &Value::string("a"));
-    assert_eq!(planned.get("ratio"), life.stored.state.get("ratio"));
+    assert_eq!(planned.get("ratio"), lifecycle.stored.state.get("ratio"));
     plugin.shutdown().await?;
     Ok(())
 }
@@ -144,16 +148,16 @@ async fn computed_values_are_unknown_until_creation_and_then_kept() -> Outcome {
 #[tokio::test]
 async fn write_only_values_are_in_no_plan_and_no_state() -> Outcome {
     let plugin = running().await?;
-    let (mut life, config) = thing(&plugin, "a", everything()).await?;
-    let planned = life.plan(&config).await?;
+    let (mut lifecycle, config) = thing(&plugin, "a", everything()).await?;
+    let planned = lifecycle.plan(&config).await?;
     assert!(!format!("{planned:?}").contains("hush"));
     assert_eq!(planned.state.get("ssh").get("user"), &Value::string("ops"));
-    life.apply(&config).await?;
-    life.refresh().await?;
+    lifecycle.apply(&config).await?;
+    lifecycle.refresh().await?;
     assert!(
-        !life.state_file().to_string().contains("hush"),
+        !lifecycle.state_file().to_string().contains("hush"),
         "{}",
-        life.state_file()
+        lifecycle.state_file()
     );
     let file = std::fs::read_to_string(plugin.temporary().join("a"))?;
     assert!(
@@ -168,8 +172,8 @@ async fn write_only_values_are_in_no_plan_and_no_state() -> Outcome {
 async fn errors_are_reported_at_the_configured_attribute() -> Outcome {
     let plugin = running().await?;
     let empty = Value::object([("a", Value::string(""))]);
-    let (mut life, config) = thing(&plugin, "", [("labels", empty)]).await?;
-    let errors = errors(&life.validate(&config).await?);
+    let (mut lifecycle, config) = thing(&plugin, "", [("labels", empty)]).await?;
+    let errors = errors(&lifecycle.validate(&config).await?);
     assert_eq!(
         errors,
         [
@@ -184,10 +188,10 @@ async fn errors_are_reported_at_the_configured_attribute() -> Outcome {
 #[tokio::test]
 async fn validation_accepts_unknown_values() -> Outcome {
     let plugin = running().await?;
-    let (mut life, _) = thing(&plugin, "a", []).await?;
-    let unknown = tests::client::unknown_everywhere(&life.block);
-    assert!(errors(&life.validate(&unknown).await?).is_empty());
-    assert!(!life.plan(&unknown).await?.state.is_wholly_known());
+    let (mut lifecycle, _) = thing(&plugin, "a", []).await?;
+    let unknown = tests::client::unknown_everywhere(&lifecycle.block);
+    assert!(errors(&lifecycle.validate(&unknown).await?).is_empty());
+    assert!(!lifecycle.plan(&unknown).await?.state.is_wholly_known());
     plugin.shutdown().await?;
     Ok(())
 }
@@ -195,9 +199,9 @@ async fn validation_accepts_unknown_values() -> Outcome {
 #[tokio::test]
 async fn a_destruction_can_be_refused_at_plan() -> Outcome {
     let plugin = running().await?;
-    let (mut life, config) = thing(&plugin, "a", [("act", Value::string("keep"))]).await?;
-    life.apply(&config).await?;
-    let answer = life.ask_plan(&Value::Null).await?;
+    let (mut lifecycle, config) = thing(&plugin, "a", [("act", Value::string("keep"))]).await?;
+    lifecycle.apply(&config).await?;
+    let answer = lifecycle.request_plan(&Value::Null).await?;
     assert_eq!(
         errors(&answer.diagnostics),
         [".act: Kept: It is protected."]
@@ -209,9 +213,9 @@ async fn a_destruction_can_be_refused_at_plan() -> Outcome {
 #[tokio::test]
 async fn import_by_name_and_by_identity_are_equivalent() -> Outcome {
     let plugin = running().await?;
-    let (mut life, config) = thing(&plugin, "a", everything()).await?;
-    life.apply(&config).await?;
-    let wanted = life.stored.clone();
+    let (mut lifecycle, config) = thing(&plugin, "a", everything()).await?;
+    lifecycle.apply(&config).await?;
+    let expected = lifecycle.stored.clone();
     let named = wire::import_resource_state::Request {
         type_name: "sample_thing".to_owned(),
         id: "a".to_owned(),
@@ -219,7 +223,7 @@ async fn import_by_name_and_by_identity_are_equivalent() -> Outcome {
     };
     let identified = wire::import_resource_state::Request {
         type_name: "sample_thing".to_owned(),
-        identity: wanted.identity.clone(),
+        identity: expected.identity.clone(),
         ..Default::default()
     };
     for request in [named, identified] {
@@ -233,12 +237,12 @@ async fn import_by_name_and_by_identity_are_equivalent() -> Outcome {
             panic!("one: {answer:?}")
         };
         assert_eq!(imported.type_name, "sample_thing");
-        life.stored.state = tests::client::read(imported.state.as_ref(), &life.ty)?;
-        life.stored.private.clone_from(&imported.private);
-        life.stored.identity.clone_from(&imported.identity);
-        life.refresh().await?;
-        assert_eq!(life.stored.state, wanted.state);
-        assert_eq!(life.stored.identity, wanted.identity);
+        lifecycle.stored.state = tests::client::read(imported.state.as_ref(), &lifecycle.ty)?;
+        lifecycle.stored.private.clone_from(&imported.private);
+        lifecycle.stored.identity.clone_from(&imported.identity);
+        lifecycle.refresh().await?;
+        assert_eq!(lifecycle.stored.state, expected.state);
+        assert_eq!(lifecycle.stored.identity, expected.identity);
     }
     plugin.shutdown().await?;
     Ok(())
@@ -247,19 +251,23 @@ async fn import_by_name_and_by_identity_are_equivalent() -> Outcome {
 #[tokio::test]
 async fn an_identity_is_returned_once_it_is_known() -> Outcome {
     let plugin = running().await?;
-    let (mut life, mut config) = thing(&plugin, "a", []).await?;
+    let (mut lifecycle, mut config) = thing(&plugin, "a", []).await?;
     config.set("name", Value::unknown());
-    assert_eq!(life.plan(&config).await?.response.planned_identity, None);
+    assert_eq!(
+        lifecycle.plan(&config).await?.response.planned_identity,
+        None
+    );
     config.set("name", Value::string("a"));
     assert!(
-        life.plan(&config)
+        lifecycle
+            .plan(&config)
             .await?
             .response
             .planned_identity
             .is_some()
     );
-    life.apply(&config).await?;
-    assert!(life.stored.identity.is_some());
+    lifecycle.apply(&config).await?;
+    assert!(lifecycle.stored.identity.is_some());
     plugin.shutdown().await?;
     Ok(())
 }
@@ -267,7 +275,7 @@ async fn an_identity_is_returned_once_it_is_known() -> Outcome {
 #[tokio::test]
 async fn an_older_state_is_upgraded() -> Outcome {
     let plugin = running().await?;
-    let (life, _) = thing(&plugin, "a", []).await?;
+    let (lifecycle, _) = thing(&plugin, "a", []).await?;
     let upgrade = async |version, json: &str| -> Result<_, tests::client::Failure> {
         let request = wire::upgrade_resource_state::Request {
             type_name: "sample_thing".to_owned(),
@@ -284,7 +292,7 @@ async fn an_older_state_is_upgraded() -> Outcome {
             .into_inner())
     };
     let old = upgrade(2, r#"{ "title": "a", "flag": true, "secret": "hush" }"#).await?;
-    let state = tests::client::read(old.upgraded_state.as_ref(), &life.ty)?;
+    let state = tests::client::read(old.upgraded_state.as_ref(), &lifecycle.ty)?;
     assert_eq!(state.get("name"), &Value::string("a"));
     assert_eq!(
         state.get("secret"),
@@ -297,7 +305,7 @@ async fn an_older_state_is_upgraded() -> Outcome {
         r#"{ "name": "a", "gone": 1, "count_of": 9007199254740993.5 }"#,
     )
     .await?;
-    let state = tests::client::read(same.upgraded_state.as_ref(), &life.ty)?;
+    let state = tests::client::read(same.upgraded_state.as_ref(), &lifecycle.ty)?;
     let number = Number::parse("9007199254740993.5").map(Value::Number);
     assert_eq!(Some(state.get("count_of")), number.as_ref());
     let wrong = upgrade(3, r#"{ "name": ["a"] }"#).await?;

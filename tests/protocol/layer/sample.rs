@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use tests::client::{Failure, Life, Plugin, Start, Trust, block_type, errors, write};
+use tests::client::{Failure, Lifecycle, Plugin, Start, Trust, block_type, errors, write};
 use tf_plugin::{Value, tfplugin5 as wire};
 
 /// The sample provider, not started yet.
@@ -20,8 +20,8 @@ pub(crate) async fn running() -> Result<Plugin, Failure> {
     Ok(plugin)
 }
 
-/// The same, with logging.
-pub(crate) async fn telling() -> Result<Plugin, Failure> {
+/// A running provider with logging enabled.
+pub(crate) async fn with_logging() -> Result<Plugin, Failure> {
     let plugin = start()?.env("TF_LOG", "info").plugin().await?;
     configure(&plugin, []).await?;
     Ok(plugin)
@@ -61,9 +61,9 @@ pub(crate) async fn thing<const N: usize>(
     plugin: &Plugin,
     name: &str,
     members: [(&str, Value); N],
-) -> Result<(Life, Value), Failure> {
-    let life = Life::new(plugin, "sample_thing").await?;
-    let mut config = life.config(members);
+) -> Result<(Lifecycle, Value), Failure> {
+    let lifecycle = Lifecycle::new(plugin, "sample_thing").await?;
+    let mut config = lifecycle.config(members);
     config.set("name", Value::string(name));
-    Ok((life, config))
+    Ok((lifecycle, config))
 }

@@ -6,7 +6,7 @@ use tf_plugin::{
     provider::{Function, Signature},
 };
 
-/// Twice a number; refuses 13 and panics at 666.
+/// Doubles a number. Returns an error for 13, and panics for 666.
 pub(crate) struct Twice;
 
 #[async_trait]

@@ -13,7 +13,7 @@ use crate::{Shared, fault};
 
 pub(crate) struct Thing(pub(crate) Arc<Shared>);
 
-/// Attributes that the provider fills in, and what with.
+/// The computed attributes and their values.
 const COMPUTED: [&str; 3] = ["id", "size", "members"];
 
 impl Thing {
@@ -92,7 +92,7 @@ fn identity(state: &Value) -> Value {
     }
 }
 
-/// Counts the changes, behind a byte for the format.
+/// A format byte, followed by the number of changes.
 fn private(change: &Change) -> Vec<u8> {
     let count = change.private.get(1).copied().unwrap_or_default();
     vec![1, count.saturating_add(1)]
@@ -206,7 +206,7 @@ impl Resource for Thing {
         assert!(version != 1, "asked for in upgrade");
         let mut state = json::from_json(&raw, &schema().block.ty())
             .map_err(|error| Diagnostic::error("Cannot be read", error))?;
-        // Version 2 called the name a title.
+        // Schema version 2 had `title` instead of `name`.
         state.set("name", Value::optional_string(raw["title"].as_str()));
         Ok(state)
     }
@@ -332,8 +332,8 @@ impl Resource for Thing {
         }
     }
 
-    async fn import(&self, wanted: Import) -> Outcome {
-        let name = match wanted {
+    async fn import(&self, expected: Import) -> Outcome {
+        let name = match expected {
             Import::Id(id) => Value::string(id),
             Import::Identity(identity) => identity.get("name").clone(),
         };

@@ -3,7 +3,7 @@
 
 mod certificate;
 mod every_call;
-mod life;
+mod lifecycle;
 mod object;
 mod plugin;
 mod schema;
@@ -12,7 +12,7 @@ mod value;
 
 pub use certificate::ClientCertificate;
 pub use every_call::every_call;
-pub use life::{Life, Planned, Stored};
+pub use lifecycle::{Lifecycle, Planned, Stored};
 pub use object::{conforms_to_plan, proposed, valid_plan};
 pub use plugin::{Calls, Ended, Plugin};
 pub use schema::{block_type, identity_type, problems};

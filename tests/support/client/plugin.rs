@@ -175,12 +175,12 @@ impl Plugin {
 
     /// Requests shutdown, as Core does after each phase, and waits for the exit.
     pub async fn shutdown(mut self) -> Result<Ended, Failure> {
-        self.tell_to_end().await?;
+        self.request_shutdown().await?;
         self.ended().await
     }
 
     /// Requests shutdown. Like Core, accepts a provider that exits before it responds.
-    pub async fn tell_to_end(&mut self) -> Result<(), Failure> {
+    pub async fn request_shutdown(&mut self) -> Result<(), Failure> {
         let mut controller = GrpcControllerClient::new(self.connection()?);
         let _ = timeout(DEADLINE, controller.shutdown(Empty {})).await?;
         self.channel = None;

@@ -9,7 +9,7 @@ use tf_plugin::{Value, tfplugin5 as wire};
 
 use crate::{
     Outcome,
-    client::{self, Failure, Life, Plugin, Start, Trust},
+    client::{self, Failure, Lifecycle, Plugin, Start, Trust},
 };
 
 /// A fixture for each managed resource in the state of `directory`.
@@ -30,9 +30,9 @@ pub(super) fn extract(directory: &Path) -> Result<Vec<Json>, Failure> {
 }
 
 /// What the user wrote: the state without the attributes that only the provider sets.
-pub fn configuration(life: &Life) -> Value {
-    let mut config = life.stored.state.clone();
-    for attribute in &life.block.attributes {
+pub fn configuration(lifecycle: &Lifecycle) -> Value {
+    let mut config = lifecycle.stored.state.clone();
+    for attribute in &lifecycle.block.attributes {
         if attribute.computed && !attribute.optional {
             config.set(&attribute.name, Value::Null);
         }
@@ -55,16 +55,18 @@ fn is_preserved(found: &Json, frozen: &Json) -> bool {
 }
 
 /// Has the provider upgrade a fixture, and asserts that no attribute is lost.
-pub async fn load(plugin: &Plugin, fixture: &Json) -> Result<Life, Failure> {
+pub async fn load(plugin: &Plugin, fixture: &Json) -> Result<Lifecycle, Failure> {
     let name = fixture["type"].as_str().ok_or("the fixture has no type")?;
     let version = fixture["schema_version"]
         .as_i64()
         .ok_or("the fixture has no version")?;
-    let mut life = Life::new(plugin, name).await?;
-    life.stored.state = life.upgrade_from(version, &fixture["attributes"]).await?;
+    let mut lifecycle = Lifecycle::new(plugin, name).await?;
+    lifecycle.stored.state = lifecycle
+        .upgrade_from(version, &fixture["attributes"])
+        .await?;
     // Snapshots and backup keys have no private state.
-    life.stored.private = STANDARD.decode(fixture["private"].as_str().unwrap_or_default())?;
-    let upgraded = life.state_file();
+    lifecycle.stored.private = STANDARD.decode(fixture["private"].as_str().unwrap_or_default())?;
+    let upgraded = lifecycle.state_file();
     let attributes = fixture["attributes"].as_object();
     for (attribute, frozen) in attributes.ok_or("the fixture has no attributes")? {
         let found = upgraded.get(attribute);
@@ -73,12 +75,12 @@ pub async fn load(plugin: &Plugin, fixture: &Json) -> Result<Life, Failure> {
             "{name}.{attribute} is lost: {found:?} instead of {frozen}"
         );
     }
-    Ok(life)
+    Ok(lifecycle)
 }
 
 /// Asserts that the provider understands the state and does not only carry it: a changed configuration plans an update.
-pub async fn check_update(life: &mut Life) -> Outcome {
-    let name = life.type_name.clone();
+pub async fn check_update(lifecycle: &mut Lifecycle) -> Outcome {
+    let name = lifecycle.type_name.clone();
     let (attribute, value) = match name.as_str() {
         "etcd_backup_key" => ("rotation_days", Value::integer(180)),
         "etcd_backup_schedule" => ("schedule", Value::string("30m")),
@@ -90,10 +92,10 @@ pub async fn check_update(life: &mut Life) -> Outcome {
         "talos_artifact_copy" => ("file_name", Value::string("other.iso")),
         _ => return Err(format!("add a sample change for {name}").into()),
     };
-    let mut config = configuration(life);
+    let mut config = configuration(lifecycle);
     config.set(attribute, value);
-    let planned = life.plan(&config).await?.state;
-    let prior = &life.stored.state;
+    let planned = lifecycle.plan(&config).await?.state;
+    let prior = &lifecycle.stored.state;
     let is_update = match name.as_str() {
         "etcd_backup_key" => planned != *prior && planned.get("arn") == prior.get("arn"),
         "etcd_snapshot" => planned.get("path").is_unknown(),
@@ -127,13 +129,13 @@ pub(super) async fn check_fresh(fixture: &Json) -> Outcome {
     let answer = plugin.calls()?.configure(request).await?.into_inner();
     assert_eq!(client::errors(&answer.diagnostics), Vec::<String>::new());
 
-    let mut life = load(&plugin, fixture).await?;
-    let planned = life.plan(&configuration(&life)).await?.state;
+    let mut lifecycle = load(&plugin, fixture).await?;
+    let planned = lifecycle.plan(&configuration(&lifecycle)).await?.state;
     assert_eq!(
-        planned, life.stored.state,
+        planned, lifecycle.stored.state,
         "the same configuration plans nothing"
     );
-    check_update(&mut life).await?;
+    check_update(&mut lifecycle).await?;
     plugin.shutdown().await?;
     Ok(())
 }

@@ -32,7 +32,7 @@ pub struct Planned {
 
 /// One resource as Core manages it.
 #[derive(Debug)]
-pub struct Life {
+pub struct Lifecycle {
     calls: Calls,
     /// Its type's name.
     pub type_name: String,
@@ -47,7 +47,7 @@ pub struct Life {
     pub stored: Stored,
 }
 
-impl Life {
+impl Lifecycle {
     /// A resource of the type `type_name` that does not exist yet.
     pub async fn new(plugin: &Plugin, type_name: &str) -> Result<Self, Failure> {
         let mut calls = plugin.calls()?;
@@ -96,7 +96,7 @@ impl Life {
     }
 
     /// The plan for a configuration, whatever it is; null destroys.
-    pub async fn ask_plan(
+    pub async fn request_plan(
         &mut self,
         config: &Value,
     ) -> Result<wire::plan_resource_change::Response, Failure> {
@@ -120,7 +120,7 @@ impl Life {
 
     /// A plan without errors that Core would accept.
     pub async fn plan(&mut self, config: &Value) -> Result<Planned, Failure> {
-        let response = self.ask_plan(config).await?;
+        let response = self.request_plan(config).await?;
         fail_on(&response.diagnostics)?;
         let state = read(response.planned_state.as_ref(), &self.ty)?;
         if config.is_null() {
@@ -142,7 +142,7 @@ impl Life {
     }
 
     /// Applies a plan without checking for errors.
-    pub async fn ask_apply(
+    pub async fn request_apply(
         &mut self,
         config: &Value,
         planned: &Planned,
@@ -170,7 +170,7 @@ impl Life {
         if first.response != planned.response {
             return Err("Provider produced inconsistent final plan".into());
         }
-        let response = self.ask_apply(config, &planned).await?;
+        let response = self.request_apply(config, &planned).await?;
         fail_on(&response.diagnostics)?;
         let state = read(response.new_state.as_ref(), &self.ty)?;
         let problems = if config.is_null() {
@@ -191,7 +191,7 @@ impl Life {
     }
 
     /// Calls `ReadResource`.
-    pub async fn ask_read(&mut self) -> Result<wire::read_resource::Response, Failure> {
+    pub async fn request_read(&mut self) -> Result<wire::read_resource::Response, Failure> {
         let request = wire::read_resource::Request {
             type_name: self.type_name.clone(),
             current_state: Some(write(&self.stored.state, &self.ty)),
@@ -205,7 +205,7 @@ impl Life {
 
     /// Refreshes the resource and stores the result.
     pub async fn refresh(&mut self) -> Result<Vec<wire::Diagnostic>, Failure> {
-        let response = self.ask_read().await?;
+        let response = self.request_read().await?;
         fail_on(&response.diagnostics)?;
         let state = read(response.new_state.as_ref(), &self.ty)?;
         if !state.is_wholly_known() {
