@@ -40,11 +40,11 @@ impl Architecture {
     }
 
     /// Reads an ELF header (`e_machine`, elf(5)). Both architectures are little-endian and 64-bit.
-    fn from_elf(program: &[u8]) -> Option<Self> {
-        if program.get(..6)? != b"\x7fELF\x02\x01" {
+    fn from_elf(binary: &[u8]) -> Option<Self> {
+        if binary.get(..6)? != b"\x7fELF\x02\x01" {
             return None;
         }
-        match program.get(18..20)? {
+        match binary.get(18..20)? {
             [0x3e, 0] => Some(Self::Amd64),
             [0xb7, 0] => Some(Self::Arm64),
             _ => None,
@@ -72,7 +72,7 @@ pub enum Error {
     },
     /// The file is not a binary for a supported architecture.
     #[error("{} is not a 64-bit binary for x86_64 or aarch64", .0.display())]
-    NotAProgram(PathBuf),
+    NotAnExecutable(PathBuf),
 }
 
 /// One helper binary.
@@ -89,7 +89,7 @@ pub struct Helper {
 enum Content {
     Compressed(Bytes),
     /// Compressed on demand, because most runs find the helper already on the host.
-    Program(Arc<[u8]>, Arc<OnceLock<Bytes>>),
+    Binary(Arc<[u8]>, Arc<OnceLock<Bytes>>),
 }
 
 impl Helper {
@@ -106,21 +106,21 @@ impl Helper {
 
     /// Reads a helper from a file, as a development build does.
     pub fn read(path: &Path) -> Result<Self, Error> {
-        let program = std::fs::read(path).map_err(|source| Error::Read {
+        let binary = std::fs::read(path).map_err(|source| Error::Read {
             path: path.to_owned(),
             source: Arc::new(source),
         })?;
-        let architecture =
-            Architecture::from_elf(&program).ok_or_else(|| Error::NotAProgram(path.to_owned()))?;
-        Ok(Self::program(architecture, program))
+        let architecture = Architecture::from_elf(&binary)
+            .ok_or_else(|| Error::NotAnExecutable(path.to_owned()))?;
+        Ok(Self::binary(architecture, binary))
     }
 
-    fn program(architecture: Architecture, program: Vec<u8>) -> Self {
-        let sha256 = hex::encode(digest::digest(&digest::SHA256, &program));
+    fn binary(architecture: Architecture, binary: Vec<u8>) -> Self {
+        let sha256 = hex::encode(digest::digest(&digest::SHA256, &binary));
         Self {
             architecture,
             sha256,
-            content: Content::Program(program.into(), Arc::default()),
+            content: Content::Binary(binary.into(), Arc::default()),
         }
     }
 
@@ -133,11 +133,11 @@ impl Helper {
     pub(crate) fn gzip(&self) -> Bytes {
         match &self.content {
             Content::Compressed(bytes) => bytes.clone(),
-            Content::Program(program, compressed) => compressed
+            Content::Binary(binary, compressed) => compressed
                 .get_or_init(|| {
                     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
                     encoder
-                        .write_all(program)
+                        .write_all(binary)
                         .expect("writing to memory cannot fail");
                     encoder
                         .finish()
@@ -178,7 +178,7 @@ impl HelperSource {
     pub(crate) fn script_for_this_machine(script: &str) -> Self {
         let architecture = Architecture::from_machine(std::env::consts::ARCH)
             .expect("the tests run on a known architecture");
-        Self::new(vec![Helper::program(
+        Self::new(vec![Helper::binary(
             architecture,
             script.as_bytes().to_vec(),
         )])

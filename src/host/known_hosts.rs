@@ -437,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_of_another_type_is_unknown_and_its_type_is_asked_for() {
+    fn a_key_of_another_type_is_unknown_and_the_known_type_is_requested() {
         let keys = known(&format!("h {ECDSA}\n"), "h", 22);
         assert_eq!(
             keys.check(&key(ED25519)),

@@ -314,11 +314,12 @@ impl Launch<'_> {
 
     fn judge_silence(&self, heard: &Heard) -> Error {
         // sudo may be waiting at a custom prompt.
-        let asked = Refusal::recognise(&heard.all, End::Closed, self.user, heard.gave_password);
-        let refusal = if asked == Refusal::Unknown {
+        let recognised =
+            Refusal::recognise(&heard.all, End::Closed, self.user, heard.gave_password);
+        let refusal = if recognised == Refusal::Unknown {
             Refusal::Silent
         } else {
-            asked
+            recognised
         };
         self.refused(refusal, heard.shown(self))
     }

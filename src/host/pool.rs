@@ -86,21 +86,21 @@ impl Pool {
     /// `operator` names this run ("tofu apply by root@ci, pid 4711"); it is sent to the helpers
     /// for their log and locks.
     pub fn new(helpers: HelperSource, operator: &str) -> Self {
-        Self::make(helpers, operator, CACHE, None)
+        Self::with_settings(helpers, operator, CACHE, None)
     }
 
     /// A pool that reaches its hosts without SSH.
     pub fn over(dial: Arc<dyn Dial>, operator: &str) -> Self {
-        Self::make(HelperSource::default(), operator, CACHE, Some(dial))
+        Self::with_settings(HelperSource::default(), operator, CACHE, Some(dial))
     }
 
     /// A pool that keeps helpers in another directory on the hosts.
     #[cfg(test)]
     pub(crate) fn with_cache(helpers: HelperSource, operator: &str, cache: &str) -> Self {
-        Self::make(helpers, operator, cache, None)
+        Self::with_settings(helpers, operator, cache, None)
     }
 
-    fn make(
+    fn with_settings(
         helpers: HelperSource,
         operator: &str,
         cache: &str,
@@ -142,11 +142,11 @@ impl Pool {
 impl Connect for Connections {
     fn node<'a>(&'a self, target: &'a Target) -> BoxFuture<'a, Result<Node, Error>> {
         Box::pin(async move {
-            let asked = Instant::now();
+            let requested_at = Instant::now();
             let slot = self.slot(target);
             let mut state = slot.lock().await;
             if let Some((when, error)) = &state.failed
-                && *when >= asked
+                && *when >= requested_at
             {
                 return Err(error.clone());
             }

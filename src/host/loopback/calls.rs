@@ -108,8 +108,8 @@ async fn an_archive_arrives_whole() {
 async fn an_unreadable_archive_is_not_installed() {
     let sshd = Sshd::start().await;
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
-    let begun = vec![1; 300_000];
-    let broken = (&begun[..]).chain(Broken);
+    let first_part = vec![1; 300_000];
+    let broken = (&first_part[..]).chain(Broken);
     let error = node.install(proto::InstallHeader::default(), broken).await;
     let error = error.expect_err("the archive is broken");
     assert!(matches!(error.kind, NodeErrorKind::Archive(_)), "{error:?}");
@@ -139,7 +139,7 @@ async fn reconnects_after_a_connection_is_lost_during_a_call() {
     proxy.cut();
     let error = call.await.expect("no panic");
     assert!(error.is_lost() && error.is_transient(), "{error:?}");
-    proxy.mend();
+    proxy.reconnect();
     let node = pool.node(&target).await.expect("another connection");
     observe(&node).await;
 }
@@ -153,7 +153,7 @@ async fn a_connection_that_stalls_during_a_call_times_out() {
     proxy.stall();
     let error = call.await.expect("no panic");
     assert!(error.is_lost(), "{error:?}");
-    proxy.mend();
+    proxy.reconnect();
     observe(&pool.node(&target).await.expect("another connection")).await;
 }
 
@@ -171,7 +171,7 @@ async fn detects_a_dead_idle_connection_on_next_use() {
     let node = pool.node(&target).await.expect("a helper");
     proxy.stall();
     node.sleep_for(Duration::from_hours(2));
-    proxy.mend();
+    proxy.reconnect();
     let node = pool.node(&target).await.expect("another connection");
     observe(&node).await;
     assert_eq!(sshd.log().matches("Accepted publickey").count(), 2);

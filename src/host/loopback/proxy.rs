@@ -55,7 +55,7 @@ impl Proxy {
         self.port
     }
 
-    /// Connections opened before [`Proxy::mend`] carry no more data, and neither end is notified.
+    /// Connections opened before [`Proxy::reconnect`] carry no more data, and neither end is notified.
     pub(super) fn stall(&self) {
         self.state.send_modify(|state| {
             state.stalls += 1;
@@ -69,7 +69,7 @@ impl Proxy {
     }
 
     /// Connections opened from now on work.
-    pub(super) fn mend(&self) {
+    pub(super) fn reconnect(&self) {
         self.state.send_modify(|state| state.is_stalled = false);
     }
 }

@@ -289,7 +289,7 @@ async fn shortens_the_timeout_after_a_timeout_and_still_reconnects() {
             "{error:?}"
         );
     }
-    proxy.mend();
+    proxy.reconnect();
     pool.node(&silent).await.expect("it is back");
 }
 

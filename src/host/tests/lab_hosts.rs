@@ -209,7 +209,7 @@ async fn ends_the_helper_when_the_connection_is_closed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn recognises_what_sudo_says() {
+async fn recognises_the_errors_of_sudo() {
     let password = Access::SudoWithPassword("ops".to_owned());
     let lab = up(
         "sudo",
@@ -282,7 +282,7 @@ async fn recognises_what_sudo_says() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn recognises_what_the_host_lacks() {
+async fn recognises_missing_prerequisites() {
     let lab = up(
         "lacks",
         vec![
