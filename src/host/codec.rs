@@ -63,7 +63,7 @@ macro_rules! plain {
         })*
     };
 }
-plain!(bool, i32, u32, i64, u64, Bytes);
+plain!(bool, u8, i32, u32, i64, u64, Bytes);
 
 /// Lists the fields of each response message.
 #[allow(

@@ -11,6 +11,7 @@ mod bad_input;
 mod builds;
 mod certificates;
 mod clients;
+mod company_pki;
 mod data;
 mod delivery;
 mod downloads;

@@ -165,6 +165,8 @@ impl Sent for proto::CaFact {
         self.closed.make_printable();
         self.parts.make_printable();
         self.trial_error.make_printable();
+        self.intermediate_fingerprint.make_printable();
+        self.request_der.make_printable();
     }
 }
 impl Sent for proto::Consumer {

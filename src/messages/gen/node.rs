@@ -880,6 +880,12 @@ pub struct CaFact {
     /// The error of a test signature with the intermediate key; empty on success.
     #[prost(string, tag = "18")]
     pub trial_error: ::prost::alloc::string::String,
+    /// SHA-256 of the intermediate in DER, hex.
+    #[prost(string, tag = "30")]
+    pub intermediate_fingerprint: ::prost::alloc::string::String,
+    /// The CSR for the intermediate; empty unless the CA is its own trust anchor.
+    #[prost(bytes = "vec", tag = "31")]
+    pub request_der: ::prost::alloc::vec::Vec<u8>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1479,6 +1485,28 @@ pub struct InitialiseCaRequest {
     /// Replace the intermediate with a new key and certificate, signed by the root.
     #[prost(bool, tag = "16")]
     pub renews_intermediate: bool,
+    /// A new CA gets a single key and a CSR for it, which a parent CA is to sign.
+    #[prost(bool, tag = "30")]
+    pub has_parent: bool,
+    /// A new CA signs with this certificate and key.
+    #[prost(message, optional, tag = "31")]
+    pub import: ::core::option::Option<CaImport>,
+    /// Replaces the intermediate certificate. It must have the subject and the key of the root.
+    #[prost(string, tag = "32")]
+    pub signed_intermediate_pem: ::prost::alloc::string::String,
+}
+/// An existing CA, either in PEM or as paths on the host.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CaImport {
+    #[prost(string, tag = "1")]
+    pub certificate_pem: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub key_pem: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub certificate_path: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub key_path: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1523,6 +1551,12 @@ pub struct SignRequest {
     /// these too.
     #[prost(bool, tag = "10")]
     pub is_short_lived: bool,
+    /// With `is_short_lived`: the CSR is a user's, and only its public key counts.
+    #[prost(bool, tag = "20")]
+    pub ignores_requested_names: bool,
+    /// With `is_short_lived`: the serial number. 0 selects a random one.
+    #[prost(fixed64, tag = "21")]
+    pub serial: u64,
 }
 /// An external step-ca that the provider does not manage.
 #[allow(clippy::all)]

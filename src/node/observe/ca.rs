@@ -53,8 +53,13 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
     fact.present = place.join(ca::CONFIGURATION).exists();
     (fact.root_fingerprint, fact.root_not_after_ms) = x509::summary(&root_pem);
     if let Ok(pem) = fs::read_to_string(place.join(ca::INTERMEDIATE)) {
-        (_, fact.intermediate_not_after_ms) = x509::summary(&pem);
+        (
+            fact.intermediate_fingerprint,
+            fact.intermediate_not_after_ms,
+        ) = x509::summary(&pem);
     }
+    let request = fs::read_to_string(place.join(ca::REQUEST)).unwrap_or_default();
+    fact.request_der = x509::first_in_pem(&request).unwrap_or_default();
     fact.consumers = Register::load(&place)?.all();
     match Configuration::load(&place) {
         Ok(configuration) => {

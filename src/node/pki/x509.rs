@@ -3,6 +3,7 @@
 use std::{io, net::IpAddr, os::unix::fs::MetadataExt};
 
 use rcgen::{KeyPair, PublicKeyData};
+use rustls::pki_types::{PrivateKeyDer, pem::PemObject as _};
 use x509_parser::{
     certificate::X509Certificate, extensions::GeneralName, pem::Pem, prelude::FromDer,
     x509::X509Name,
@@ -46,7 +47,7 @@ pub(crate) fn verify_chain(chain: &[u8], root: &[u8]) -> Result<(), String> {
         .chain([root])
         .collect();
     for pair in der.windows(2) {
-        if pair[0] == pair[1] {
+        if pair[0] == pair[1] || is_same_ca(pair[0], pair[1]) {
             continue;
         }
         let [below, above] = [pair[0], pair[1]].map(X509Certificate::from_der);
@@ -62,6 +63,21 @@ pub(crate) fn verify_chain(chain: &[u8], root: &[u8]) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Whether two DER certificates have the same subject and key, so that each verifies whatever the
+/// other does.
+pub(crate) fn is_same_ca(one: &[u8], other: &[u8]) -> bool {
+    let [Ok((_, one)), Ok((_, other))] = [one, other].map(X509Certificate::from_der) else {
+        return false;
+    };
+    one.subject().as_raw() == other.subject().as_raw()
+        && one.public_key().raw == other.public_key().raw
+}
+
+/// The first unencrypted private key in a PEM text.
+pub(crate) fn private_key(pem: &str) -> Option<KeyPair> {
+    KeyPair::try_from(&PrivateKeyDer::from_pem_slice(pem.as_bytes()).ok()?).ok()
 }
 
 pub(crate) fn fact(root: &Root, path: &str, key_path: &str) -> CertificateFact {
@@ -126,7 +142,7 @@ pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&st
         (fact.dns_names, fact.ip_addresses, _) = names_of(&names.value.general_names);
     }
     fact.key_matches = key
-        .and_then(|pem| KeyPair::from_pem(pem).ok())
+        .and_then(private_key)
         .is_some_and(|key| key.subject_public_key_info() == leaf.public_key().raw);
 }
 

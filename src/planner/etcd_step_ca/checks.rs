@@ -2,7 +2,8 @@
 
 use super::{
     admission::admit, change::refuse, desired::Desired, machine::check_machines,
-    observed::Observed, render::file as unit_file, root::other_root, warnings::warnings,
+    observed::Observed, origin_checks, render::file as unit_file, root::other_root,
+    warnings::warnings,
 };
 use crate::{
     lifecycle::{
@@ -20,7 +21,7 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
     check::run(&CHECKS, stage, view)
 }
 
-const CHECKS: [Check<View>; 12] = [
+const CHECKS: [Check<View>; 14] = [
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
             refuse(before, &view.desired, problems);
@@ -29,6 +30,8 @@ const CHECKS: [Check<View>; 12] = [
     row(CREATIONS, |view, problems| {
         admit(&view.desired, &view.observed, view.own_id(), problems);
     }),
+    row(CREATIONS, origin_checks::check_creation),
+    row(&[Stage::PlanChange], origin_checks::check_change),
     row(CREATIONS, on_hosts::warn_resumed),
     row(CREATIONS, |view, problems| {
         check_unfinished_creation(&view.desired, &view.observed, problems);

@@ -9,13 +9,19 @@ use crate::{
     },
     host::rendered_file::sha256,
     name::{Name, NodeKey},
-    pki::issuer::{Issuer, reserved_ca_name},
+    pki::{
+        certificate::Certificate,
+        issuer::{Issuer, reserved_ca_name},
+    },
     problem::Problems,
     release::checksums::Archives,
     system_user,
 };
 
-use super::names;
+use super::{
+    names,
+    origin::{Origin, OriginConfig},
+};
 
 /// The configuration of a CA, not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,6 +45,7 @@ pub struct Config {
     pub default_lifetime: Option<String>,
     /// Maximum lifetime of leaf certificates.
     pub max_lifetime: Option<String>,
+    pub origin: OriginConfig,
     /// Known checksums of release archives.
     pub archives: Archives,
 }
@@ -54,6 +61,9 @@ pub struct Desired {
     pub instance: Option<Name>,
     /// SHA-256 of the root certificate in hex; `None` until the CA exists.
     pub root_fingerprint: Option<String>,
+    /// The root certificate in the state; `None` until the CA exists.
+    pub root: Option<Certificate>,
+    pub origin: Origin,
     /// The active node of the previous apply. Set only during a change.
     pub former_active: Option<NodeKey>,
     pub nodes: BTreeMap<NodeKey, Node>,
@@ -127,38 +137,9 @@ impl Desired {
                 "provisioner_name must not be empty.",
             );
         }
-        let lifetimes = [
-            ("min_lifetime", &config.min_lifetime, "1h"),
-            ("default_lifetime", &config.default_lifetime, "17520h"),
-            ("max_lifetime", &config.max_lifetime, "26280h"),
-        ]
-        .map(|(attribute, text, default)| {
-            let text = text.clone().unwrap_or_else(|| default.to_owned());
-            if duration::milliseconds(&text).is_none() {
-                problems.error(
-                    &[attribute],
-                    "Invalid lifetime",
-                    format!("\"{text}\" is not a duration such as \"{default}\"."),
-                );
-            }
-            text
-        });
-        let [min, default, max] =
-            [0, 1, 2].map(|index: usize| duration::milliseconds(&lifetimes[index]));
-        if let (Some(min), Some(default), Some(max)) = (min, default, max)
-            && (min > default || default > max || max > u64::from(CA_LIFETIME_HOURS) * 3_600_000)
-        {
-            problems.error(
-                &["default_lifetime"],
-                "Inconsistent lifetimes",
-                format!(
-                    "min_lifetime ({}), default_lifetime ({}) and max_lifetime ({}) must be in \
-                     ascending order, and none may exceed the CA's own lifetime of 87600h.",
-                    lifetimes[0], lifetimes[1], lifetimes[2]
-                ),
-            );
-        }
+        let lifetimes = read_lifetimes(config, problems);
         check_may_issue(config, problems);
+        let origin = Origin::read(&config.origin, problems);
         if problems.has_errors() {
             return None;
         }
@@ -179,6 +160,8 @@ impl Desired {
             archives: config.archives.clone(),
             record: String::new(),
             root_fingerprint: None,
+            root: None,
+            origin,
             former_active: None,
         })
     }
@@ -233,12 +216,13 @@ impl Desired {
             .map(|(key, node)| format!("{key}={}", node.host))
             .collect();
         let text = format!(
-            "{} {} {} {} {}",
+            "{} {} {} {} {}{}",
             self.name,
             self.port,
             nodes.join(" "),
             names::directory(self.instance.as_ref()),
-            self.provisioner
+            self.provisioner,
+            self.origin.identity()
         );
         sha256(text.as_bytes())
     }
@@ -267,6 +251,42 @@ impl Desired {
         );
         sha256(text.as_bytes())
     }
+}
+
+/// The minimum, default and maximum lifetime.
+fn read_lifetimes(config: &Config, problems: &mut Problems) -> [String; 3] {
+    let lifetimes = [
+        ("min_lifetime", &config.min_lifetime, "1h"),
+        ("default_lifetime", &config.default_lifetime, "17520h"),
+        ("max_lifetime", &config.max_lifetime, "26280h"),
+    ]
+    .map(|(attribute, text, default)| {
+        let text = text.clone().unwrap_or_else(|| default.to_owned());
+        if duration::milliseconds(&text).is_none() {
+            problems.error(
+                &[attribute],
+                "Invalid lifetime",
+                format!("\"{text}\" is not a duration such as \"{default}\"."),
+            );
+        }
+        text
+    });
+    let [min, default, max] =
+        [0, 1, 2].map(|index: usize| duration::milliseconds(&lifetimes[index]));
+    if let (Some(min), Some(default), Some(max)) = (min, default, max)
+        && (min > default || default > max || max > u64::from(CA_LIFETIME_HOURS) * 3_600_000)
+    {
+        problems.error(
+            &["default_lifetime"],
+            "Inconsistent lifetimes",
+            format!(
+                "min_lifetime ({}), default_lifetime ({}) and max_lifetime ({}) must be in \
+                     ascending order, and none may exceed the CA's own lifetime of 87600h.",
+                lifetimes[0], lifetimes[1], lifetimes[2]
+            ),
+        );
+    }
+    lifetimes
 }
 
 /// These names go into sudoers rules, where anything but a plain word could grant extra rights.

@@ -88,14 +88,13 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         files == Files::Intact && host.ca.as_ref().is_some_and(|ca| ca.lacks_provisioner_key);
     let lacks_name = files == Files::Intact && host.ca.as_ref().is_some_and(|ca| ca.lacks_name);
     let runs_as_root = runs_as_root(desired, host);
-    let intermediate_expires_soon =
-        !is_copy && files == Files::Intact && intermediate_expires_soon(desired, host);
+    let intermediate = intermediate(desired, key, host, files).filter(|_| !is_copy);
     let reconfigured = changed
         || files == Files::Edited
         || lacks_provisioner_key
         || lacks_name
         || runs_as_root
-        || intermediate_expires_soon
+        || intermediate.is_some()
         || fault.is_some();
     let mut found = Vec::new();
     // `PrepareHost` records that a restart is pending before anything else is changed.
@@ -109,12 +108,7 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         let copy = Step::CopyKeys { node: node(), from };
         found.push(drift(fault.clone(), copy));
     }
-    if intermediate_expires_soon {
-        let sentence =
-            "the intermediate expires before the longest-lived certificates that it can issue";
-        let renew = Step::RenewIntermediate { node: node() };
-        found.push(drift(sentence.to_owned(), renew));
-    }
+    found.extend(intermediate);
     let configure = if is_copy {
         Step::Configure { node: node() }
     } else {
@@ -206,6 +200,25 @@ fn role(
     } else if reconfigured && !desired.standbys_renew {
         found.push(pending(Step::StandBy { node }));
     }
+}
+
+/// Why the intermediate must be replaced on the node that the keys are copied from.
+fn intermediate(
+    desired: &Desired,
+    key: &NodeKey,
+    host: &HostFacts,
+    files: Files,
+) -> Option<Finding> {
+    let node = key.clone();
+    if let Some(signed) = desired.origin.intermediate() {
+        let is_other = host.ca.as_ref()?.intermediate_fingerprint != signed.fingerprint;
+        let sentence = "the intermediate is not the one in signed_chain".to_owned();
+        return is_other.then(|| drift(sentence, Step::InstallIntermediate { node }));
+    }
+    let sentence =
+        "the intermediate expires before the longest-lived certificates that it can issue";
+    (files == Files::Intact && intermediate_expires_soon(desired, host))
+        .then(|| drift(sentence.to_owned(), Step::RenewIntermediate { node }))
 }
 
 /// How long the root must outlive the intermediate for a renewal to be useful. Initially they

@@ -57,16 +57,18 @@ pub fn wave(desired: &Desired, steps: &[Step]) -> Vec<Step> {
 /// The announced steps of a creation, before any host has been observed.
 pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     let active = desired.called(&desired.active);
+    let keys = match (&desired.origin.import, &desired.origin.parent_root) {
+        (Some(_), _) => "import the CA's certificate and key, and generate",
+        (None, Some(_)) => "generate the signing key, its certificate signing request and",
+        (None, None) => "generate the root, the intermediate and",
+    };
     let mut steps = vec![
         format!(
             "install step-ca {} and step {} on {active}",
             version::STEP_CA,
             version::STEP
         ),
-        format!(
-            "generate the root, the intermediate and provisioner {} on {active}",
-            desired.provisioner
-        ),
+        format!("{keys} provisioner {} on {active}", desired.provisioner),
         format!("start step-ca on port {}", desired.port),
     ];
     let standbys = desired.nodes.keys().filter(|key| **key != desired.active);

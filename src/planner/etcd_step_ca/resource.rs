@@ -6,6 +6,7 @@ use super::{
     checks::{View, check},
     desired::Desired,
     drift::drift,
+    origin_checks::Answers,
     plan::{announce_creation, announce_standby, plan},
     status::status,
     steady::is_same,
@@ -26,7 +27,7 @@ impl OnHosts for Desired {
     const WHAT: &'static str = "CA";
     const MAY_LEAVE: bool = true;
     const LEAVES_LAST: bool = true;
-    type Answers = ();
+    type Answers = Answers;
 
     fn name(&self) -> &Name {
         &self.name
@@ -75,6 +76,7 @@ impl OnHosts for Desired {
             id: String::new(),
             record: String::new(),
             root_fingerprint: None,
+            root: None,
             former_active: None,
             ..self.clone()
         }

@@ -21,6 +21,8 @@ pub enum Step {
     CopyKeys { node: NodeKey, from: NodeKey },
     /// Replaces the intermediate with a new one under the same root.
     RenewIntermediate { node: NodeKey },
+    /// Replaces the intermediate certificate with the one that the parent CA signed.
+    InstallIntermediate { node: NodeKey },
     /// Writes `ca.json` for keys that were copied from another node.
     Configure { node: NodeKey },
     /// Writes the systemd unit.
@@ -62,6 +64,10 @@ impl Step {
             Self::RenewIntermediate { node } => (
                 node,
                 format!("renew the intermediate under the same root on node {node}"),
+            ),
+            Self::InstallIntermediate { node } => (
+                node,
+                format!("install the signed intermediate on node {node}"),
             ),
             Self::Configure { node } => {
                 (node, format!("write the CA's configuration on node {node}"))

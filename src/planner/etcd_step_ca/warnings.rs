@@ -6,6 +6,9 @@ use crate::{host::drop_in, problem::Problems};
 /// One year, which is enough time to move every cluster to another CA.
 const SOON_MS: i64 = 365 * 24 * 3_600_000;
 
+/// A parent CA may sign for as little as a year, and signing again needs no rotation.
+const SIGN_AGAIN_MS: i64 = 90 * 24 * 3_600_000;
+
 /// The summary and detail of the warning that the CA's root or intermediate is expiring.
 fn expiry_warning(desired: &Desired, host: &str, what: &str, left_ms: i64) -> (String, String) {
     let when = if left_ms <= 0 {
@@ -36,8 +39,22 @@ pub(super) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
             ]
         }) {
             let left_ms = not_after_ms - host.now_ms;
-            if not_after_ms != 0 && host.now_ms != 0 && left_ms < SOON_MS {
-                let (summary, detail) = expiry_warning(desired, &node.host, what, left_ms);
+            let is_signed_by_parent = what == "intermediate"
+                && host.ca.as_ref().is_some_and(|ca| {
+                    !ca.request_pem.is_empty() && ca.intermediate_fingerprint != ca.root_fingerprint
+                });
+            let soon_ms = if is_signed_by_parent {
+                SIGN_AGAIN_MS
+            } else {
+                SOON_MS
+            };
+            if not_after_ms != 0 && host.now_ms != 0 && left_ms < soon_ms {
+                let (summary, mut detail) = expiry_warning(desired, &node.host, what, left_ms);
+                if is_signed_by_parent {
+                    "Have intermediate_csr signed again by the parent CA, and set signed_chain to \
+                     the result. The key and the root stay the same, and no member restarts."
+                        .clone_into(&mut detail);
+                }
                 problems.warning(&[], summary, detail);
             }
         }

@@ -477,6 +477,12 @@ pub struct CaFact {
     /// Why a test signature with the intermediate failed; empty if it succeeded.
     #[serde(default)]
     pub trial_error: String,
+    /// SHA-256 of the intermediate in DER, hex. Empty in facts from older versions.
+    #[serde(default)]
+    pub intermediate_fingerprint: String,
+    /// The CSR for the intermediate; empty if the CA generated a root of its own.
+    #[serde(default)]
+    pub request_pem: String,
 }
 
 /// A TCP port.

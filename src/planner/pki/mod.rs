@@ -1,5 +1,6 @@
 //! Certificate issuers, trusted roots and renewal.
 
+pub mod certificate;
 pub mod common_name;
 pub mod issuer;
 pub(crate) mod renewal;

@@ -12,12 +12,13 @@ use crate::{
     config::nodes,
     lifecycle::diagnostics,
     on_hosts::Read,
+    pki::ca_certificate,
 };
 
-use super::schema;
+use super::{origin, schema};
 
 /// Attributes that must be known before anything can be planned.
-const DECISIVE: [&str; 10] = [
+const DECISIVE: [&str; 15] = [
     "name",
     "active_node",
     "standbys_renew",
@@ -28,6 +29,11 @@ const DECISIVE: [&str; 10] = [
     "min_lifetime",
     "default_lifetime",
     "max_lifetime",
+    "parent_root",
+    "signed_chain",
+    "import_certificate",
+    "import_certificate_file",
+    "import_key_file",
 ];
 
 /// The attributes that affect the plan and are known only after apply.
@@ -60,6 +66,7 @@ pub(super) fn read(
     let mut bad_numbers = Diagnostics::new();
     let may_issue = values.get("may_issue");
     let clusters = may_issue.as_map().into_iter().flatten();
+    let mut problems = Problems::default();
     let config = Config {
         name: text(values, "name").unwrap_or_default(),
         instance: text(values, "instance"),
@@ -78,14 +85,16 @@ pub(super) fn read(
         min_lifetime: text(values, "min_lifetime"),
         default_lifetime: text(values, "default_lifetime"),
         max_lifetime: text(values, "max_lifetime"),
+        origin: origin::read(values, &mut problems),
         archives: archives.clone(),
     };
     let has_bad_parts = has_bad_nodes || bad_numbers.has_errors();
     diagnostics.extend(bad_numbers);
-    let mut problems = Problems::default();
     let desired = Desired::read(&config, &mut problems).map(|mut desired| {
         desired.id = text(values, "id").unwrap_or_default();
         desired.root_fingerprint = text(values, "root_fingerprint");
+        let root = text(values, "root_certificate").unwrap_or_default();
+        desired.root = ca_certificate::parse(&root, "").and_then(|mut found| found.pop());
         desired.record = record(values, &schema::attributes());
         desired
     });

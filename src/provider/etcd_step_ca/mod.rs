@@ -4,6 +4,7 @@ mod archives;
 mod config;
 mod consumers;
 mod observe;
+mod origin;
 mod schema;
 mod state;
 mod work;
@@ -22,6 +23,7 @@ use planner::{
 use tf_plugin::{Diagnostics, Schema, Value};
 
 use crate::{
+    clock,
     context::Context,
     lifecycle::executor::Limits,
     on_hosts::{Job, Kind, Ran, Read, Target, check_joining},
@@ -60,17 +62,25 @@ impl Kind for EtcdStepCa {
         state::set_observed(state, desired, observed);
     }
 
-    fn request(desired: &Desired, _key: &NodeKey, _stage: Stage) -> ObserveRequest {
-        observe::request(desired)
+    fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
+        let mut request = observe::request(desired);
+        if *key == desired.active && matches!(stage, Stage::PlanCreation | Stage::Creation) {
+            observe::add_import(desired, &mut request);
+        }
+        request
     }
 
     async fn ask(
         target: &Target<Desired>,
         stage: Stage,
         view: &mut View<Desired>,
-        _config: &Value,
+        config: &Value,
         diagnostics: &mut Diagnostics,
     ) {
+        view.answers.now_ms = Some(clock::now_ms());
+        if stage == Stage::PlanCreation {
+            diagnostics.extend(origin::check_import(view, config));
+        }
         let new_hosts = match stage {
             Stage::PlanCreation => view.observed.hosts.clone(),
             _ => check_joining::<Self>(target, view, diagnostics).await,

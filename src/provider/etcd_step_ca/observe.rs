@@ -2,7 +2,7 @@
 
 use host::proto::{CaQuery, CertificateQuery, FileQuery, ObserveRequest};
 use planner::{
-    etcd_step_ca::{self as planner_ca, Desired},
+    etcd_step_ca::{self as planner_ca, Desired, Import},
     host::disk_space,
     pki::issuer::root_path,
     release::version,
@@ -40,5 +40,20 @@ pub(super) fn request(desired: &Desired) -> ObserveRequest {
         owners: vec![planner_ca::owner(&desired.name)],
         space: vec![disk_space::PROGRAMS.0.to_owned()],
         ..ObserveRequest::default()
+    }
+}
+
+/// Adds the files that a creation imports.
+pub(super) fn add_import(desired: &Desired, request: &mut ObserveRequest) {
+    if let Some(Import::Files { certificate, key }) = &desired.origin.import {
+        request.files.push(FileQuery {
+            path: certificate.clone(),
+            content: true,
+        });
+        request.certificates.push(CertificateQuery {
+            path: certificate.clone(),
+            key_path: key.clone(),
+            ..CertificateQuery::default()
+        });
     }
 }

@@ -2,6 +2,7 @@
 
 use tf_plugin::{Attribute, Block, Schema, Type};
 
+use super::origin;
 use crate::config::{attributes, issuer_handle, timeouts};
 
 pub(super) fn schema() -> Schema {
@@ -100,6 +101,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
              years).",
         ),
     ];
+    attributes.extend(origin::attributes());
     attributes.extend(attributes::deletion(
         "CA",
         "Whether destroying the CA deletes its directory, including its private keys. If `false`, \
@@ -110,7 +112,8 @@ pub(super) fn attributes() -> Vec<Attribute> {
         computed(
             "root_certificate",
             Type::String,
-            "The PEM-encoded root certificate.",
+            "The PEM-encoded root certificate that members trust. It is always self-signed, even \
+             if a company CA certifies this CA.",
         ),
         computed(
             "root_fingerprint",

@@ -39,6 +39,10 @@ pub(super) fn set_observed(state: &mut Value, desired: &Desired, observed: &Obse
     if let Some(ca) = found {
         state.set("root_certificate", Value::string(&ca.root_pem));
         state.set("root_fingerprint", Value::string(&ca.root_fingerprint));
+        if state.get("intermediate_csr").as_str().is_none() {
+            let request = Some(ca.request_pem.as_str()).filter(|pem| !pem.is_empty());
+            state.set("intermediate_csr", Value::optional_string(request));
+        }
         let desired = Desired {
             root_fingerprint: Some(ca.root_fingerprint.clone()),
             ..desired.clone()

@@ -15,9 +15,10 @@ use planner::{
     observation::facts::Fact,
     release::version,
 };
+use tf_plugin::Value;
 use tokio::time::{Instant, timeout};
 
-use super::observe;
+use super::{observe, origin};
 use crate::{
     common::{self, control, ensure, ensured, held},
     download::Program,
@@ -46,6 +47,8 @@ struct CaWork<'a> {
     hosts: &'a Hosts,
     locked: &'a Locked<'a>,
     desired: &'a Desired,
+    /// The only source of write-only values.
+    config: &'a Value,
     /// Whether the CA is in a state, so that the creation's journal may be closed.
     claims: bool,
     /// Standbys that were unreachable when the change began. They are skipped without another
@@ -61,6 +64,7 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
         hosts: &job.target.hosts,
         locked: job.locked,
         desired: job.desired,
+        config: job.config,
         claims: job.announced.is_some(),
         unreachable: planner_ca::unreachable_standbys(job.desired, &job.view.observed),
         last: Mutex::new(job.view.observed),
@@ -195,14 +199,12 @@ impl CaWork<'_> {
         Ok(Ensure::Updated)
     }
 
-    /// Creates whatever is missing. With `renews`, it also renews the intermediate.
-    async fn initialise(
-        &self,
-        key: &NodeKey,
-        is_copy: bool,
-        renews: bool,
-    ) -> Result<Ensure, HostError> {
+    /// Creates whatever is missing, and replaces the intermediate if the step says so.
+    async fn initialise(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
         let desired = self.desired;
+        let is_copy = matches!(step, Step::Configure { .. });
+        let signed = desired.origin.intermediate();
+        let signed = signed.filter(|_| matches!(step, Step::InstallIntermediate { .. }));
         let [min, default, max] = desired.lifetimes.clone();
         let request = InitialiseCaRequest {
             owner: self.owner(),
@@ -220,7 +222,10 @@ impl CaWork<'_> {
             step_path: format!("/opt/step/{}/step", version::STEP),
             is_copy,
             root_fingerprint: desired.root_fingerprint.clone().unwrap_or_default(),
-            renews_intermediate: renews,
+            renews_intermediate: matches!(step, Step::RenewIntermediate { .. }),
+            has_parent: desired.origin.parent_root.is_some(),
+            import: origin::import(desired, self.config).filter(|_| !is_copy),
+            signed_intermediate_pem: signed.map(|signed| signed.pem.clone()).unwrap_or_default(),
         };
         let response = self
             .hosts
@@ -294,10 +299,11 @@ impl Work for CaWork<'_> {
         match step {
             Step::PrepareHost { node } => self.prepare(node, step).await,
             Step::InstallPrograms { node } => self.install(node).await,
-            Step::Initialise { node } => self.initialise(node, false, false).await,
-            Step::RenewIntermediate { node } => self.initialise(node, false, true).await,
+            Step::Initialise { node }
+            | Step::RenewIntermediate { node }
+            | Step::InstallIntermediate { node }
+            | Step::Configure { node } => self.initialise(node, step).await,
             Step::CopyKeys { node, from } => self.copy(node, from).await,
-            Step::Configure { node } => self.initialise(node, true, false).await,
             Step::WriteFiles { node } => self.write(node).await,
             Step::WriteSudoRules { node } => {
                 let mut request = self.request(None);

@@ -14,7 +14,7 @@ use crate::{
     config::nodes,
     context::{Context, Setup, ready},
     lifecycle::{diagnostics::ToDiagnostic, outcome::made},
-    pki::root_certificate,
+    pki::ca_certificate,
     remote::hosts::Hosts,
 };
 
@@ -184,8 +184,8 @@ pub(crate) fn recorded(schema: &Schema, id: &str, manifest: &str) -> Option<Valu
 /// check that all responses from a host pass.
 fn make_printable(record: &mut serde_json::Value) {
     match record {
-        // A certificate needs its line breaks.
-        serde_json::Value::String(text) if root_certificate::only(text).is_none() => {
+        // Certificates need their line breaks.
+        serde_json::Value::String(text) if !ca_certificate::is_printable(text) => {
             *text = host::shown(text);
         }
         serde_json::Value::Array(items) => items.iter_mut().for_each(make_printable),

@@ -184,7 +184,7 @@ pub(crate) async fn issue(
         lifetime_seconds: order.lifetime_s,
         consumer: Some(order.consumer),
         foreign: order.foreign,
-        is_short_lived: false,
+        ..SignRequest::default()
     };
     let name = &order.issuer.name;
     let signed = if request.foreign.is_some() {

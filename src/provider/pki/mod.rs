@@ -1,4 +1,5 @@
 //! Issues certificates and reads root certificates.
 
+pub(crate) mod ca_certificate;
 pub(crate) mod issuance;
 pub(crate) mod root_certificate;

@@ -12,7 +12,11 @@ use planner::observation::facts::{
     JournalFact, MemberFact, OwnerFact, PortConflict, PortFact, Process, SpaceFact, UnitFact,
 };
 
-use crate::{download::Architecture, pki::root_certificate, remote::session};
+use crate::{
+    download::Architecture,
+    pki::{ca_certificate, root_certificate},
+    remote::session,
+};
 
 /// The supported architectures among the observed hosts.
 pub(crate) fn architectures(facts: &Facts) -> BTreeSet<Architecture> {
@@ -287,6 +291,12 @@ fn ca(fact: proto::CaFact) -> CaFact {
         closed: fact.closed,
         parts: fact.parts.into_iter().collect(),
         trial_error: fact.trial_error,
+        intermediate_fingerprint: fact.intermediate_fingerprint,
+        request_pem: if fact.request_der.is_empty() {
+            String::new()
+        } else {
+            ca_certificate::pem("CERTIFICATE REQUEST", &fact.request_der)
+        },
     }
 }
 

@@ -23,6 +23,13 @@ resource "etcd_step_ca" "this" {
   delete_data         = var.delete_data
   forget_unreachable  = var.forget_unreachable
 
+  parent_root             = var.parent_root
+  signed_chain            = var.signed_chain
+  import_certificate      = var.import_certificate
+  import_key              = var.import_key
+  import_certificate_file = var.import_certificate_file
+  import_key_file         = var.import_key_file
+
   dynamic "timeouts" {
     for_each = length(var.timeouts) > 0 ? [var.timeouts] : []
     content {

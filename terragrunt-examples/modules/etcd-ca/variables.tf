@@ -65,6 +65,43 @@ variable "max_lifetime" {
   default     = null
 }
 
+variable "parent_root" {
+  description = "PEM-encoded root certificate of the company CA that is to certify this CA."
+  type        = string
+  default     = null
+}
+
+variable "signed_chain" {
+  description = "The PEM-encoded chain that the company CA issued for the output intermediate_csr."
+  type        = string
+  default     = null
+}
+
+variable "import_certificate" {
+  description = "PEM-encoded certificate of an existing CA to sign with."
+  type        = string
+  default     = null
+}
+
+variable "import_key" {
+  description = "The unencrypted private key of import_certificate. It is never stored."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
+variable "import_certificate_file" {
+  description = "Like import_certificate, as a path on the active node."
+  type        = string
+  default     = null
+}
+
+variable "import_key_file" {
+  description = "Like import_key, as a path on the active node."
+  type        = string
+  default     = null
+}
+
 variable "deletion_protection" {
   description = "Whether a destroy is refused. Set it to false and apply before you destroy. Default: true."
   type        = bool

@@ -7,7 +7,7 @@ use formats::ca::user;
 use rcgen::KeyPair;
 
 use super::{
-    CONFIGURATION, PROVISIONER_KEY, ROOT, configuration,
+    CONFIGURATION, PROVISIONER_KEY, ROOT, anchor, configuration,
     key_pair::{self, Stage},
     permissions, sign,
 };
@@ -64,30 +64,7 @@ pub(crate) fn initialise(
         let why = format!("the CA's keys have not been copied to {shown} yet");
         return Err(Failed::new(Kind::NotFound, &shown, why).hint("The next apply copies them."));
     }
-    let new_root = key_pair::create(
-        &place,
-        &step,
-        &Stage {
-            name: "root",
-            subject: format!("{} Root CA", request.name),
-            lifetime_hours: request.root_lifetime_hours,
-            issuer: None,
-            issues: Some("intermediate"),
-            is_renewed: false,
-        },
-    )?;
-    let new_intermediate = key_pair::create(
-        &place,
-        &step,
-        &Stage {
-            name: "intermediate",
-            subject: format!("{} Intermediate CA", request.name),
-            lifetime_hours: intermediate_hours(&place, request),
-            issuer: Some("root"),
-            issues: None,
-            is_renewed: request.renews_intermediate,
-        },
-    )?;
+    let has_new_keys = create_keys(root, &place, &step, request)?;
     create_provisioner_key(&place)?;
     // New files are accessible only to root so far.
     permissions::protect(&place, service)?;
@@ -106,7 +83,7 @@ pub(crate) fn initialise(
     let root_path = place.join(ROOT);
     let root_pem = fs::read_to_string(&root_path)
         .map_err(|error| Failed::io("reading", &root_path, &error))?;
-    let outcome = match (new_root || new_intermediate, written) {
+    let outcome = match (has_new_keys, written) {
         (true, _) => Outcome::Added,
         (false, Outcome::NotNeeded) if was_protected => Outcome::NotNeeded,
         (false, _) => Outcome::Updated,
@@ -117,6 +94,43 @@ pub(crate) fn initialise(
         root_pem,
         configuration_changed: written != Outcome::NotNeeded,
     })
+}
+
+/// Creates the root and the intermediate if they are missing, or replaces the intermediate on
+/// request. Returns whether anything changed.
+fn create_keys(
+    root: &Root,
+    place: &Path,
+    step: &str,
+    request: &InitialiseCaRequest,
+) -> Result<bool, Failed> {
+    let new_anchor = anchor::create(root, place, request)?;
+    let new_root = key_pair::create(
+        place,
+        step,
+        &Stage {
+            name: "root",
+            subject: format!("{} Root CA", request.name),
+            lifetime_hours: request.root_lifetime_hours,
+            issuer: None,
+            issues: Some("intermediate"),
+            is_renewed: false,
+        },
+    )?;
+    let new_intermediate = key_pair::create(
+        place,
+        step,
+        &Stage {
+            name: "intermediate",
+            subject: format!("{} Intermediate CA", request.name),
+            lifetime_hours: intermediate_hours(place, request),
+            issuer: Some("root"),
+            issues: None,
+            is_renewed: request.renews_intermediate,
+        },
+    )?;
+    let is_signed = anchor::install(place, &request.signed_intermediate_pem)?;
+    Ok(new_anchor || new_root || new_intermediate || is_signed)
 }
 
 /// The lifetime of a new intermediate. A replacement must not outlive the root, which is as old as

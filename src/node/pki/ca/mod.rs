@@ -1,5 +1,6 @@
 //! The step-ca on this host: creation, signing, key transfer and the register of consumers.
 
+mod anchor;
 mod client;
 mod configuration;
 mod consumers;
@@ -10,6 +11,7 @@ mod issue;
 mod jwe;
 mod key_pair;
 mod permissions;
+mod raw_name;
 mod response;
 mod short_lived;
 mod sign;
@@ -34,6 +36,8 @@ pub(crate) use transfer::{offer, pack, parts, place, seal, test_archive};
 pub(crate) const ROOT: &str = "certs/root_ca.crt";
 /// The intermediate certificate, which signs.
 pub(crate) const INTERMEDIATE: &str = "certs/intermediate_ca.crt";
+/// The CSR for the intermediate. Only a CA that is its own trust anchor has one.
+pub(crate) const REQUEST: &str = "certs/intermediate_ca.csr";
 /// step-ca's configuration.
 pub(crate) const CONFIGURATION: &str = "config/ca.json";
 /// The provisioner's private key; step-ca itself never needs it.

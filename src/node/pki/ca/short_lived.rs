@@ -14,11 +14,15 @@ use rcgen::{
     KeyUsagePurpose, SanType, SubjectPublicKeyInfo,
 };
 use time::{Duration, OffsetDateTime};
-use x509_parser::{certification_request::X509CertificationRequest, pem::Pem, prelude::FromDer};
+use x509_parser::{
+    certificate::X509Certificate, certification_request::X509CertificationRequest, pem::Pem,
+    prelude::FromDer,
+};
 
-use super::{INTERMEDIATE, ROOT, signing_key};
+use super::{INTERMEDIATE, ROOT, raw_name, signing_key};
 use crate::{
     failure::Failed,
+    pki::x509,
     proto::{SignRequest, SignResponse, failure::Kind},
 };
 
@@ -81,7 +85,10 @@ fn certify(
     }
     let mut serial = [0; 16];
     aws_lc_rs::rand::fill(&mut serial)?;
-    params.serial_number = Some(serial.to_vec().into());
+    params.serial_number = Some(match request.serial {
+        0 => serial.to_vec().into(),
+        fixed => fixed.into(),
+    });
     let now = OffsetDateTime::now_utc();
     params.not_before = now - BACKDATE;
     params.not_after = now + Duration::seconds(request.lifetime_seconds.into());
@@ -94,9 +101,14 @@ fn certify(
             NO_PROVISIONER.to_vec(),
         )];
     }
-    let leaf = params.signed_by(key, &Issuer::from_ca_cert_pem(&intermediate, signer)?)?;
+    let issuer = Issuer::from_ca_cert_pem(&intermediate, signer)?;
+    let draft = params.signed_by(key, &issuer)?;
+    let der = x509::first_in_pem(&intermediate).unwrap_or_default();
+    let (_, parsed) = X509Certificate::from_der(&der)?;
+    let name = parsed.subject().as_raw();
+    let leaf = raw_name::replace(draft.der(), &[raw_name::ISSUER], name, issuer.key())?;
     Ok(SignResponse {
-        chain_pem: leaf.pem() + &intermediate,
+        chain_pem: raw_name::pem("CERTIFICATE", &leaf) + &intermediate,
         root_pem: fs::read_to_string(place.join(ROOT))?,
     })
 }

@@ -55,7 +55,9 @@ pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignRespon
         return external::sign(&request, foreign).await;
     }
     if request.is_short_lived {
-        csr::check(&request)?;
+        if !request.ignores_requested_names {
+            csr::check(&request)?;
+        }
         check_active(root, &request.ca_directory)?;
         return short_lived::sign(&root.checked_path(&request.ca_directory)?, &request);
     }

@@ -15,6 +15,7 @@ use aws_lc_rs::{
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use md5::{Digest as _, Md5};
+use rcgen::PublicKeyData as _;
 use x509_parser::{certificate::X509Certificate, prelude::FromDer as _};
 
 use super::{INTERMEDIATE, ROOT};
@@ -44,8 +45,8 @@ pub(super) const ROOT_PAIR: Pair = Pair {
 /// The length of an uncompressed P-256 point, as in step's certificates.
 const POINT_BYTES: usize = 65;
 
-/// Signs test data with the intermediate key and verifies it with the certificate. User-supplied
-/// keys of other types are not tested.
+/// Signs test data with the intermediate key and verifies it with the certificate. An
+/// unencrypted key is compared with the certificate. Other encrypted keys are not tested.
 pub(crate) fn test_signing(place: &Path) -> Result<(), String> {
     let read = |name| read(place, name);
     let pair = INTERMEDIATE_PAIR;
@@ -75,6 +76,12 @@ pub(super) fn signs(
     // A power loss can leave files empty or truncated.
     if !text.starts_with("-----BEGIN ") || !text.ends_with("PRIVATE KEY-----") {
         return Err(format!("{key_file} is missing or truncated"));
+    }
+    if let Some(plain) = x509::private_key(text) {
+        let is_match = plain.subject_public_key_info() == certificate.public_key().raw;
+        return is_match
+            .then_some(())
+            .ok_or_else(|| format!("{key_file} does not match {certificate_file}"));
     }
     let key = Encrypted::parse(text);
     let Some(key) = key.filter(|_| public.len() == POINT_BYTES) else {
@@ -108,11 +115,11 @@ pub(super) fn open(place: &Path) -> Result<rcgen::KeyPair, String> {
     test_signing(place)?;
     let pair = INTERMEDIATE_PAIR;
     let (key, password) = (read(place, pair.key)?, read(place, pair.password)?);
-    std::str::from_utf8(key.expose())
-        .ok()
-        .and_then(Encrypted::parse)
+    let text = std::str::from_utf8(key.expose()).unwrap_or_default();
+    Encrypted::parse(text)
         .and_then(|key| key.open(password.expose().trim_ascii_end()))
         .and_then(|der| rcgen::KeyPair::try_from(der.expose()).ok())
+        .or_else(|| x509::private_key(text))
         .ok_or_else(|| format!("{} is not in step's encrypted key format", pair.key))
 }
 
@@ -206,10 +213,11 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn other_key_types_are_not_tested() {
+    fn an_unencrypted_key_must_match_its_certificate() {
         let directory = place();
         let key = rcgen::KeyPair::generate().expect("a key").serialize_pem();
         fs::write(directory.path().join(KEY), key).expect("a file");
-        assert_eq!(test_signing(directory.path()), Ok(()));
+        let mismatch = "secrets/intermediate_ca_key does not match certs/intermediate_ca.crt";
+        assert_eq!(test_signing(directory.path()), Err(mismatch.to_owned()));
     }
 }

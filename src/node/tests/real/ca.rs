@@ -120,6 +120,7 @@ pub(crate) async fn request(harness: &mut Harness) -> SignRequest {
         consumer: Some(consumer("k8s", CLUSTER_ID)),
         foreign: None,
         is_short_lived: false,
+        ..SignRequest::default()
     }
 }
 

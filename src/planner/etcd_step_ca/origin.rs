@@ -1,0 +1,210 @@
+//! Where a CA's key comes from and who certifies it: the CA itself, a parent CA, or an import.
+
+use crate::{pki::certificate::Certificate, problem::Problems, timestamp::rfc3339};
+
+/// The attributes about the origin, not yet validated.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the fields have the names of the attributes")]
+pub struct OriginConfig {
+    pub parent_root: Option<Certificate>,
+    pub signed_chain: Vec<Certificate>,
+    pub import_certificate: Option<Certificate>,
+    pub import_certificate_file: Option<String>,
+    pub import_key_file: Option<String>,
+}
+
+/// An existing CA that the creation imports.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
+pub enum Import {
+    /// The key is write-only, so only the provider has it.
+    Inline(Box<Certificate>),
+    /// Paths on the active node.
+    Files { certificate: String, key: String },
+}
+
+/// The validated origin. By default, the CA generates a root and an intermediate.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Origin {
+    /// The root of the CA that certifies this one. Members never trust it.
+    pub parent_root: Option<Certificate>,
+    /// The signed intermediate, followed by its issuers below the parent's root.
+    pub chain: Vec<Certificate>,
+    /// Used only by the creation.
+    pub import: Option<Import>,
+}
+
+impl Origin {
+    /// Validates everything that needs neither a host nor a clock.
+    pub(super) fn read(config: &OriginConfig, problems: &mut Problems) -> Self {
+        let root = config.parent_root.as_ref();
+        let mut chain = config.signed_chain.clone();
+        // Many CAs append their root.
+        if chain.len() > 1 {
+            chain.pop_if(|last| root.is_some_and(|root| root.fingerprint == last.fingerprint));
+        }
+        match root {
+            Some(root) => check_chain(&chain, root, problems),
+            None if chain.is_empty() => {}
+            None => problems.error(
+                &["signed_chain"],
+                "signed_chain requires parent_root",
+                "Set parent_root to the root certificate that the chain leads to.",
+            ),
+        }
+        Self {
+            parent_root: root.cloned(),
+            chain,
+            import: read_import(config, problems),
+        }
+    }
+
+    /// The certificate that step-ca is to sign with, if the parent CA has issued it.
+    pub fn intermediate(&self) -> Option<&Certificate> {
+        self.chain.first()
+    }
+
+    /// What distinguishes a creation with this origin from others. Empty for the default.
+    pub(super) fn identity(&self) -> String {
+        match &self.import {
+            Some(Import::Inline(certificate)) => format!(" import {}", certificate.fingerprint),
+            Some(Import::Files { certificate, key }) => format!(" import {certificate} {key}"),
+            None if self.parent_root.is_some() => " parent".to_owned(),
+            None => String::new(),
+        }
+    }
+}
+
+fn read_import(config: &OriginConfig, problems: &mut Problems) -> Option<Import> {
+    let files = (&config.import_certificate_file, &config.import_key_file);
+    match (&config.import_certificate, files) {
+        (None, (None, None)) => None,
+        (Some(certificate), (None, None)) => {
+            check_usable("import_certificate", certificate, problems);
+            Some(Import::Inline(Box::new(certificate.clone())))
+        }
+        (None, (Some(certificate), Some(key))) => {
+            for (attribute, path) in [
+                ("import_certificate_file", certificate),
+                ("import_key_file", key),
+            ] {
+                let mut parts = path.split('/').skip(1);
+                if !path.starts_with('/') || parts.any(|part| matches!(part, "" | "." | "..")) {
+                    let detail = format!("\"{path}\" is not a normalized absolute path.");
+                    problems.error(&[attribute], "Invalid path", detail);
+                }
+            }
+            Some(Import::Files {
+                certificate: certificate.clone(),
+                key: key.clone(),
+            })
+        }
+        (_, (certificate, _)) => {
+            let attribute = match certificate {
+                Some(_) => "import_certificate_file",
+                None => "import_key_file",
+            };
+            problems.error(
+                &[attribute],
+                "Incomplete or conflicting import",
+                "Set either import_certificate and import_key, or import_certificate_file and \
+                 import_key_file.",
+            );
+            None
+        }
+    }
+}
+
+/// Checks that a certificate can stand above the certificates of members and clients.
+pub fn check_usable(attribute: &str, certificate: &Certificate, problems: &mut Problems) {
+    let detail = if !certificate.is_ca {
+        "It needs the basic constraint CA:TRUE and, if it has a key usage, keyCertSign."
+    } else if certificate.has_name_constraints {
+        "It has name constraints, which are not supported: member certificates contain host \
+         names, localhost, IP addresses and names below etcd.internal."
+    } else if !certificate.allows_mutual_tls {
+        "Its extended key usage must include serverAuth and clientAuth, or be absent."
+    } else {
+        return;
+    };
+    let summary = format!("{} cannot be a CA for etcd", certificate.subject);
+    problems.error(&[attribute], summary, detail);
+}
+
+/// Checks that a certificate is valid at `now_ms`.
+pub fn check_period(
+    attribute: &str,
+    certificate: &Certificate,
+    now_ms: i64,
+    problems: &mut Problems,
+) {
+    if !(certificate.not_before_ms..certificate.not_after_ms).contains(&now_ms) {
+        problems.error(
+            &[attribute],
+            format!("{} is not currently valid", certificate.subject),
+            format!(
+                "It is valid from {} to {}. Get a current certificate, or correct the \
+                 clock. Nothing was changed.",
+                rfc3339(certificate.not_before_ms),
+                rfc3339(certificate.not_after_ms)
+            ),
+        );
+    }
+}
+
+fn check_chain(chain: &[Certificate], root: &Certificate, problems: &mut Problems) {
+    check_usable("parent_root", root, problems);
+    let issuers = chain.iter().skip(1).chain([root]);
+    for ((certificate, issuer), below) in chain.iter().zip(issuers).zip(1_u32..) {
+        check_usable("signed_chain", certificate, problems);
+        if !certificate.signers.contains(&issuer.fingerprint) {
+            problems.error(
+                &["signed_chain"],
+                "signed_chain does not lead to parent_root",
+                format!(
+                    "{} is not signed by {}, or its signature algorithm is not supported. List \
+                     the signed intermediate first, followed by each CA between it and the root.",
+                    certificate.subject, issuer.subject
+                ),
+            );
+        } else if let Some(length) = issuer.path_length.filter(|length| *length < below) {
+            problems.error(
+                &["signed_chain"],
+                format!("{} may not certify this CA", issuer.subject),
+                format!(
+                    "Its path length constraint is {length}, but this chain needs {below}. Have \
+                     the request signed by a CA closer to the root."
+                ),
+            );
+        }
+    }
+}
+
+/// Checks that the signed intermediate can stand in for `root`, the CA's own trust anchor.
+pub(super) fn check_same_ca(signed: &Certificate, root: &Certificate, problems: &mut Problems) {
+    let key_ids = signed.key_id.as_ref().zip(root.key_id.as_ref());
+    let why = if signed.public_key != root.public_key {
+        "It certifies a different key. Have intermediate_csr signed.".to_owned()
+    } else if signed.raw_subject != root.raw_subject {
+        format!(
+            "Its subject is {}. Have the request signed again with the subject {}, unchanged and \
+             in the same encoding.",
+            signed.subject, root.subject
+        )
+    } else if let Some((_, own)) = key_ids.filter(|(signed, own)| signed != own) {
+        format!(
+            "Its subject key identifier differs, so OpenSSL clients would reject the members. \
+             Have the request signed again with the identifier {own}."
+        )
+    } else {
+        return;
+    };
+    problems.error(
+        &["signed_chain"],
+        "The first certificate of signed_chain is not for this CA",
+        format!("{why} Nothing was changed."),
+    );
+}
+
+#[cfg(test)]
+mod tests;

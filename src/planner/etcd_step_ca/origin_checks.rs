@@ -1,0 +1,100 @@
+//! Checks of a CA's origin that need its state or its hosts.
+
+use super::{
+    desired::Desired,
+    origin::{Import, check_period, check_same_ca},
+};
+use crate::{lifecycle::on_hosts::View, observation::facts::Fact, problem::Problems};
+
+/// What the provider adds to the facts when it plans a change.
+#[derive(Clone, Debug, Default)]
+pub struct Answers {
+    /// The controller's time. The facts of a refresh keep the time at which they last changed.
+    pub now_ms: Option<i64>,
+}
+
+/// Checks what a creation would import, and that it has no chain yet.
+pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
+    let (desired, origin) = (&view.desired, &view.desired.origin);
+    if origin.intermediate().is_some() {
+        problems.error(
+            &["signed_chain"],
+            "signed_chain cannot be set when the CA is created",
+            "Apply without signed_chain, have intermediate_csr signed, and then set it. Nothing \
+             was changed.",
+        );
+    }
+    let Some(host) = view.observed.host(&desired.active) else {
+        return;
+    };
+    match &origin.import {
+        Some(Import::Inline(certificate)) => {
+            check_period("import_certificate", certificate, host.now_ms, problems);
+        }
+        Some(Import::Files { certificate, key }) => {
+            let fact = host.certificates.get(certificate);
+            let (attribute, why) = match fact.filter(|fact| fact.present && fact.error.is_empty()) {
+                None => (
+                    "import_certificate_file",
+                    format!("{certificate} is not a regular file with a PEM certificate"),
+                ),
+                Some(fact) if !fact.key_matches => (
+                    "import_key_file",
+                    format!(
+                        "{key} is not a regular file with the unencrypted key of {certificate}"
+                    ),
+                ),
+                Some(_) => return,
+            };
+            problems.error(
+                &[attribute],
+                format!(
+                    "Cannot import the CA on {}",
+                    desired.called(&desired.active)
+                ),
+                format!("{why}. Nothing was changed."),
+            );
+        }
+        None => {}
+    }
+}
+
+/// Rejects a change of the CA's key, and a chain that does not fit the CA.
+pub(super) fn check_change(view: &View<Desired>, problems: &mut Problems) {
+    let (Some(before), origin) = (&view.before, &view.desired.origin) else {
+        return;
+    };
+    let hosts = || view.observed.hosts.values().filter_map(Fact::known);
+    let cas = || hosts().filter_map(|host| host.ca.as_ref());
+    let is_own_anchor =
+        !before.origin.identity().is_empty() || cas().any(|ca| !ca.request_pem.is_empty());
+    let attribute = match &origin.import {
+        Some(Import::Inline(_)) if origin.import != before.origin.import => "import_certificate",
+        Some(Import::Files { .. }) if origin.import != before.origin.import => {
+            "import_certificate_file"
+        }
+        _ if origin.parent_root.is_some() && !is_own_anchor => "parent_root",
+        _ => "",
+    };
+    if !attribute.is_empty() {
+        return problems.error(
+            &[attribute],
+            format!("{attribute} applies only to a new CA"),
+            "It would replace the root that the members trust. Nothing was changed.\nHint: Create \
+             a second CA with this attribute, and rotate the clusters to it.",
+        );
+    }
+    let Some(signed) = origin.intermediate() else {
+        return;
+    };
+    if let Some(root) = &view.desired.root {
+        check_same_ca(signed, root, problems);
+    }
+    // An installed chain that has expired must not block other changes.
+    let is_installed = cas().any(|ca| ca.intermediate_fingerprint == signed.fingerprint);
+    if let Some(now_ms) = view.answers.now_ms.filter(|_| !is_installed) {
+        for certificate in origin.chain.iter().chain(&origin.parent_root) {
+            check_period("signed_chain", certificate, now_ms, problems);
+        }
+    }
+}
