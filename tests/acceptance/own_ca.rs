@@ -62,7 +62,17 @@ resource "etcd_step_ca" "other" {{
     assert_eq!(refused.code, 1, "{refused}");
     refused.expect_says("the password does not decrypt its key");
     assert!(!refused.text.contains("consumers.json"), "{refused}");
+    let client = code(GUIDE, "## Issue client certificates", "terraform")?.concat();
+    site.write("client.tf", &client.replace("10.0.2.10", &address))?;
     apply("s3cret")?.expect_ok();
+    let files = "/etc/etcd-client/ssl/etcd-k8s";
+    let renew_and_connect = format!(
+        "/opt/etcd-node/current/etcd-node renew --force --certificate {files}-client.crt --key {files}-client.key \
+         --issuer /etc/etcd/issuers/corp.json
+         curl -fsS --cacert {files}-ca.crt --cert {files}-client.crt --key {files}-client.key https://{}:2379/health",
+        second.address()
+    );
+    first.root_text(&["sh", "-ec", &renew_and_connect])?;
     let stem = "/etc/etcd/ssl/etcd-k8s-1-client";
     let health = format!(
         "/opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/etcd/ssl/root_ca.crt --cert {stem}.crt \

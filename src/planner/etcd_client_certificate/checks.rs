@@ -178,23 +178,20 @@ mod tests {
     }
 
     #[test]
-    fn rejects_an_external_ca_before_touching_any_host() {
-        let (
-            Desired {
-                cluster,
-                mut issuer,
-                ..
-            },
-            mut problems,
-        ) = (desired(), Problems::default());
+    fn an_external_ca_requires_a_common_name() {
+        let Desired {
+            cluster,
+            mut issuer,
+            ..
+        } = desired();
         issuer.directory.clear();
-        assert_eq!(
-            Desired::read(&config(), cluster, issuer, &mut problems),
-            None
-        );
+        let (mut config, mut problems) = (config(), Problems::default());
+        assert!(Desired::read(&config, cluster.clone(), issuer.clone(), &mut problems).is_some());
+        config.common_name = Some(String::new());
+        assert_eq!(Desired::read(&config, cluster, issuer, &mut problems), None);
         assert_eq!(
             problems.0[0].summary,
-            "The cluster's CA is not managed by this provider"
+            "An external step-ca requires a common name"
         );
     }
 }

@@ -151,15 +151,11 @@ impl Desired {
                 problems.error(&[attribute], format!("Invalid {attribute}"), detail);
             }
         }
-        if issuer.is_foreign() {
+        if issuer.is_foreign() && config.common_name.as_deref() == Some("") {
             problems.error(
-                &["cluster"],
-                "The cluster's CA is not managed by this provider",
-                format!(
-                    "Issue the certificate with `step ca certificate`, and include the DNS name \
-                     {}.",
-                    cluster.client_name
-                ),
+                &["common_name"],
+                "An external step-ca requires a common name",
+                "Set common_name to a name, or remove it.",
             );
         }
         let key_mode = read_mode(config.key_mode.as_deref(), problems);

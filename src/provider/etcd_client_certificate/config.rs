@@ -140,6 +140,17 @@ fn config(
     }
 }
 
+/// Checks that a creation has the password that an external CA needs.
+pub(super) fn check_password(desired: &Desired, config: &Value) -> Diagnostics {
+    if !desired.issuer.is_foreign() || !config.get("issuer_password").is_null() {
+        return Diagnostics::new();
+    }
+    let detail = "The cluster uses an external step-ca. Set issuer_password to the password of its provisioner.";
+    Diagnostic::error("issuer_password is required", detail)
+        .at(Path::attribute("issuer_password"))
+        .into()
+}
+
 /// Warns if the cluster is prepared for a CA rotation but this client is not.
 pub(super) fn check_roots(values: &Value) -> Diagnostics {
     let members = values.get("cluster").get("members").as_map();

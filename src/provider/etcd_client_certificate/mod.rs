@@ -8,7 +8,9 @@ mod work;
 use async_trait::async_trait;
 use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
 use planner::{
-    etcd_client_certificate::{Desired, Step, observed_paths, plan, reloaded, renewing, units},
+    etcd_client_certificate::{
+        Desired, Step, View, observed_paths, plan, reloaded, renewing, units,
+    },
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
     observation::observed::Observed,
@@ -21,7 +23,7 @@ use crate::{
         diagnostics::HostError,
         executor::{Ensure, Error, Limits},
     },
-    on_hosts::{Job, Kind, Ran, Read, Steps, take_all},
+    on_hosts::{Job, Kind, Ran, Read, Steps, Target, check_joining, take_all},
 };
 
 pub(crate) use ephemeral::EphemeralCertificate;
@@ -87,6 +89,19 @@ impl Kind for EtcdClientCertificate {
             owners: vec![desired.owner()],
             ..ObserveRequest::default()
         }
+    }
+
+    async fn ask(
+        target: &Target<Desired>,
+        stage: Stage,
+        view: &mut View,
+        config: &Value,
+        diagnostics: &mut Diagnostics,
+    ) {
+        if stage == Stage::PlanCreation {
+            diagnostics.extend(config::check_password(&view.desired, config));
+        }
+        check_joining::<Self>(target, view, diagnostics).await;
     }
 
     async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {

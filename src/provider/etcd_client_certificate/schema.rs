@@ -114,6 +114,13 @@ pub(super) fn attributes() -> Vec<Attribute> {
              `etcd_cluster.<name>.trusted_roots` to keep the client working during a [CA \
              rotation](../guides/certificates.md). Default: the root of the cluster's CA.",
         ),
+        text(
+            "issuer_password",
+            "Provisioner password, if the cluster uses an [external \
+             step-ca](../guides/your-own-ca.md). It is needed whenever an apply issues \
+             certificates, and is never stored.",
+        )
+        .write_only(),
         path("ca_file", "the trusted root certificates", "ca.crt"),
         path("certificate_file", "the certificate", "client.crt"),
         path("key_file", "the private key", "client.key"),

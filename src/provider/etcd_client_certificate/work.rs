@@ -68,7 +68,11 @@ pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensur
             id: desired.cluster.id.clone(),
             ..Consumer::default()
         },
-        foreign: None,
+        foreign: issuance::foreign(
+            &desired.issuer,
+            job.config.get("cluster").get("issuer"),
+            job.config,
+        )?,
     };
     issuance::issue(&job.target.hosts, &job.target.ca, key, order).await
 }

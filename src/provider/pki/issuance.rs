@@ -12,8 +12,10 @@ use planner::{
     name::{Name, NodeKey},
     pki::issuer::Issuer,
 };
+use tf_plugin::Value;
 
 use crate::{
+    config::values::text,
     lifecycle::{diagnostics::HostError, executor::Ensure},
     pki::root_certificate,
     remote::{
@@ -131,6 +133,31 @@ pub(crate) fn of_ca(ca: &Hosts, key: &NodeKey, name: &Name, error: HostError) ->
     }
 }
 
+/// How to reach an external CA; `None` for a managed one. `handle` is the `issuer` object, and
+/// `config` has the write-only password.
+pub(crate) fn foreign(
+    issuer: &Issuer,
+    handle: &Value,
+    config: &Value,
+) -> Result<Option<ForeignCa>, HostError> {
+    if !issuer.is_foreign() {
+        return Ok(None);
+    }
+    let password = text(config, "issuer_password").ok_or_else(|| HostError::Refused {
+        why: format!(
+            "the CA {} requires its provisioner password to sign certificates",
+            issuer.name
+        ),
+        hint: "set issuer_password, and apply again.".to_owned(),
+    })?;
+    Ok(Some(ForeignCa {
+        urls: issuer.urls.clone(),
+        root_fingerprint: issuer.fingerprint.clone().unwrap_or_default(),
+        provisioner: text(handle, "provisioner").unwrap_or_default(),
+        password,
+    }))
+}
+
 /// A certificate to issue.
 pub(crate) struct Order<'a> {
     /// The owner's name in the host's ledger, and its ID.
@@ -246,7 +273,7 @@ pub(crate) async fn sign(
     Err(failed.unwrap_or_else(|| HostError::Refused {
         why: "issuer has no nodes".to_owned(),
         hint: "set issuer to the issuer attribute of an etcd_step_ca. If the cluster uses an \
-             external CA, issue client certificates with the step CLI."
+             external CA, use the etcd_client_certificate resource or the step CLI."
             .to_owned(),
     }))
 }
