@@ -248,7 +248,14 @@ const OPTIONS: &[EtcdOption] = &[
         "Log destination. With every value, the logs end up in the systemd journal.",
     )
     .default("[stderr]"),
-    managed("tls-min-version", "it is always TLS 1.2").default("TLS1.2"),
+    extra(
+        "tls-min-version",
+        Value::Word(&["TLS1.2", "TLS1.3"]),
+        "Minimum TLS version, for clients and peers. `TLS1.3` cannot be combined with \
+         `cipher-suites`.",
+    )
+    .since_patch(8)
+    .default("TLS1.2"),
     managed(
         "listen-metrics-urls",
         "use metrics_port and metrics_address",

@@ -166,7 +166,11 @@ impl Options {
     pub fn set(&mut self, name: &str, literal: impl Into<String>) {
         let option = find(name).expect("an option of the table");
         let literal = literal.into();
-        if option.default == Some(&literal) {
+        // Words are quoted, but their defaults are not.
+        if [literal.as_str(), literal.trim_matches('"')]
+            .map(Some)
+            .contains(&option.default)
+        {
             self.0.remove(option.name);
         } else {
             self.0.insert(option.name, literal);

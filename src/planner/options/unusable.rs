@@ -55,9 +55,25 @@ impl Options {
             );
         }
         let suites = self.get("cipher-suites");
-        if !suites.is_empty() {
+        let needs_tls_1_3 = self.get("tls-min-version").contains("TLS1.3");
+        let is_old = self.get("tls-max-version").contains("TLS1.2");
+        if needs_tls_1_3 && is_old {
+            refuse(
+                "tls-min-version",
+                "Members cannot start with these TLS versions",
+                "tls-min-version is higher than tls-max-version. Remove one of them.".to_owned(),
+            );
+        }
+        if needs_tls_1_3 && !suites.is_empty() {
+            refuse(
+                "cipher-suites",
+                "Members cannot start with these cipher suites",
+                "The cipher suites of TLS 1.3 are not configurable, and etcd does not start with \
+                 cipher-suites if tls-min-version is TLS1.3. Remove cipher-suites."
+                    .to_owned(),
+            );
+        } else if !suites.is_empty() {
             let starts = suites.contains("_WITH_AES_128_GCM_SHA256");
-            let is_old = self.get("tls-max-version").contains("TLS1.2");
             // The helper offers no suite with CBC, and HTTP/2 forbids them.
             let is_usable = |suite: &str| suite.contains("_ECDSA_") && !suite.contains("_CBC_");
             if !starts {

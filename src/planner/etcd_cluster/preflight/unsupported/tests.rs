@@ -189,3 +189,23 @@ fn refuses_an_option_that_the_patch_release_ignores() {
         assert_eq!(check(version, &option), [""; 0]);
     }
 }
+
+#[test]
+fn refuses_options_that_contradict_tls_1_3() {
+    let minimum = ("tls-min-version", "TLS1.3");
+    let suites = ("cipher-suites", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256");
+    assert_eq!(check("3.5.35", &[minimum]), [""; 0]);
+    assert_eq!(
+        check("3.5.35", &[minimum, suites]),
+        ["error extra_options.cipher-suites: Members cannot start with these cipher suites"]
+    );
+    assert_eq!(
+        check("3.5.35", &[minimum, ("tls-max-version", "TLS1.2")]),
+        ["error extra_options.tls-min-version: Members cannot start with these TLS versions"]
+    );
+    assert_eq!(
+        with("3.5.35", &[("tls-min-version", "TLS1.2")]),
+        with("3.5.35", &[]),
+        "stating the default restarts nothing"
+    );
+}
