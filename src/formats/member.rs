@@ -59,11 +59,13 @@ pub fn placed(configuration: &str) -> Option<Placed> {
     let (cluster, _) = member.strip_prefix("etcd-")?.rsplit_once('-')?;
     let urls = text("listen-client-urls")?;
     let certificate = text("client-transport-security.cert-file")?;
-    let client_name = text("client-transport-security.allowed-hostname")?;
+    // With the HTTP gateway, only the peer port has the cluster's name and its plain roots.
+    let peer_name = text("peer-transport-security.allowed-hostname")?;
+    let client_name = peer_name.replace(".peer.etcd.internal", ".client.etcd.internal");
     Some(Placed {
         cluster: Name::parse(cluster).ok()?,
         endpoint: urls.split(',').next_back()?.to_owned(),
-        ca_path: text("client-transport-security.trusted-ca-file")?,
+        ca_path: text("peer-transport-security.trusted-ca-file")?,
         client_stem: format!("{}client", certificate.strip_suffix("server.crt")?),
         server_name: server_name(&client_name),
         member,

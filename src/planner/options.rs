@@ -263,8 +263,7 @@ const OPTIONS: &[EtcdOption] = &[
     extra(
         "enable-grpc-gateway",
         Value::Bool,
-        "The gRPC gateway (JSON over HTTP). It is incompatible with the check of the cluster's \
-         name in client certificates.",
+        "The HTTP gateway of a cluster with `take_over`. For other clusters, use `http_gateway`.",
     )
     .default("false"),
     managed("InitialCorruptCheck", "it is always enabled")

@@ -1,6 +1,8 @@
 //! The certificate of a client host is renewed, repaired, taken over, and removed with its
 //! resource.
 
+pub(crate) mod gateway;
+
 use lab::{Host, HostSpec, Release};
 use tests::{Outcome, Site, cluster::until, frozen};
 

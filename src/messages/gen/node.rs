@@ -1038,7 +1038,7 @@ pub struct EnsureRequest {
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Item {
-    #[prost(oneof = "item::Item", tags = "1, 2, 3, 4, 5, 6, 7, 9")]
+    #[prost(oneof = "item::Item", tags = "1, 2, 3, 4, 5, 6, 7, 9, 10")]
     pub item: ::core::option::Option<item::Item>,
 }
 /// Nested message and enum types in `Item`.
@@ -1064,7 +1064,31 @@ pub mod item {
         Absent(super::Absent),
         #[prost(message, tag = "9")]
         Owned(super::Owned),
+        #[prost(message, tag = "10")]
+        GatewayTrust(super::GatewayTrust),
     }
+}
+/// The two files with which a member serves the HTTP gateway. An existing key is kept.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GatewayTrust {
+    /// The root certificates that the anchors are derived from.
+    #[prost(string, tag = "1")]
+    pub roots_path: ::prost::alloc::string::String,
+    /// The only name that the anchors permit in client certificates.
+    #[prost(string, tag = "2")]
+    pub client_name: ::prost::alloc::string::String,
+    /// Receives the anchors and the gateway's certificate.
+    #[prost(string, tag = "3")]
+    pub anchors_path: ::prost::alloc::string::String,
+    /// Receives the gateway's key and self-signed certificate.
+    #[prost(string, tag = "4")]
+    pub identity_path: ::prost::alloc::string::String,
+    /// The owner of the identity file.
+    #[prost(string, tag = "5")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(string, tag = "6")]
+    pub group: ::prost::alloc::string::String,
 }
 /// A system user; shared between owners.
 #[allow(clippy::all)]

@@ -6,6 +6,7 @@
 mod absent;
 mod directory;
 mod file;
+mod gateway;
 mod label;
 mod link;
 mod mount;
@@ -44,7 +45,9 @@ pub(crate) fn ensure(
     if request.claims_ports {
         port::claim(&mut ledger, &request.owner, &request.id, &request.ports)?;
     }
-    for item in &request.items {
+    let expanded = request.items.iter().map(|item| gateway::expand(root, item));
+    let expanded = expanded.collect::<Result<Vec<_>, _>>()?;
+    for item in expanded.iter().flatten() {
         track(root, &mut ledger, &request.owner, item)?;
     }
     if let Some(manifest) = &request.manifest {
@@ -56,15 +59,21 @@ pub(crate) fn ensure(
     let recorded = ledger.clone();
     let mut outcomes = Vec::new();
     let mut units_changed = false;
-    let mut written = Written::missing(root, request.items.iter().map(label));
-    for item in &request.items {
-        let outcome = apply(root, &mut ledger, &request.owner, item)?;
-        units_changed |= outcome != Outcome::NotNeeded && is_unit(&recorded, &request.owner, item);
-        if outcome == Outcome::Updated
-            && matches!(item.item, Some(Desired::File(_) | Desired::Link(_)))
-        {
-            written.add(label(item));
+    let mut written = Written::missing(root, expanded.iter().flatten().map(label));
+    for (item, parts) in request.items.iter().zip(&expanded) {
+        let mut outcome = Outcome::NotNeeded;
+        for part in parts {
+            let applied = apply(root, &mut ledger, &request.owner, part)?;
+            if applied != Outcome::NotNeeded {
+                outcome = applied;
+            }
+            if applied == Outcome::Updated
+                && matches!(part.item, Some(Desired::File(_) | Desired::Link(_)))
+            {
+                written.add(label(part));
+            }
         }
+        units_changed |= outcome != Outcome::NotNeeded && is_unit(&recorded, &request.owner, item);
         outcomes.push(outcome.into());
     }
     written.relabel(root);
@@ -89,6 +98,7 @@ pub(crate) fn label(item: &Item) -> &str {
         Some(Desired::Link(link)) => &link.path,
         Some(Desired::Absent(absent)) => &absent.path,
         Some(Desired::Owned(owned)) => &owned.path,
+        Some(Desired::GatewayTrust(trust)) => &trust.anchors_path,
         Some(Desired::TimerHelper(_)) => CURRENT,
         Some(Desired::Reload(_)) => "systemd",
         None => "nothing",
@@ -145,7 +155,7 @@ fn track(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<(
         Some(Desired::Link(desired)) => link::track(root, ledger, owner, desired).map(|_| ()),
         Some(Desired::Absent(desired)) => absent::check(root, ledger, owner, &desired.path),
         Some(Desired::Owned(desired)) => ownership::check(root, ledger, owner, desired),
-        Some(Desired::TimerHelper(_) | Desired::Reload(_)) => Ok(()),
+        Some(Desired::TimerHelper(_) | Desired::Reload(_) | Desired::GatewayTrust(_)) => Ok(()),
         None => Err(Failed::invalid(owner, "the request contains an empty item")),
     }
 }
@@ -169,7 +179,7 @@ fn apply(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<O
         Some(Desired::TimerHelper(_)) => timer_helper::point(root),
         Some(Desired::Absent(desired)) => absent::remove(root, ledger, owner, &desired.path),
         Some(Desired::Owned(desired)) => ownership::chown(root, desired),
-        Some(Desired::Reload(_)) | None => Ok(Outcome::NotNeeded),
+        Some(Desired::Reload(_) | Desired::GatewayTrust(_)) | None => Ok(Outcome::NotNeeded),
     }
 }
 

@@ -49,6 +49,7 @@ pub use refusal::Refusal;
 pub use render::certificate::{CERTIFICATE_MODE, KEY_MODE, Subject, admitted, subject};
 pub use render::defragmentation::units as defragmentation_units;
 pub use render::files::{InitialState, files, files_to_join, fingerprint};
+pub use render::gateway::GatewayFiles;
 pub use render::install::{
     before_takeover, borrowed_client, data, handed_over, idle_timers, kept_copies, next_disks,
     prepared, tmpfiles_rule, to_start, to_vote, units, user, written,

@@ -41,6 +41,17 @@ pub enum Item {
         group: &'static str,
         mode: u32,
     },
+    /// The files of the HTTP gateway, which the helper derives on the host.
+    GatewayTrust {
+        roots_path: String,
+        /// The only name that the anchors permit.
+        client_name: String,
+        anchors_path: String,
+        identity_path: String,
+        /// The owner of the identity.
+        user: String,
+        group: &'static str,
+    },
     /// A file that must not exist.
     Absent(String),
     /// The copy of the helper that timers run.

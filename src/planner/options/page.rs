@@ -29,10 +29,8 @@ name that each member's version expects. Changing an option triggers a rolling r
 
 ## Programs that speak HTTP
 
-Patroni and APISIX use etcd's gRPC gateway (`enable-grpc-gateway`), which serves JSON over HTTP. The gateway connects to its
-own member as a client, and fails the certificate check that isolates clusters that share a CA. It is therefore disabled, and
-these programs cannot use the cluster. Kubernetes, Cilium, Calico, CoreDNS, Vault and other gRPC clients are not affected.
-A cluster with `take_over` is the exception: it does not perform that check, and keeps the gateway unless you disable it.
+Patroni and APISIX use etcd's gRPC gateway, which serves JSON over HTTP. Enable it with [`http_gateway`](http-gateway.md).
+A cluster with `take_over` keeps its gateway unless you disable `enable-grpc-gateway`.
 
 `/metrics` and `/health` are served over HTTP at `metrics_port`.
 

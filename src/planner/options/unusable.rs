@@ -46,11 +46,10 @@ impl Options {
         if self.get("enable-grpc-gateway") == "true" {
             refuse(
                 "enable-grpc-gateway",
-                "The gRPC gateway is not supported",
-                "The gateway connects to its own member as a client and fails the certificate \
-                 check that isolates clusters, so every request through it would fail. Programs \
-                 that use only etcd's HTTP API, such as Patroni and APISIX, cannot use this \
-                 cluster. gRPC clients are not affected."
+                "The gRPC gateway requires http_gateway",
+                "With this option alone, the gateway fails the certificate check that isolates \
+                 clusters, and so does every request through it. Remove the option and set \
+                 http_gateway = true."
                     .to_owned(),
             );
         }

@@ -6,7 +6,7 @@ use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, Observe
 use planner::{
     config::address,
     etcd_cluster::{
-        Desired, InitialState, Observed, Reach, Role, Trust, added, admitted,
+        Desired, GatewayFiles, InitialState, Observed, Reach, Role, Trust, added, admitted,
         defragmentation_units, files, kept_stem, names, peer_ports, without_data,
     },
     host::disk_space,
@@ -337,6 +337,9 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
     queries.extend(directories.chain(of_programs).map(plain));
     queries.push(plain(names::joining(&desired.name, key)));
     queries.extend(desired.trusted_roots.path(&desired.name).map(plain));
+    // Even without the gateway, because an interrupted apply may have enabled it.
+    let gateway = GatewayFiles::paths(desired, key);
+    queries.extend([gateway.anchors, gateway.identity].map(plain));
     let written = files(desired, key, &desired.nodes[key], InitialState::Existing);
     queries.extend(written.into_iter().map(|file| FileQuery {
         path: file.path,

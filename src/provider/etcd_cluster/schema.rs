@@ -210,6 +210,13 @@ fn arguments() -> Vec<Attribute> {
              in the data directory.",
         ),
         Attribute::optional(
+            "http_gateway",
+            Type::Bool,
+            "Whether members also serve etcd's API as JSON over HTTPS on `client_port`, which \
+             Patroni and APISIX need. Members then reject client certificates that have `sans`. \
+             Changing it triggers a rolling restart. Default: `false`.",
+        ),
+        Attribute::optional(
             "defragmentation_hour",
             Type::Number,
             "Hour of the day (UTC) at which systemd timers defragment the members, one at a time. \

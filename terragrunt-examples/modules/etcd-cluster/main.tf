@@ -22,6 +22,7 @@ resource "etcd_cluster" "this" {
   peer_port                 = var.peer_port
   metrics_port              = var.metrics_port
   metrics_address           = var.metrics_address
+  http_gateway              = var.http_gateway
   defragmentation_hour      = var.defragmentation_hour
   data_dir                  = var.data_dir
   wal_dir                   = var.wal_dir

@@ -67,6 +67,12 @@ variable "metrics_address" {
   default     = null
 }
 
+variable "http_gateway" {
+  description = "Whether members also serve JSON over HTTPS, for Patroni and APISIX. If null, they do not."
+  type        = bool
+  default     = null
+}
+
 variable "defragmentation_hour" {
   description = "Hour of the day (UTC) for scheduled defragmentation. If null, none is scheduled."
   type        = number

@@ -8,6 +8,7 @@ mod guides;
 mod kms;
 mod new_vms;
 mod other_ca;
+mod patroni;
 mod random;
 mod releases;
 mod vms;

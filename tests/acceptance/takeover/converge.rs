@@ -118,3 +118,18 @@ fn converging_protects_dependents_and_clients_and_detects_the_previous_unit() ->
     single.expect_previous_unit_is_detected()?;
     single.site.down()
 }
+
+#[test]
+fn the_gateway_outlasts_the_takeover() -> Outcome {
+    let single = Single::adopted("keeps-gateway", "")?;
+    single.configure(CONVERGE)?;
+    single.site.apply()?.expect_ok();
+    let text = single.configuration.replace("take_over", "http_gateway");
+    single.site.write("main.tf", &text)?;
+    single.site.apply()?.expect_ok();
+    let host = &single.site.hosts()[0];
+    let response = crate::clients::gateway::read(host, "/etc/etcd/ssl/etcd-demo-1-client", "")?;
+    assert!(response.contains("cluster_id"), "{response}");
+    single.site.expect_no_change()?;
+    single.site.down()
+}

@@ -83,6 +83,20 @@ pub(super) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallR
         }
         Item::Link(link) => host.write(&link.path, link_to(link.target)),
         Item::TimerHelper(_) => !std::mem::replace(&mut host.has_timer_helper, true),
+        // Anchors admit the same CAs as the roots that they are derived from.
+        Item::GatewayTrust(trust) => {
+            needs(host, &trust.user)?;
+            let Some(roots) = host.files.get(&trust.roots_path).cloned() else {
+                return failed(Kind::NotFound, format!("{} is missing", trust.roots_path));
+            };
+            let identity = File {
+                mode: 0o400,
+                user: trust.user,
+                group: trust.group,
+                ..File::default()
+            };
+            host.write(&trust.anchors_path, roots) | host.write(&trust.identity_path, identity)
+        }
         Item::Reload(_) => false,
         Item::Absent(absent) => {
             // A certificate and its key are one entry here, and the provider removes both.

@@ -5,6 +5,7 @@
 mod certificates;
 pub(crate) mod drift;
 mod files;
+mod gateway;
 mod host;
 mod member;
 pub(crate) mod space;
@@ -206,6 +207,7 @@ fn findings(
     host::programs(desired, host, &mut found);
     certificates::certificates(desired, key, host, &mut found);
     files::written(desired, key, node, host, bootstrapped, &mut found);
+    found.extend(gateway::files(desired, key, host, bootstrapped));
     host::enabled(desired, key, host, &mut found);
     if bootstrapped {
         member::running(state, desired, key, node, host, &mut found);

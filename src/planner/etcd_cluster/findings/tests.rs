@@ -781,3 +781,25 @@ fn a_missing_tmpfiles_rule_is_repaired_without_a_restart() {
         "install the tmpfiles.d rule on the host of node 2\n"
     );
 }
+
+#[test]
+fn lost_gateway_files_are_restored_with_a_restart() {
+    use crate::etcd_cluster::{GatewayFiles, Step};
+
+    let desired = desired(1).with(|next| next.has_gateway = true);
+    let key = desired.nodes.keys().next().expect("a node");
+    // The fixture has only the rendered files.
+    let facts = observed(&desired);
+    let files = GatewayFiles::paths(&desired, key);
+    let drift = sentences(&desired, &facts).join("\n");
+    for path in [files.anchors, files.identity] {
+        assert!(drift.contains(&format!("{path} is missing")), "{drift}");
+    }
+    let steps = crate::etcd_cluster::plan(&desired, &facts).steps;
+    let is_restart = |step: &Step| matches!(step, Step::RestartMember { .. });
+    assert!(steps.iter().any(is_restart), "{steps:?}");
+    // Before the gateway is enabled, their absence is no drift.
+    let before = observed(&desired.with(|next| next.has_gateway = false));
+    let drift = sentences(&desired, &before).join("\n");
+    assert!(!drift.contains("is missing"), "{drift}");
+}

@@ -5,6 +5,7 @@ pub(crate) mod backup;
 pub(crate) mod ca_rotation;
 pub(crate) mod combinations;
 pub(crate) mod data_directories;
+pub(crate) mod gateway;
 pub(crate) mod leftovers;
 pub(crate) mod loopback;
 pub(crate) mod lost_ledger;
@@ -75,6 +76,9 @@ const CHECKS: &[Check<View>] = &[
     // Plan only: a plan that fails these checks is never applied.
     row(PLANS, |view, problems| {
         check_settings(view.before.as_ref(), &view.desired, problems);
+    }),
+    row(PLANS, |view, problems| {
+        gateway::warn(view.before.as_ref(), &view.desired, problems);
     }),
     row(PLANS, |view, problems| {
         check_token_files(&view.desired, &view.answers.access, problems);

@@ -9,7 +9,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        render::{certificate::admitted, defragmentation},
+        render::{certificate::admitted, defragmentation, gateway::GatewayFiles},
         spec::{
             disks::Disks,
             trust::{self, Trust},
@@ -203,9 +203,7 @@ fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
         .into_iter()
         .map(|(name, text)| (name, quote(&text)))
         .collect();
-    let gateway = desired
-        .adoption
-        .keeps_gateway
+    let gateway = (desired.has_gateway || desired.adoption.keeps_gateway)
         .then(|| (GATEWAY, "true".to_owned()));
     let options: Vec<_> = options.into_iter().chain(gateway).collect();
     desired.options.in_file(&desired.version, &options)
@@ -225,8 +223,16 @@ fn tls(desired: &Desired, key: &NodeKey) -> [Block; 2] {
             ("cert-file", quote(&format!("{stem}.crt"))),
             ("key-file", quote(&format!("{stem}.key"))),
             ("client-cert-auth", "true".to_owned()),
-            ("trusted-ca-file", quote(&desired.trusted_path())),
         ];
+        if let Some(gateway) = GatewayFiles::in_use(desired, key).filter(|_| role == Role::Server) {
+            options.extend([
+                ("trusted-ca-file", quote(&gateway.anchors)),
+                ("client-cert-file", quote(&gateway.identity)),
+                ("client-key-file", quote(&gateway.identity)),
+            ]);
+            return options;
+        }
+        options.push(("trusted-ca-file", quote(&desired.trusted_path())));
         // The previous tool's certificates do not contain this cluster's names.
         if desired.trust == Trust::Issuer {
             let allowed = format!("[{}]", admitted(desired, allowed));

@@ -10,6 +10,7 @@ use crate::{
             certificate::{CERTIFICATE_MODE, KEY_MODE},
             defragmentation,
             files::{InitialState, files, files_to_join},
+            gateway,
             running::as_it_runs,
         },
         spec::trust,
@@ -126,9 +127,11 @@ pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Ite
             target: format!("/etc/systemd/system/{unit}"),
             is_courtesy: false,
         });
-    let items = files.map(Item::File).chain(configured);
+    let items = gateway::prerequisites(desired, key).into_iter();
+    let items = items.chain(files.map(Item::File)).chain(configured);
     let unwanted = defragmentation::unwanted(desired)
         .into_iter()
+        .chain(gateway::unwanted(desired, key))
         .map(Item::Absent);
     items.chain(unwanted).chain([Item::Reload]).collect()
 }

@@ -3,6 +3,7 @@
 pub(crate) mod certificate;
 pub(crate) mod defragmentation;
 pub(crate) mod files;
+pub(crate) mod gateway;
 pub(crate) mod install;
 pub(crate) mod restoration;
 pub(crate) mod running;

@@ -42,6 +42,8 @@ pub struct Config {
     pub metrics_port: Option<i64>,
     /// The addresses that the metrics port listens on. Defaults to `loopback`.
     pub metrics_address: Option<String>,
+    /// Whether members serve the HTTP gateway. Defaults to false.
+    pub http_gateway: Option<bool>,
     /// Hour of the day for scheduled defragmentation, which is disabled if unset.
     pub defragmentation_hour: Option<i64>,
     /// Parent of the members' data directories. Defaults to `/var/lib/etcd`.
@@ -139,6 +141,7 @@ impl Spec {
             peer_port: peer_port?,
             metrics_port,
             metrics_address,
+            has_gateway: config.http_gateway == Some(true),
             defragmentation_hour,
             disks,
             options: options?,
@@ -379,6 +382,20 @@ fn read_adoption(config: &Config, problems: &mut Problems) -> Adoption {
         .extra_options
         .keys()
         .any(|name| name.ends_with(GATEWAY));
+    if config.http_gateway == Some(true) && config.takes_over {
+        problems.error(
+            &["http_gateway"],
+            "http_gateway cannot be set together with take_over",
+            "Adopted members keep their gateway. To keep it afterwards, set http_gateway in the \
+             apply that removes take_over.",
+        );
+    } else if config.http_gateway == Some(true) && sets_gateway {
+        problems.error(
+            &["http_gateway"],
+            "Duplicate option",
+            format!("http_gateway sets {GATEWAY}. Remove it from extra_options."),
+        );
+    }
     Adoption {
         accepted_losses: config.accept_losses.clone(),
         keeps_gateway: config.takes_over && !sets_gateway,

@@ -50,6 +50,8 @@ pub struct Spec {
     pub metrics_port: Option<u16>,
     /// The addresses that the metrics port listens on.
     pub metrics_address: MetricsAddress,
+    /// Whether members serve the HTTP gateway on the client port.
+    pub has_gateway: bool,
     /// Hour of the day (UTC) for scheduled defragmentation, if enabled.
     pub defragmentation_hour: Option<u8>,
     /// The data and write-ahead log directories.

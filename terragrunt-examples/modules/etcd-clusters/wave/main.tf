@@ -39,6 +39,7 @@ module "cluster" {
   peer_port                 = lookup(each.value, "peer_port", null)
   metrics_port              = lookup(each.value, "metrics_port", null)
   metrics_address           = lookup(each.value, "metrics_address", null)
+  http_gateway              = lookup(each.value, "http_gateway", null)
   defragmentation_hour      = lookup(each.value, "defragmentation_hour", null)
   data_dir                  = lookup(each.value, "data_dir", null)
   wal_dir                   = lookup(each.value, "wal_dir", null)

@@ -69,7 +69,7 @@ fn refuses_options_that_make_a_cluster_unusable() {
         (
             "enable-grpc-gateway",
             "true",
-            "The gRPC gateway is not supported",
+            "The gRPC gateway requires http_gateway",
         ),
         (
             "cipher-suites",

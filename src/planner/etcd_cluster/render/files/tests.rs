@@ -218,3 +218,46 @@ fn a_host_finds_its_member_by_the_configuration_file() {
     assert_eq!(found.client_stem, stem);
     assert_eq!(placed("name: default\n"), None);
 }
+
+#[test]
+fn the_gateway_replaces_the_name_check_of_the_client_port_only() {
+    use formats::member::{parse, placed};
+
+    use crate::etcd_cluster::spec::trust::Trust;
+
+    let off = desired(3);
+    let on = off.with(|next| next.has_gateway = true);
+    let text = |desired: &Desired| {
+        let (key, node) = desired.nodes.iter().next().expect("a node");
+        files(desired, key, node, InitialState::Existing)
+            .remove(0)
+            .content
+    };
+    let only_in = |one: &Desired, other: &Desired| {
+        let (mut options, other) = (parse(&text(one)), parse(&text(other)));
+        options.retain(|name, value| other.get(name) != Some(&*value));
+        options
+            .into_keys()
+            .collect::<Vec<_>>()
+            .join(" ")
+            .replace("-transport-security", "")
+    };
+    assert_eq!(
+        only_in(&on, &off),
+        "client.client-cert-file client.client-key-file client.trusted-ca-file enable-grpc-gateway"
+    );
+    assert_eq!(
+        only_in(&off, &on),
+        "client.allowed-hostname client.trusted-ca-file enable-grpc-gateway"
+    );
+    assert_eq!(
+        placed(&text(&on)).expect("a member"),
+        placed(&text(&off)).expect("a member")
+    );
+    // While members leave a takeover, they still accept certificates without the cluster's name.
+    let leaving = |desired: &Desired| desired.with(|next| next.trust = Trust::Both);
+    assert_eq!(
+        only_in(&leaving(&on), &leaving(&off)),
+        "enable-grpc-gateway"
+    );
+}

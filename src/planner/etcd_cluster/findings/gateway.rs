@@ -1,0 +1,51 @@
+//! Missing or edited files of the HTTP gateway.
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        findings::{Finding, Remedy, drifted},
+        names,
+        render::{
+            certificate::{CERTIFICATE_MODE, KEY_MODE},
+            gateway::GatewayFiles,
+        },
+    },
+    host::permissions::exposed,
+    name::NodeKey,
+    observation::facts::{HostFacts, UnitFact},
+};
+
+/// Checks the files that the member's configuration file already refers to. Others are written together with it.
+pub(super) fn files(
+    desired: &Desired,
+    key: &NodeKey,
+    host: &HostFacts,
+    bootstrapped: bool,
+) -> Vec<Finding> {
+    let configuration = host.files.get(&names::configuration(&desired.name, key));
+    let text = configuration.and_then(|file| file.content.as_deref());
+    let is_configured =
+        |files: &GatewayFiles| text.is_some_and(|text| text.contains(&files.anchors));
+    let Some(files) = GatewayFiles::in_use(desired, key).filter(is_configured) else {
+        return Vec::new();
+    };
+    let unit = host.units.get(&names::unit(&desired.name, key));
+    // etcd reads the anchors only at startup, and a new key changes them.
+    let rewrite = if bootstrapped && unit.is_some_and(UnitFact::is_up) {
+        Remedy::WriteAndRestart
+    } else {
+        Remedy::Write
+    };
+    let check = |path: &str, mode, user: &str, group| match host.files.get(path) {
+        None => Some(drifted(format!("{path} is missing"), rewrite)),
+        Some(file) if file.is_edited() => Some(drifted(format!("{path} was edited"), rewrite)),
+        Some(file) => {
+            exposed(path, file, mode, user, group).map(|sentence| drifted(sentence, Remedy::Write))
+        }
+    };
+    let found = [
+        check(&files.anchors, CERTIFICATE_MODE, "root", "root"),
+        check(&files.identity, KEY_MODE, &desired.user, names::GROUP),
+    ];
+    found.into_iter().flatten().collect()
+}

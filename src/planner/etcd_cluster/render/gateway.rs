@@ -1,0 +1,62 @@
+//! The files with which a member serves the HTTP gateway (ADR 21).
+//!
+//! The gateway cannot connect to a member that has `allowed-hostname` on its client port. That port therefore checks
+//! the cluster's name through name constraints in its trust anchors.
+
+use formats::role::Role;
+
+use crate::{
+    etcd_cluster::{change::Desired, names, render::certificate::admitted, spec::trust::Trust},
+    host::{item::Item, rendered_file::sha256},
+    name::NodeKey,
+};
+
+/// The paths of a member's gateway files.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GatewayFiles {
+    /// The `trusted-ca-file` of the client port.
+    pub anchors: String,
+    /// The key and certificate with which the gateway connects to its member.
+    pub identity: String,
+}
+
+impl GatewayFiles {
+    /// The paths, whether or not the gateway is enabled. Each set of roots has its own anchors, so that a configuration
+    /// file never refers to those of another stage of a CA rotation.
+    pub fn paths(desired: &Desired, key: &NodeKey) -> Self {
+        let stem = names::certificate_stem(&desired.name, key, "gateway");
+        let roots = sha256(desired.trusted_path().as_bytes());
+        Self {
+            anchors: format!("{stem}-{}-anchors.crt", &roots[..8]),
+            identity: format!("{stem}.pem"),
+        }
+    }
+
+    /// The paths, if the member uses the files. While it still accepts the certificates of a previous tool, it checks
+    /// no names, and the gateway works without them.
+    pub(crate) fn in_use(desired: &Desired, key: &NodeKey) -> Option<Self> {
+        (desired.has_gateway && desired.trust == Trust::Issuer).then(|| Self::paths(desired, key))
+    }
+}
+
+/// The items that must precede the configuration file.
+pub(crate) fn prerequisites(desired: &Desired, key: &NodeKey) -> Vec<Item> {
+    let Some(files) = GatewayFiles::in_use(desired, key) else {
+        return Vec::new();
+    };
+    let trust = Item::GatewayTrust {
+        roots_path: desired.trusted_path(),
+        client_name: admitted(desired, Role::Client),
+        anchors_path: files.anchors,
+        identity_path: files.identity,
+        user: desired.user.clone(),
+        group: names::GROUP,
+    };
+    // The defragmentation timer of an older helper cannot read a configuration file with the gateway.
+    vec![trust, Item::TimerHelper]
+}
+
+/// The path of the key that an earlier configuration may have left.
+pub(crate) fn unwanted(desired: &Desired, key: &NodeKey) -> Option<String> {
+    (!desired.has_gateway).then(|| GatewayFiles::paths(desired, key).identity)
+}
