@@ -54,6 +54,11 @@ impl Link {
         self.sent_bytes.swap(0, Ordering::Relaxed)
     }
 
+    /// How long the uplink needs for that many bytes.
+    pub(crate) fn sending_time(&self, bytes: u32) -> Duration {
+        self.per_byte * bytes
+    }
+
     /// Starts a proxy for each host, writes their host keys to `known_hosts`, and returns their addresses.
     pub fn connect(
         self: &Arc<Self>,
@@ -126,7 +131,7 @@ impl Link {
     fn reserve_uplink(&self, bytes: u32) -> Instant {
         self.sent_bytes.fetch_add(bytes.into(), Ordering::Relaxed);
         let mut free_at = self.free_at.lock().unwrap_or_else(PoisonError::into_inner);
-        *free_at = Instant::now().max(*free_at) + self.per_byte * bytes;
+        *free_at = Instant::now().max(*free_at) + self.sending_time(bytes);
         *free_at
     }
 }

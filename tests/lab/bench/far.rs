@@ -62,12 +62,14 @@ pub(super) fn measure(
         let directory = lab.directory().join("far");
         let place = place::Place::new(home, provider, directory, "far.tf", &variables)?;
         let create = place.apply("create, far", &[])?;
-        let kilobytes = u32::try_from(link.take_sent_bytes() / 1000).unwrap_or(u32::MAX);
+        let bytes = u32::try_from(link.take_sent_bytes()).unwrap_or(u32::MAX);
         let plan = place.plan("plan, far", &[])?;
         lab.down()?;
 
-        figures.seconds(case.duration.0, case.duration.1, create, None);
-        let megabytes = f64::from(kilobytes) / 1000.0;
+        let sending = link.sending_time(bytes).as_secs_f64();
+        let floor = Some(("the bytes sent, at 20 Mbit/s", sending));
+        figures.seconds(case.duration.0, case.duration.1, create, floor);
+        let megabytes = f64::from(bytes) / 1e6;
         figures.add((case.sent.0, "MB", megabytes), case.sent.1, None);
         if case.delivery == "upload" {
             figures.seconds("Plan without change, far", "1.2 s", plan, None);
