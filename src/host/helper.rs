@@ -129,6 +129,12 @@ impl Helper {
         &self.sha256
     }
 
+    /// The size of the uncompressed binary, from the last four bytes of the gzip stream (RFC 1952, 2.3.1).
+    pub(crate) fn size_bytes(&self) -> u32 {
+        let trailer = self.gzip().last_chunk().copied();
+        trailer.map_or(0, u32::from_le_bytes)
+    }
+
     /// The gzip-compressed binary.
     pub(crate) fn gzip(&self) -> Bytes {
         match &self.content {
@@ -195,5 +201,11 @@ mod tests {
         let expected = Architecture::from_machine(std::env::consts::ARCH);
         assert_eq!(Architecture::from_elf(&this), expected);
         assert_eq!(Architecture::from_elf(b"#!/bin/sh\n"), None);
+    }
+
+    #[test]
+    fn knows_the_uncompressed_size() {
+        let helper = Helper::binary(Architecture::Amd64, vec![0; 70_000]);
+        assert_eq!(helper.size_bytes(), 70_000);
     }
 }

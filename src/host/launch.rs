@@ -9,13 +9,14 @@ use aws_lc_rs::rand;
 use bytes::Bytes;
 use russh::{ChannelMsg, ChannelReadHalf, ChannelWriteHalf, client::Msg};
 use tokio::time::{Instant, timeout_at};
-use tracing::{debug, info};
+use tracing::{debug, info, warn};
 
 use crate::{
     Error, Secret,
-    helper::{Architecture, HelperSource},
+    helper::{Architecture, Helper, HelperSource},
     pipe::{Pipe, Watch},
     refusal::{End, Refusal, disables_login},
+    relay::Participant,
     session::Session,
     text::{self, Tail},
 };
@@ -25,6 +26,9 @@ const MAX_BANNER_BYTES: usize = 64 << 10;
 
 /// The helper is uploaded in chunks of this size, each with its own timeout.
 const PIECE_BYTES: usize = 256 << 10;
+
+/// How long the launch script may try to fetch the helper from another host: the sum of its two timeouts.
+const FETCH_LIMIT: Duration = Duration::from_secs(20);
 
 /// Where helpers are kept on a host.
 pub(crate) const CACHE: &str = "/opt/etcd-node/cache";
@@ -37,6 +41,9 @@ pub(crate) const CACHE: &str = "/opt/etcd-node/cache";
 /// its helper or a dash. `cat` could not detect the end of the binary, so `head -c` reads as many bytes as the
 /// preceding line specifies. The file is flushed before it is renamed, so that it is complete or absent after a power
 /// failure.
+///
+/// If an address, a port and a token follow the size, the script fetches the uncompressed helper from that host with bash's
+/// `/dev/tcp`. If bash or `timeout` is missing, the host is unreachable or the hash differs, it requests the helper again.
 const SCRIPT: &str = concat!(
     r#"umask 022; k=$1; c=$2; m=$(uname -m) || exit 126; h=-; "#,
     r#"case $m in x86_64) h=$4;; aarch64) h=$5;; esac; "#,
@@ -47,9 +54,12 @@ const SCRIPT: &str = concat!(
     r#"for p in head gzip sha256sum mkdir chmod mv rm; do command -v $p >/dev/null 2>&1 || { echo ETCD-NODE-FAIL-TOOL $p >&2; exit 3; }; done; "#,
     r#"t=$c/.new-$k; mkdir -p $d && : >$t || exit 4; "#,
     r#"trap "rm -f $t" EXIT; trap "exit 9" HUP INT TERM PIPE; "#,
-    r#"echo ETCD-NODE-NEED $k $m; read -r n || exit 5; "#,
-    r#"head -c $n | gzip -dc >$t || exit 6; "#,
-    r#"s=$(sha256sum $t); if [ ${s%% *} = $h ]; then :; else echo ETCD-NODE-FAIL-SUM >&2; exit 7; fi; "#,
+    r#"echo ETCD-NODE-NEED $k $m; read -r n a p o || exit 5; "#,
+    r#"if [ -n "$a" ]; then x=/dev/tcp/$a/$p; { timeout 5 bash --norc -c ": <$x" </dev/null && printf %s $o | "#,
+    r#"timeout 15 bash --norc -c "exec 3<>$x && cat >&3 && exec head -c $n <&3"; } >$t 2>/dev/null; s=$(sha256sum $t); "#,
+    r#"[ ${s%% *} = $h ] || { a=; echo ETCD-NODE-NEED $k $m; read -r n || exit 5; }; fi; "#,
+    r#"if [ -z "$a" ]; then head -c $n | gzip -dc >$t || exit 6; s=$(sha256sum $t); fi; "#,
+    r#"if [ ${s%% *} = $h ]; then :; else echo ETCD-NODE-FAIL-SUM >&2; exit 7; fi; "#,
     r#"chmod 0755 $t && { sync $t 2>/dev/null || sync; } && mv -f $t $f || exit 8; trap - EXIT HUP INT TERM PIPE; "#,
     r#"if command -v restorecon >/dev/null 2>&1; then restorecon -R $d >/dev/null 2>&1; fi; "#,
     r#"u=$(readlink -f $c/../current 2>/dev/null); i=0; "#,
@@ -103,6 +113,15 @@ struct Heard {
     prompt: String,
 }
 
+/// The last answer to the launch script's request for the helper.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Delivered {
+    Nothing,
+    /// The address of another host.
+    Offer,
+    Upload,
+}
+
 /// A protocol line of the launch script or the helper.
 #[derive(Debug, PartialEq, Eq)]
 enum Line {
@@ -113,7 +132,11 @@ enum Line {
 
 impl Launch<'_> {
     /// Starts the helper over a new channel of `session`.
-    pub(crate) async fn start(&self, session: &Session) -> Result<Launched, Error> {
+    pub(crate) async fn start(
+        &self,
+        session: &Session,
+        relay: &mut Participant<'_>,
+    ) -> Result<Launched, Error> {
         let nonce = nonce();
         let cut = |_| self.cut("starting the helper");
         let channel = session
@@ -141,7 +164,7 @@ impl Launch<'_> {
             gave_password: false,
             prompt,
         };
-        let (mut end, mut was_sent) = (None, false);
+        let (mut end, mut delivered) = (None, Delivered::Nothing);
         let mut deadline = Instant::now() + self.limit;
         loop {
             let Ok(message) = timeout_at(deadline, read.wait()).await else {
@@ -166,13 +189,27 @@ impl Launch<'_> {
                                 });
                             }
                             Line::None { machine } => return Err(self.no_helper(machine)),
-                            // The launch script requests it only once, so a second request comes from something else.
-                            Line::Need { .. } if was_sent => {
+                            // The launch script requests only one upload, so a further request comes from something else.
+                            Line::Need { .. } if delivered == Delivered::Upload => {
                                 return Err(self.refused(Refusal::AskedAgain, heard.shown(self)));
                             }
                             Line::Need { machine } => {
-                                was_sent = true;
-                                self.send(&machine, &mut read, &write, &mut heard).await?;
+                                let (architecture, helper) = self.helper(machine)?;
+                                if delivered == Delivered::Offer {
+                                    warn!(
+                                        host = self.host,
+                                        "fetching the helper from another host failed"
+                                    );
+                                } else if let Some(offer) = relay.find_offer(architecture).await {
+                                    delivered = Delivered::Offer;
+                                    let line = Bytes::from(offer.line(helper.size_bytes()));
+                                    let sent = write.data_bytes(line).await;
+                                    sent.map_err(|_| self.cut("sending the helper"))?;
+                                    deadline = Instant::now() + FETCH_LIMIT + self.limit;
+                                    continue;
+                                }
+                                delivered = Delivered::Upload;
+                                self.send(helper, &mut read, &write, &mut heard).await?;
                                 deadline = Instant::now() + self.limit;
                             }
                         }
@@ -254,17 +291,21 @@ impl Launch<'_> {
         }
     }
 
-    /// Sends the helper for `machine`: a line with its size, then its bytes.
+    /// The helper for the output of `uname -m`.
+    fn helper(&self, machine: String) -> Result<(Architecture, &Helper), Error> {
+        Architecture::from_machine(&machine)
+            .and_then(|architecture| Some((architecture, self.helpers.get(architecture)?)))
+            .ok_or_else(|| self.no_helper(machine))
+    }
+
+    /// Uploads the helper: a line with its size, then its bytes.
     async fn send(
         &self,
-        machine: &str,
+        helper: &Helper,
         read: &mut ChannelReadHalf,
         write: &ChannelWriteHalf<Msg>,
         heard: &mut Heard,
     ) -> Result<(), Error> {
-        let helper = Architecture::from_machine(machine)
-            .and_then(|architecture| self.helpers.get(architecture))
-            .ok_or_else(|| self.no_helper(machine.to_owned()))?;
         let gzip = helper.gzip();
         info!(
             host = self.host,

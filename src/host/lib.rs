@@ -25,6 +25,7 @@ mod private_key;
 mod profile;
 mod proxy_command;
 mod refusal;
+mod relay;
 mod resolve;
 mod session;
 mod text;

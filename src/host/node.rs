@@ -415,6 +415,7 @@ fn activity(call: &str) -> &'static str {
         "Unlock" => "releasing the lock",
         "Ensure" => "writing files and units",
         "Install" => "installing binaries",
+        "ShareHelper" => "offering the helper to other hosts",
         "ControlUnit" => "controlling a systemd unit",
         "Remove" => "removing the resource",
         "CreateCertificateRequest" => "creating a certificate request",

@@ -5,6 +5,7 @@
 
 use std::{
     collections::HashMap,
+    net::IpAddr,
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
@@ -21,6 +22,7 @@ use crate::{
     Dial, Error, FirstUse, HelperSource, Node, Target,
     launch::{CACHE, Launch, Trust},
     node::Operator,
+    relay::Relay,
     resolve::Resolver,
     session::Session,
 };
@@ -49,6 +51,7 @@ pub struct Pool(Arc<dyn Connect>);
 trait Connect: Send + Sync {
     fn node<'a>(&'a self, target: &'a Target) -> BoxFuture<'a, Result<Node, Error>>;
     fn forget_failure(&self, target: &Target) -> BoxFuture<'_, ()>;
+    fn relay(&self) -> &Relay;
     fn stop(&self);
     fn close(&self) -> BoxFuture<'_, ()>;
 }
@@ -56,6 +59,7 @@ trait Connect: Send + Sync {
 struct Connections {
     helpers: HelperSource,
     operator: Operator,
+    relay: Relay,
     resolver: Resolver,
     cache: String,
     /// Replaces SSH.
@@ -109,6 +113,7 @@ impl Pool {
         Self(Arc::new(Connections {
             helpers,
             operator: Operator::new(operator),
+            relay: Relay::default(),
             resolver: Resolver::default(),
             cache: cache.to_owned(),
             dial,
@@ -126,6 +131,11 @@ impl Pool {
     pub async fn retry(&self, target: &Target) -> Result<Node, Error> {
         self.0.forget_failure(target).await;
         self.0.node(target).await
+    }
+
+    /// Lets a host fetch a missing helper from another host that this was called for, or offer it to them on `address`.
+    pub fn relay_helper(&self, target: &Target, address: IpAddr) {
+        self.0.relay().add(target, address);
     }
 
     /// Cancels connection attempts and refuses new ones. Calls in progress continue.
@@ -191,6 +201,10 @@ impl Connect for Connections {
     fn forget_failure(&self, target: &Target) -> BoxFuture<'_, ()> {
         let slot = self.slot(target);
         Box::pin(async move { slot.lock().await.failed = None })
+    }
+
+    fn relay(&self) -> &Relay {
+        &self.relay
     }
 
     fn stop(&self) {
@@ -277,16 +291,18 @@ impl Connections {
             trust: Trust::Name,
             limit: timing.start,
         };
-        let launched = match launch.start(&session).await {
+        let mut participant = self.relay.participant(target);
+        let launched = match launch.start(&session, &mut participant).await {
             Err(Error::Start { refusal, .. }) if refusal.may_be_damage() => {
                 debug!(host = target.host, %refusal, "verifying the cached helper");
                 launch.trust = Trust::Hash;
-                launch.start(&session).await?
+                launch.start(&session, &mut participant).await?
             }
             started => started?,
         };
         let operator = self.operator.clone();
         let node = Node::over_ssh(&target.host, session, launched, timing, operator).await?;
+        participant.share(&target.host, &node).await;
         debug!(
             host = target.host,
             login_ms = logged_in.as_millis(),

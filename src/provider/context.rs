@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use crate::{
     config::{services::Services, ssh::Logins},
-    download::Downloads,
+    download::{Delivery, Downloads},
     lifecycle::state_index::InState,
     mutex::held,
     talos_artifact::Claims,
@@ -108,9 +108,15 @@ pub(crate) struct BadTarget {
 }
 
 impl Context {
-    /// Resolves a node's SSH settings.
+    /// Resolves a node's SSH settings. If `download.delivery` allows it, the host may also exchange the helper with other hosts.
     pub(crate) fn target(&self, node: &NodeConfig) -> Result<Target, BadTarget> {
-        self.logins.target(node)
+        let target = self.logins.target(node)?;
+        if self.downloads.delivery() != Delivery::Upload
+            && let Ok(address) = node.address.as_ref().unwrap_or(&node.host).parse()
+        {
+            self.pool.relay_helper(&target, address);
+        }
+        Ok(target)
     }
 }
 

@@ -245,7 +245,8 @@ impl Provider for EtcdProvider {
                         "delivery",
                         "How archives reach hosts. `upload` sends them to every host over SSH. `relay` sends each archive to \
                          one host, and the others fetch it from that host. `direct` lets hosts download from the mirror or \
-                         the release pages. If a route fails, the one before it is used. Hosts always verify the SHA-256. \
+                         the release pages. With both, hosts also pass the helper to each other. If a route fails, the one before it is \
+                         used. Hosts always verify the SHA-256. \
                          Default: `ETCD_DOWNLOAD_DELIVERY`, otherwise `upload`.",
                     ),
                     text(

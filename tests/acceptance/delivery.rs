@@ -1,8 +1,8 @@
-//! The routes by which archives reach hosts, observed as bytes on the controller's link.
+//! The routes by which archives and the helper reach hosts, observed as bytes on the controller's link.
 
-use std::{error::Error, fs, path::PathBuf};
+use std::{error::Error, fs, path::PathBuf, sync::Arc};
 
-use lab::{HostSpec, Release, link::Link, mirror};
+use lab::{Host, HostSpec, Release, link::Link, mirror};
 use serde_json::json;
 use tests::{Outcome, Site};
 
@@ -12,15 +12,15 @@ const STEP: &str = "step/v0.30.2/step_linux_0.30.2_amd64.tar.gz";
 /// An upper bound for everything but archives that an apply sends.
 const OVERHEAD_BYTES: u64 = 2_000_000;
 
-/// Creates a CA and two members, and checks that exactly `uploaded` crossed the link.
-fn expect_uploads(site: &Site, delivery: &str, mirror: &str, uploaded: &[&str]) -> Outcome {
+/// Configures a CA and a member on each host, behind a link that counts bytes.
+fn configure(site: &Site, delivery: &str, mirror: &str) -> Result<Arc<Link>, Box<dyn Error>> {
     let link = Link::unlimited();
     let known_hosts = site.directory().join("known_hosts");
     let proxies = link.connect(site.hosts(), &known_hosts)?;
     let proxies = proxies
         .iter()
         .map(|proxy| json!({ "host": proxy.ip(), "port": proxy.port() }));
-    let addresses = site.hosts().iter().map(lab::Host::address);
+    let addresses = site.hosts().iter().map(Host::address);
     site.write("main.tf", include_str!("../lab/bench/far.tf"))?;
     site.set(&json!({
         "hosts": addresses.collect::<Vec<_>>(),
@@ -31,7 +31,13 @@ fn expect_uploads(site: &Site, delivery: &str, mirror: &str, uploaded: &[&str]) 
         "delivery": delivery,
     }))?;
     site.init()?;
-    // The plan uploads the helper to every host.
+    Ok(link)
+}
+
+/// Creates the CA and the members, and checks that exactly `uploaded` crossed the link.
+fn expect_uploads(site: &Site, delivery: &str, mirror: &str, uploaded: &[&str]) -> Outcome {
+    let link = configure(site, delivery, mirror)?;
+    // The plan delivers the helper to every host.
     site.run(&["plan", "-out=plan"])?.expect_ok();
     link.take_sent_bytes();
 
@@ -74,5 +80,39 @@ fn hosts_that_cannot_reach_the_mirror_share_one_upload() -> Outcome {
     // It listens on the controller's loopback interface.
     let mirror = crate::downloads::Mirror::new(site.archives())?;
     expect_uploads(&site, "direct", &mirror.url(), &[STEP_CA, STEP, ETCD])?;
+    site.down()
+}
+
+#[test]
+fn the_helper_crosses_the_link_once_unless_hosts_cannot_fetch_it() -> Outcome {
+    let site = Site::new("helper", Release::ALL.map(HostSpec::new).into())?;
+    let hosts = site.hosts();
+    let link = configure(&site, "relay", &site.archives().display().to_string())?;
+    let sent_by_plan = |without_helper: &[Host]| -> Result<u64, Box<dyn Error>> {
+        for host in without_helper {
+            host.root_text(&["rm", "-rf", "/opt/etcd-node/cache"])?;
+        }
+        site.run(&["plan"])?.expect_ok();
+        for host in without_helper {
+            host.root_text(&["sh", "-c", "/opt/etcd-node/cache/*/etcd-node --version"])?;
+        }
+        Ok(link.take_sent_bytes())
+    };
+    let relayed = sent_by_plan(hosts)?;
+    let one = sent_by_plan(&hosts[2..])?;
+    let uploads = |sent: u64| (sent + one / 2) / one;
+    assert!(one > OVERHEAD_BYTES, "one upload has {one} bytes");
+    assert_eq!(uploads(relayed), 1, "{relayed} bytes, one upload has {one}");
+
+    // The CA is planned first, so its host offers the helper. It drops its replies to the second, and the third has no bash.
+    let second = hosts[1].address().to_string();
+    hosts[0].root_text(&["ip", "route", "add", "blackhole", &second])?;
+    hosts[2].root_text(&[
+        "sh",
+        "-ec",
+        "usermod -s /bin/sh root; rm -f /bin/bash /usr/bin/bash",
+    ])?;
+    let sent = sent_by_plan(hosts)?;
+    assert_eq!(uploads(sent), 3, "{sent} bytes, one upload has {one}");
     site.down()
 }

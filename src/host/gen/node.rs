@@ -208,6 +208,31 @@ pub mod node_client {
             req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "Install"));
             self.inner.client_streaming(req, path, codec).await
         }
+        /// Offers the helper's own binary to other hosts, whose launch script fetches it.
+        pub async fn share_helper(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::ShareHelperRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::ShareHelperResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/ShareHelper",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "ShareHelper"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Starts, stops, restarts, enables or disables a unit of the owner.
         pub async fn control_unit(
             &mut self,

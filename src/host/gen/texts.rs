@@ -258,6 +258,11 @@ impl Sent for proto::SharedArchive {
         self.token.make_printable();
     }
 }
+impl Sent for proto::ShareHelperResponse {
+    fn make_printable(&mut self) {
+        self.shared.make_printable();
+    }
+}
 impl Sent for proto::InstallProgram {
     fn make_printable(&mut self) {
         self.member.make_printable();

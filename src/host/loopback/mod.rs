@@ -10,6 +10,7 @@ mod logins;
 mod private_keys;
 mod proxy;
 mod proxy_commands;
+mod relays;
 mod sshd;
 mod starts;
 

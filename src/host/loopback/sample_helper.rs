@@ -1,23 +1,26 @@
-//! A helper with four calls, for connection tests.
+//! A helper with five calls, for connection tests.
 //!
-//! `Observe` answers with the operator, `Lock` never answers, `Unlock` fails, `Install` counts.
+//! `Observe` answers with the operator, `Lock` never answers, `Unlock` fails, `Install` counts, and `ShareHelper` serves
+//! a script that fails.
 
 use std::{
     convert::Infallible,
     io,
     pin::Pin,
+    sync::atomic::{AtomicBool, Ordering},
     task::{Context, Poll},
 };
 
 use aws_lc_rs::digest;
 use host::proto::{
     Failure, Host, InstallRequest, InstallResponse, InstalledProgram, LockRequest, LockResponse,
-    ObserveRequest, ObserveResponse, UnlockRequest, UnlockResponse, failure::Kind,
-    install_request::Part,
+    ObserveRequest, ObserveResponse, ShareHelperRequest, ShareHelperResponse, SharedArchive,
+    UnlockRequest, UnlockResponse, failure::Kind, install_request::Part,
 };
 use prost::Message;
 use tokio::{
-    io::{AsyncRead, AsyncWrite, AsyncWriteExt, Join, ReadBuf, Stdin, Stdout},
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Join, ReadBuf, Stdin, Stdout},
+    net::TcpListener,
     sync::mpsc,
 };
 use tonic::{
@@ -28,6 +31,11 @@ use tonic::{
 };
 use tonic_prost::ProstCodec;
 use tower::service_fn;
+
+const TOKEN: &str = "0123456789abcdef0123456789abcdef";
+
+/// Whether a client has presented the token.
+static HAS_SHARED: AtomicBool = AtomicBool::new(false);
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -66,7 +74,10 @@ async fn answer(request: http::Request<Body>) -> http::Response<Body> {
         Some("Observe") => {
             let observe = service_fn(|request: Request<ObserveRequest>| async move {
                 let operator = request.metadata().get("x-operator").expect("an operator");
-                let hostname = operator.to_str().expect("ASCII").to_owned();
+                let mut hostname = operator.to_str().expect("ASCII").to_owned();
+                if HAS_SHARED.load(Ordering::SeqCst) {
+                    hostname.push_str(", after sharing");
+                }
                 let host = Host {
                     hostname,
                     ..Host::default()
@@ -134,7 +145,30 @@ async fn answer(request: http::Request<Body>) -> http::Response<Body> {
                 .client_streaming(install, request)
                 .await
         }
+        Some("ShareHelper") => {
+            let share = service_fn(|_: Request<ShareHelperRequest>| async move {
+                let listener = TcpListener::bind("127.0.0.1:0").await?;
+                let shared = Some(SharedArchive {
+                    address: listener.local_addr()?.to_string(),
+                    token: TOKEN.to_owned(),
+                });
+                tokio::spawn(serve_other_bytes(listener));
+                Ok::<_, Status>(Response::new(ShareHelperResponse { shared }))
+            });
+            Grpc::new(ProstCodec::default()).unary(share, request).await
+        }
         _ => Status::unimplemented("not in the sample").into_http(),
+    }
+}
+
+async fn serve_other_bytes(listener: TcpListener) -> io::Result<()> {
+    loop {
+        let (mut stream, _) = listener.accept().await?;
+        let mut token = [0; TOKEN.len()];
+        if stream.read_exact(&mut token).await.is_ok() && token == TOKEN.as_bytes() {
+            HAS_SHARED.store(true, Ordering::SeqCst);
+            stream.write_all(b"#!/bin/sh\nexit 1\n").await?;
+        }
     }
 }
 

@@ -1253,6 +1253,19 @@ pub struct SharedArchive {
     pub token: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ShareHelperRequest {
+    /// The IP address of the host to listen on.
+    #[prost(string, tag = "1")]
+    pub address: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ShareHelperResponse {
+    #[prost(message, optional, tag = "1")]
+    pub shared: ::core::option::Option<SharedArchive>,
+}
+#[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct InstallProgram {
     #[prost(string, tag = "1")]

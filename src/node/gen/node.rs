@@ -54,6 +54,14 @@ pub mod node_server {
             tonic::Response<::messages::InstallResponse>,
             tonic::Status,
         >;
+        /// Offers the helper's own binary to other hosts, whose launch script fetches it.
+        async fn share_helper(
+            &self,
+            request: tonic::Request<::messages::ShareHelperRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::ShareHelperResponse>,
+            tonic::Status,
+        >;
         /// Starts, stops, restarts, enables or disables a unit of the owner.
         async fn control_unit(
             &self,
@@ -617,6 +625,51 @@ pub mod node_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/ShareHelper" => {
+                    #[allow(non_camel_case_types)]
+                    struct ShareHelperSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<::messages::ShareHelperRequest>
+                    for ShareHelperSvc<T> {
+                        type Response = ::messages::ShareHelperResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::ShareHelperRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::share_helper(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ShareHelperSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

@@ -85,6 +85,16 @@ impl Node for Service {
         answer
     }
 
+    async fn share_helper(
+        &self,
+        request: Request<wire::ShareHelperRequest>,
+    ) -> Answer<wire::ShareHelperResponse> {
+        let shared = install::transfer::share_helper(&request.into_inner().address).await?;
+        Ok(Response::new(wire::ShareHelperResponse {
+            shared: Some(shared),
+        }))
+    }
+
     async fn control_unit(
         &self,
         request: Request<wire::ControlUnitRequest>,

@@ -289,6 +289,13 @@ impl Node for Helper {
         .await
     }
 
+    async fn share_helper(
+        &self,
+        _: Request<wire::ShareHelperRequest>,
+    ) -> Answer<wire::ShareHelperResponse> {
+        self.unexpected("ShareHelper")
+    }
+
     async fn control_unit(
         &self,
         request: Request<wire::ControlUnitRequest>,

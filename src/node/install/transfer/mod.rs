@@ -6,7 +6,7 @@
 mod peer;
 mod spool;
 
-use std::{io, time::Duration};
+use std::{fs::File, io, path::Path, time::Duration};
 
 use tokio::time::timeout;
 
@@ -14,7 +14,7 @@ use super::Chunks;
 use crate::{
     failure::{Failed, chain},
     files::root::Root,
-    proto::{InstallHeader, InstallResponse, Outcome},
+    proto::{InstallHeader, InstallResponse, Outcome, SharedArchive},
 };
 use spool::Spool;
 
@@ -57,6 +57,16 @@ pub(crate) async fn install(
     Ok(response)
 }
 
+/// Offers the running binary to other hosts.
+pub(crate) async fn share_helper(address: &str) -> Result<SharedArchive, Failed> {
+    let path = Path::new("/proc/self/exe");
+    let file = File::open(path).map_err(|error| Failed::io("opening", path, &error))?;
+    let offer = peer::offer(address, Spool::of(file)).await;
+    offer.map_err(|error| {
+        Failed::invalid(address, format!("listening on {address} failed: {error}"))
+    })
+}
+
 async fn unpack(
     root: Root,
     header: InstallHeader,
@@ -73,7 +83,7 @@ async fn receive(root: &Root, mut uploaded: Chunks) -> io::Result<Spool> {
     while let Some(chunk) = uploaded.recv().await {
         writer.write(&chunk?).await?;
     }
-    writer.finish().await
+    Ok(writer.finish().await?.0)
 }
 
 async fn fetch(root: &Root, header: &InstallHeader) -> io::Result<Spool> {
@@ -82,13 +92,13 @@ async fn fetch(root: &Root, header: &InstallHeader) -> io::Result<Spool> {
         Some(offer) => peer::fetch(offer, &mut writer).await?,
         None => download(&header.download_url, &mut writer).await?,
     }
-    let spool = writer.finish().await?;
-    if spool.sha256 == header.archive_sha256 {
+    let (spool, sha256) = writer.finish().await?;
+    if sha256 == header.archive_sha256 {
         return Ok(spool);
     }
     Err(io::Error::other(format!(
-        "the archive has SHA-256 {}, expected {}",
-        spool.sha256, header.archive_sha256
+        "the archive has SHA-256 {sha256}, expected {}",
+        header.archive_sha256
     )))
 }
 

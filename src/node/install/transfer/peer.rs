@@ -1,4 +1,6 @@
 //! Passing an archive between hosts: the client sends a token over TCP, and the server responds with the bytes and closes.
+//!
+//! The launch script (`host/launch.rs`) is a second client, which fetches the helper.
 
 use std::{
     io,

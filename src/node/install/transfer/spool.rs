@@ -38,23 +38,26 @@ impl Writer {
         self.file.write_all(chunk).await
     }
 
-    pub(super) async fn finish(mut self) -> io::Result<Spool> {
+    /// The archive and its SHA-256.
+    pub(super) async fn finish(mut self) -> io::Result<(Spool, String)> {
         self.file.flush().await?;
-        Ok(Spool {
-            file: Arc::new(self.file.into_std().await),
-            sha256: self.digest.finish(),
-        })
+        Ok((Spool::of(self.file.into_std().await), self.digest.finish()))
     }
 }
 
-/// A complete archive.
+/// A complete archive, or another open file.
 #[derive(Clone)]
 pub(super) struct Spool {
     file: Arc<File>,
-    pub(super) sha256: String,
 }
 
 impl Spool {
+    pub(super) fn of(file: File) -> Self {
+        Self {
+            file: Arc::new(file),
+        }
+    }
+
     /// Reads it from the start. Several readers can run at once.
     pub(super) fn chunks(&self) -> Chunks {
         let (sender, chunks) = channel();

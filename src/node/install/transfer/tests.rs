@@ -10,7 +10,7 @@ use super::super::{
     tests::{header, release},
 };
 use super::*;
-use crate::{proto::SharedArchive, test_host::TestHost};
+use crate::test_host::TestHost;
 
 const ETCD: &str = "/opt/etcd/3.5.35/etcd";
 
