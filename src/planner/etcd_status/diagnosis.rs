@@ -93,8 +93,8 @@ pub fn diagnose(desired: &Desired, observed: &Observed, dependents: &[Dependent]
 fn action(desired: &Desired, observed: &Observed, cause: &Cause) -> Option<Action> {
     match cause {
         Cause::QuorumLost => Some(Action::RecoverQuorum),
-        // Each unreachable host has a finding of its own.
-        Cause::HostsUnreachable => None,
+        // Each unreachable host has a finding of its own, and the diagnosis of a split brain includes the commands.
+        Cause::HostsUnreachable | Cause::SplitBrain => None,
         Cause::Node(key) if observed.host(key).is_none() => {
             Some(Action::CheckSsh(desired.nodes.get(key)?.host.clone()))
         }

@@ -57,6 +57,8 @@ impl fmt::Display for Health {
 pub enum Cause {
     /// No member has quorum.
     QuorumLost,
+    /// The nodes' data belongs to different clusters.
+    SplitBrain,
     /// Too few hosts are reachable to determine the health.
     HostsUnreachable,
     /// The member or the host of one node.

@@ -73,7 +73,10 @@ fn nodes(desired: &Desired, observed: &Observed) -> Vec<Problem> {
             DriftKind::SplitBrain | DriftKind::InvalidCertificate => Health::Critical,
             DriftKind::Other => Health::Warning,
         };
-        let cause = entry.node.map_or(Cause::Resource, Cause::Node);
+        let cause = match entry.kind {
+            DriftKind::SplitBrain => Cause::SplitBrain,
+            _ => entry.node.map_or(Cause::Resource, Cause::Node),
+        };
         problems.push(Problem::new(health, cause, entry.sentence));
     }
     problems

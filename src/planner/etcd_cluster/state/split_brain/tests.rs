@@ -198,7 +198,7 @@ fn expect_reported(cluster: &Desired, facts: &Observed) {
         .iter()
         .find(|finding| finding.problem.sentence == diagnosis);
     let finding = finding.expect("a finding");
-    assert_eq!(finding.problem.health, Health::Critical);
+    assert_eq!((finding.problem.health, &finding.action), (Health::Critical, &None));
 }
 
 #[test]
