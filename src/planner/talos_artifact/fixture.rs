@@ -564,9 +564,7 @@ impl World {
 /// The outages that do not block the apply.
 pub(super) fn outage(desired: &Desired, observed: &Observed) -> impl Iterator<Item = String> {
     let found = findings(desired, observed).into_iter();
-    found
-        .map(|finding| finding.outage)
-        .filter(|sentence| !sentence.is_empty())
+    found.filter_map(|finding| finding.outage)
 }
 
 pub(super) fn describe(desired: &Desired, observed: &Observed) -> String {

@@ -76,10 +76,7 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
 /// Sorted descriptions of what changed since the last apply. An outage is never drift.
 pub fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     let found = findings(desired, observed).into_iter();
-    let mut sentences: Vec<String> = found
-        .map(|finding| finding.drift)
-        .filter(|sentence| !sentence.is_empty())
-        .collect();
+    let mut sentences: Vec<String> = found.filter_map(|finding| finding.drift).collect();
     sentences.sort();
     sentences.dedup();
     sentences
@@ -88,37 +85,12 @@ pub fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
 /// `ready`, or a description of the most important finding.
 pub fn status(desired: &Desired, observed: &Observed) -> String {
     let found = findings(desired, observed);
-    let first =
-        |text: fn(&Finding) -> String| found.iter().map(text).find(|sentence| !sentence.is_empty());
+    let first = |text: fn(&Finding) -> Option<String>| found.iter().find_map(text);
     first(|finding| finding.drift.clone())
-        .or_else(|| {
-            first(|finding| {
-                let wait = finding.waits.as_ref();
-                wait.map_or_else(String::new, |wait| wait.reason.clone())
-            })
-        })
-        .or_else(|| {
-            first(|finding| {
-                let refusal = finding.refusal.as_ref();
-                refusal.map_or_else(String::new, |problem| problem.detail.clone())
-            })
-        })
-        .or_else(|| {
-            first(|finding| {
-                let text = if finding.affects_status {
-                    finding.outage.as_str()
-                } else {
-                    ""
-                };
-                text.to_owned()
-            })
-        })
-        .or_else(|| {
-            first(|finding| {
-                let step = finding.steps.first();
-                step.map_or_else(String::new, |step| format!("not done yet: {step}"))
-            })
-        })
+        .or_else(|| first(|finding| Some(finding.waits.as_ref()?.reason.clone())))
+        .or_else(|| first(|finding| Some(finding.refusal.as_ref()?.detail.clone())))
+        .or_else(|| first(|finding| finding.outage.clone().filter(|_| finding.affects_status)))
+        .or_else(|| first(|finding| Some(format!("not done yet: {}", finding.steps.first()?))))
         .unwrap_or_else(|| "ready".to_owned())
 }
 

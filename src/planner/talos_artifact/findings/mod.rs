@@ -23,14 +23,14 @@ pub(super) use cleanup::{modified_file, remove};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Finding {
-    /// Describes a change made outside the provider. Empty for work that the configuration
+    /// Describes a change made outside the provider. `None` for work that the configuration
     /// requests.
-    pub(super) drift: String,
+    pub(super) drift: Option<String>,
     pub(super) steps: Vec<Step>,
     /// An unreachable service that the apply needs.
     pub(super) waits: Option<Wait>,
     /// Describes an unreachable service that the apply does not need.
-    pub(super) outage: String,
+    pub(super) outage: Option<String>,
     /// Whether that outage shows in `status`. A storage outage does; a factory or registry outage
     /// does not.
     pub(super) affects_status: bool,
@@ -54,7 +54,7 @@ impl Finding {
 
     fn outage(sentence: String) -> Self {
         Self {
-            outage: sentence,
+            outage: Some(sentence),
             ..Self::default()
         }
     }
@@ -75,7 +75,10 @@ impl Finding {
     }
 
     fn with_drift(self, drift: String) -> Self {
-        Self { drift, ..self }
+        Self {
+            drift: Some(drift),
+            ..self
+        }
     }
 }
 

@@ -198,7 +198,10 @@ fn expect_reported(cluster: &Desired, facts: &Observed) {
         .iter()
         .find(|finding| finding.problem.sentence == diagnosis);
     let finding = finding.expect("a finding");
-    assert_eq!((finding.problem.health, &finding.action), (Health::Critical, &None));
+    assert_eq!(
+        (finding.problem.health, &finding.action),
+        (Health::Critical, &None)
+    );
 }
 
 #[test]
