@@ -32,37 +32,7 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
     resolution::warn(desired, observed, problems);
     unrenewable(desired, observed, &what, problems);
     hung(desired, observed, &what, problems);
-    for member in unknown_members(desired, observed) {
-        if let Some(added) = as_added(desired, observed, member) {
-            let summary = format!("{what}: an unfinished apply added {}", called(member));
-            let detail = format!(
-                "The next apply keeps the member if it is in nodes, and otherwise removes it from \
-                 the member list.\nHint: If it is removed, clean up {} by running this there:\n  \
-                 {}",
-                added.host,
-                names::leave_command(&names::owner(&desired.name), &desired.id)
-            );
-            problems.warning(&[], summary, detail);
-            continue;
-        }
-        problems.warning(
-            &[],
-            format!(
-                "{what}: {} is in the member list but not in nodes",
-                called(member)
-            ),
-            format!(
-                "{}. The provider does not remove members that it did not add.\nHint: If you do \
-                 not need it, run `etcdctl member remove {:x}`.",
-                if member.is_learner {
-                    "It is a learner, and etcd allows only one learner at a time"
-                } else {
-                    "It counts toward quorum"
-                },
-                member.id
-            ),
-        );
-    }
+    unmanaged_members(desired, observed, &what, problems);
     for (key, node) in &desired.nodes {
         let Some(host) = observed.host(key) else {
             continue;
@@ -112,6 +82,41 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
                 );
             }
         }
+    }
+}
+
+/// Warns about entries of the member list that belong to no node.
+fn unmanaged_members(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
+    for member in unknown_members(desired, observed) {
+        if let Some(added) = as_added(desired, observed, member) {
+            let summary = format!("{what}: an unfinished apply added {}", called(member));
+            let detail = format!(
+                "The next apply keeps the member if it is in nodes, and otherwise removes it from \
+                 the member list.\nHint: If it is removed, clean up {} by running this there:\n  \
+                 {}",
+                added.host,
+                names::leave_command(&names::owner(&desired.name), &desired.id)
+            );
+            problems.warning(&[], summary, detail);
+            continue;
+        }
+        problems.warning(
+            &[],
+            format!(
+                "{what}: {} is in the member list but not in nodes",
+                called(member)
+            ),
+            format!(
+                "{}. The provider does not remove members that it did not add.\nHint: If you do \
+                 not need it, run `etcdctl member remove {:x}`.",
+                if member.is_learner {
+                    "It is a learner, and etcd allows only one learner at a time"
+                } else {
+                    "It counts toward quorum"
+                },
+                member.id
+            ),
+        );
     }
 }
 
