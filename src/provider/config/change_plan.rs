@@ -3,6 +3,8 @@
 //! Each element starts with the number of its change. The CLI hides list elements that are unchanged, so without the
 //! number a step that the previous change also took would not be shown.
 
+mod stored;
+
 use tf_plugin::{Diagnostics, Value};
 
 use crate::config::values::texts;
@@ -37,25 +39,14 @@ pub(crate) fn correct(state: &mut Value, steps: &[String]) {
 }
 
 fn set(values: &mut Value, number: u64, steps: Vec<String>) {
-    // Older provider versions stored steps without a number, and those stay unchanged.
-    let sentence = |step| match number {
-        0 => step,
-        _ => format!("change {number}: {step}"),
-    };
-    let sentences = steps.into_iter().map(sentence);
-    values.set(CHANGE_PLAN, Value::strings(sentences));
+    let entries = steps.into_iter().map(|step| stored::encode(number, step));
+    values.set(CHANGE_PLAN, Value::strings(entries));
 }
 
 /// The number of the change that a state records; 0 if there is none.
 fn number(state: &Value) -> u64 {
-    let sentences = texts(state, CHANGE_PLAN);
-    let number = sentences.first().and_then(|sentence| numbered(sentence));
-    number.map_or(0, |(number, _)| number)
-}
-
-fn numbered(sentence: &str) -> Option<(u64, &str)> {
-    let (number, step) = sentence.strip_prefix("change ")?.split_once(": ")?;
-    Some((number.parse().ok()?, step))
+    let entries = texts(state, CHANGE_PLAN);
+    entries.first().map_or(0, |entry| stored::number(entry))
 }
 
 #[cfg(test)]
