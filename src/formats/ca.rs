@@ -7,6 +7,44 @@ use crate::{
     system_user,
 };
 
+/// The parts of a CA's key material. The helper reports a hash for each, under its [`Part::key`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part {
+    Root,
+    RootKey,
+    Intermediate,
+    ProvisionerKey,
+}
+
+impl Part {
+    pub const ALL: [Self; 4] = [
+        Self::Intermediate,
+        Self::RootKey,
+        Self::ProvisionerKey,
+        Self::Root,
+    ];
+
+    /// Its key in the facts of a host. Private states store these, so they must never change.
+    pub fn key(self) -> &'static str {
+        match self {
+            Self::Root => "root",
+            Self::RootKey => "key of the root",
+            Self::Intermediate => "intermediate",
+            Self::ProvisionerKey => "provisioner key",
+        }
+    }
+
+    /// Its name in messages.
+    pub fn description(self) -> &'static str {
+        match self {
+            Self::Root => "root certificate",
+            Self::RootKey => "root key",
+            Self::Intermediate => "intermediate",
+            Self::ProvisionerKey => "provisioner key",
+        }
+    }
+}
+
 /// `step-ca`, or `step-ca-<instance>` for a second one on the same host.
 pub fn stem(instance: Option<&Name>) -> String {
     instance.map_or_else(

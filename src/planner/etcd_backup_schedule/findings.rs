@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     backup::{RECORD_FORMAT, Record, record_file, secrets_file},
-    lifecycle::finding::{self, Finding},
+    lifecycle::finding::{self, Cause, Finding},
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
     timestamp::rfc3339,
@@ -33,17 +33,17 @@ pub(super) fn findings(
     let (units, idle): (Vec<_>, Vec<_>) = timers(desired, key)
         .into_iter()
         .partition(|_| desired.is_enabled);
-    let mut sentences = finding::of_files(host, &[], &files(desired, key), &units);
+    let mut causes = finding::of_files(host, &[], &files(desired, key), &units);
     if host.owner.is_none() {
-        sentences.push(String::new());
+        causes.push(Cause::Pending);
     }
     // systemd cannot start the service without the directory. A newly configured directory has not
     // been observed yet.
     if let Some(path) = &desired.directory
-        && sentences.is_empty()
+        && causes.is_empty()
         && !host.files.contains_key(path)
     {
-        sentences.push(format!("{path} is missing"));
+        causes.push(Cause::Drift(format!("{path} is missing")));
     }
     for timer in idle {
         if host
@@ -51,14 +51,16 @@ pub(super) fn findings(
             .get(&timer)
             .is_some_and(|unit| unit.is_up() || unit.is_enabled())
         {
-            sentences.push(format!("{timer} is running, but enabled is false"));
+            causes.push(Cause::Drift(format!(
+                "{timer} is running, but enabled is false"
+            )));
         }
     }
-    sentences.extend(secrets(desired, host));
-    let mut found: Vec<_> = sentences
+    causes.extend(secrets(desired, host));
+    let mut found: Vec<_> = causes
         .into_iter()
-        .map(|sentence| Finding {
-            sentence,
+        .map(|cause| Finding {
+            cause,
             step: Step::Install { node: node() },
         })
         .collect();
@@ -68,10 +70,10 @@ pub(super) fn findings(
         .and_then(|first| backup(desired, observed, first, observed.host(first)?))
         .is_some();
     let rehearsal =
-        || rehearsal(desired, key, host).filter(|sentence| !waits || !sentence.is_empty());
-    if let Some(sentence) = backup(desired, observed, key, host).or_else(rehearsal) {
+        || rehearsal(desired, key, host).filter(|cause| !waits || *cause != Cause::Pending);
+    if let Some(cause) = backup(desired, observed, key, host).or_else(rehearsal) {
         found.push(Finding {
-            sentence,
+            cause,
             step: Step::TakeBackup { node: node() },
         });
     }
@@ -81,7 +83,7 @@ pub(super) fn findings(
         .is_some_and(|entry| entry.id == desired.id)
     {
         found.push(Finding {
-            sentence: String::new(),
+            cause: Cause::Pending,
             step: Step::ClaimCreation { node: node() },
         });
     }
@@ -89,7 +91,7 @@ pub(super) fn findings(
 }
 
 /// Compares the secrets on a host with the configured version.
-fn secrets(desired: &Desired, host: &HostFacts) -> Option<String> {
+fn secrets(desired: &Desired, host: &HostFacts) -> Option<Cause> {
     let path = secrets_file(&desired.name);
     let file = host.files.get(&path);
     let manifest = host
@@ -97,11 +99,13 @@ fn secrets(desired: &Desired, host: &HostFacts) -> Option<String> {
         .as_ref()
         .and_then(|owner| serde_json::from_str::<Manifest>(&owner.manifest).ok());
     match (desired.secrets_version, file) {
-        (Some(_), None) if host.owner.is_some() => Some(format!("{path} is missing")),
-        (Some(_), Some(file)) if file.is_edited() => Some(format!("{path} was edited")),
+        (Some(_), None) if host.owner.is_some() => Some(Cause::Drift(format!("{path} is missing"))),
+        (Some(_), Some(file)) if file.is_edited() => {
+            Some(Cause::Drift(format!("{path} was edited")))
+        }
         (configured, _) => manifest
             .is_some_and(|manifest| manifest.secrets_version != configured)
-            .then(String::new),
+            .then_some(Cause::Pending),
     }
 }
 
@@ -123,47 +127,55 @@ fn backup(
     observed: &Observed,
     key: &NodeKey,
     host: &HostFacts,
-) -> Option<String> {
+) -> Option<Cause> {
     if !desired.is_enabled {
         return None;
     }
     let record = record(desired, host).unwrap_or_default();
     if record.failures >= FAILURES {
-        return Some(format!("backups are failing: {}", record.error));
+        return Some(Cause::Drift(format!(
+            "backups are failing: {}",
+            record.error
+        )));
     }
     let is_first = desired.nodes.keys().next() == Some(key);
     match newest(desired, observed) {
         _ if !is_first => None,
-        None => Some(String::new()),
-        Some(_) if record.fingerprint != job(desired, key)?.fingerprint() => Some(
+        None => Some(Cause::Pending),
+        Some(_) if record.fingerprint != job(desired, key)?.fingerprint() => Some(Cause::Drift(
             "no backup has been taken with the current destination, keys and credentials"
                 .to_owned(),
-        ),
+        )),
         Some(newest_ms) => {
             let limit_ms = (interval_s(&desired.calendar) * MISSED + SLACK_S) * 1000;
             let is_old = host.now_ms - newest_ms > limit_ms;
-            is_old.then(|| format!("there has been no backup since {}", rfc3339(newest_ms)))
+            is_old.then(|| {
+                Cause::Drift(format!(
+                    "there has been no backup since {}",
+                    rfc3339(newest_ms)
+                ))
+            })
         }
     }
 }
 
 /// Why this host must run a restore test now: the last one failed or is too old.
-fn rehearsal(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<String> {
+fn rehearsal(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Cause> {
     let days = rehearsal_days(desired, key).filter(|_| desired.is_enabled)?;
     let record = record(desired, host).unwrap_or_default();
     if !record.rehearsal_error.is_empty() {
-        return Some(format!(
+        return Some(Cause::Drift(format!(
             "the newest backup cannot be restored: {}",
             record.rehearsal_error
-        ));
+        )));
     }
     let age_ms = host.now_ms - record.rehearsed_ms;
     match record.rehearsed_ms {
-        0 => Some(String::new()),
-        _ if record.fingerprint != job(desired, key)?.fingerprint() => Some(String::new()),
+        0 => Some(Cause::Pending),
+        _ if record.fingerprint != job(desired, key)?.fingerprint() => Some(Cause::Pending),
         rehearsed_ms => (age_ms > i64::from(days) * MISSED * DAY_MS).then(|| {
             let since = rfc3339(rehearsed_ms);
-            format!("no restore test has passed since {since}")
+            Cause::Drift(format!("no restore test has passed since {since}"))
         }),
     }
 }

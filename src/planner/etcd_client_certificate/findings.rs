@@ -8,7 +8,7 @@ use super::{
 use crate::{
     etcd_cluster::split_sans,
     host::rendered_file::sha256,
-    lifecycle::finding::{self, Finding},
+    lifecycle::finding::{self, Cause, Finding},
     name::NodeKey,
     observation::facts::{CertificateFact, HostFacts},
     pki::renewal::{has_other_lifetime, is_late},
@@ -17,18 +17,18 @@ use crate::{
 pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Finding<Step>> {
     let node = key.clone();
     let mut found = Vec::new();
-    let mut install = |sentence: String| {
+    let mut install = |cause: Cause| {
         let step = Step::Install { node: node.clone() };
-        found.push(Finding { sentence, step });
+        found.push(Finding { cause, step });
     };
     let has_unwanted = unwanted(desired)
         .iter()
         .any(|path| host.files.contains_key(path));
     if !is_recorded(desired, host) || has_unwanted || desired.issuer.has_moved(host) {
-        install(String::new());
+        install(Cause::Pending);
     }
-    for sentence in finding::of_files(host, &DIRECTORIES, &files(desired), &units(desired)) {
-        install(sentence);
+    for cause in finding::of_files(host, &DIRECTORIES, &files(desired), &units(desired)) {
+        install(cause);
     }
     for path in [
         desired.issuer.root_path(),
@@ -36,8 +36,8 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
         desired.ca_file.clone(),
     ] {
         match host.files.get(&path) {
-            None => install(format!("{path} is missing")),
-            Some(file) if file.is_edited() => install(format!("{path} was edited")),
+            None => install(Cause::Drift(format!("{path} is missing"))),
+            Some(file) if file.is_edited() => install(Cause::Drift(format!("{path} was edited"))),
             Some(_) => {}
         }
     }
@@ -46,26 +46,28 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
     let hash = |path: &str| host.files.get(path).map(|file| file.sha256.clone());
     if let Some(bundle) = desired.trusted_roots.bundle() {
         if hash(&desired.ca_file) != Some(sha256(bundle.as_bytes())) {
-            install(String::new());
+            install(Cause::Pending);
         }
     } else if root.is_none_or(|root| Some(&root.fingerprint) != expected) {
         let (path, ca) = (&desired.ca_file, &desired.issuer.name);
-        install(format!("{path} is not the root certificate of CA {ca}"));
+        install(Cause::Drift(format!(
+            "{path} is not the root certificate of CA {ca}"
+        )));
     } else if hash(&desired.ca_file) != hash(&desired.issuer.root_path()) {
         // The file still has roots from an earlier `trusted_roots` after the issuer's root.
-        install(String::new());
+        install(Cause::Pending);
     }
-    if let Some(sentence) = certificate(desired, host) {
+    if let Some(cause) = certificate(desired, host) {
         let step = Step::Issue { node: node.clone() };
-        found.push(Finding { sentence, step });
+        found.push(Finding { cause, step });
     }
     if host
         .journal
         .as_ref()
         .is_some_and(|entry| entry.id == desired.id)
     {
-        let (sentence, step) = (String::new(), Step::ClaimCreation { node });
-        found.push(Finding { sentence, step });
+        let (cause, step) = (Cause::Pending, Step::ClaimCreation { node });
+        found.push(Finding { cause, step });
     }
     found
 }
@@ -95,12 +97,13 @@ fn fact<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CertificateFac
     (fact.present && fact.error.is_empty()).then_some(fact)
 }
 
-/// Why the certificate must be reissued. The sentence is empty if only the configuration has
-/// changed.
-fn certificate(desired: &Desired, host: &HostFacts) -> Option<String> {
+/// Why the certificate must be reissued.
+fn certificate(desired: &Desired, host: &HostFacts) -> Option<Cause> {
     let (path, key) = (&desired.certificate_file, &desired.key_file);
     let Some(fact) = fact(desired, host) else {
-        return Some(format!("{path} is missing or is not a valid certificate"));
+        return Some(Cause::Drift(format!(
+            "{path} is missing or is not a valid certificate"
+        )));
     };
     let expected = subject(desired);
     let sans = fact.dns_names.iter().chain(&fact.ip_addresses);
@@ -126,10 +129,8 @@ fn certificate(desired: &Desired, host: &HostFacts) -> Option<String> {
         format!("{path} is not valid yet according to the host's clock")
     } else if is_late(fact, host.now_ms) {
         format!("renewal of {path} is overdue")
-    } else if is_outdated {
-        String::new()
     } else {
-        return None;
+        return is_outdated.then_some(Cause::Pending);
     };
-    Some(what)
+    Some(Cause::Drift(what))
 }

@@ -1,5 +1,7 @@
 //! Chooses the node with the authoritative keys, and compares the other nodes' copies with them.
 
+use formats::ca::Part;
+
 use super::{
     desired::Desired,
     observed::{Manifest, Observed},
@@ -82,8 +84,12 @@ pub(super) fn fault(
             copy.trial_error
         ));
     }
-    let mut parts = original.parts.iter();
-    if let Some((part, _)) = parts.find(|(part, hash)| copy.parts.get(*part) != Some(hash)) {
+    let differs = |part: &Part| {
+        let hash = original.parts.get(part.key());
+        hash.is_some() && copy.parts.get(part.key()) != hash
+    };
+    if let Some(part) = Part::ALL.into_iter().find(differs) {
+        let part = part.description();
         return Some(format!("the {part} differs from the one on {from}"));
     }
     (copy.consumers != original.consumers)

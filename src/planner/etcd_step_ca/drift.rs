@@ -1,6 +1,11 @@
 //! The drift of a CA.
 
-use super::{desired::Desired, findings::findings, observed::Observed, root::other_root};
+use super::{
+    desired::Desired,
+    findings::{Finding, findings},
+    observed::Observed,
+    root::other_root,
+};
 
 /// The sorted differences on the observed hosts, one sentence each.
 pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
@@ -10,11 +15,10 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     }
     let mut sentences = Vec::new();
     for key in desired.nodes.keys() {
-        for finding in findings(desired, observed, key) {
-            if !finding.sentence.is_empty() {
-                sentences.push(format!("{}: {}", desired.called(key), finding.sentence));
-            }
-        }
+        let found = findings(desired, observed, key)
+            .into_iter()
+            .filter_map(Finding::into_drift);
+        sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.called(key))));
     }
     sentences.sort();
     sentences.dedup();

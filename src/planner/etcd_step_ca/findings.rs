@@ -2,6 +2,8 @@
 //! the drift and the plan are derived from this list, so every drift sentence has a step or a
 //! blocker.
 
+use formats::ca::Part;
+
 use super::{copies, desired::Desired, names, observed::Observed, render, step::Step, sudo};
 use crate::{
     config::duration,
@@ -9,34 +11,41 @@ use crate::{
         drop_in,
         permissions::{PUBLIC, shut},
     },
+    lifecycle::finding::Cause,
     name::NodeKey,
     observation::facts::{FileFact, HostFacts, UnitFact},
     pki::issuer::reserved_ca_name,
     release::{
         archive::Program,
-        binaries::{lost_link, other_archive, program},
+        binaries::{is_unclaimed, lost_link, other_archive, program_fault},
         version,
     },
 };
 
 /// One difference on a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Finding {
-    /// The drift sentence, without the node prefix. Empty for a configured change or pending work.
-    pub(super) sentence: String,
-    /// The step that repairs it; `None` if an operator has to.
-    pub(super) step: Option<Step>,
+pub(super) enum Finding {
+    /// A step repairs it.
+    Repairable(Cause, Step),
+    /// Keys are missing that only an operator can restore. Holds the drift sentence, without the node prefix.
+    Lost(String),
 }
 
-fn drift(sentence: String, step: Step) -> Finding {
-    Finding {
-        sentence,
-        step: Some(step),
+impl Finding {
+    pub(super) fn into_drift(self) -> Option<String> {
+        match self {
+            Self::Repairable(cause, _) => cause.into_drift(),
+            Self::Lost(sentence) => Some(sentence),
+        }
     }
 }
 
+fn drift(sentence: String, step: Step) -> Finding {
+    Finding::Repairable(Cause::Drift(sentence), step)
+}
+
 fn pending(step: Step) -> Finding {
-    drift(String::new(), step)
+    Finding::Repairable(Cause::Pending, step)
 }
 
 /// The state of the CA's files.
@@ -67,10 +76,7 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     if !is_copy {
         if files == Files::Lost {
             // Holders of certificates from the old root would not trust a new one.
-            return vec![Finding {
-                sentence: format!("the CA in {directory} is missing"),
-                step: None,
-            }];
+            return vec![Finding::Lost(format!("the CA in {directory} is missing"))];
         }
         let lost = lost(desired, host);
         if !lost.is_empty() {
@@ -233,7 +239,7 @@ fn intermediate_expires_soon(desired: &Desired, host: &HostFacts) -> bool {
     host.ca.as_ref().is_some_and(|ca| {
         let ends_ms = ca.intermediate_not_after_ms;
         let is_soon = longest_ms.is_some_and(|longest_ms| ends_ms - host.now_ms < longest_ms);
-        let has_root = ca.parts.contains_key("key of the root");
+        let has_root = ca.parts.contains_key(Part::RootKey.key());
         ends_ms != 0 && is_soon && has_root && ca.root_not_after_ms - ends_ms > MIN_EXTENSION_MS
     })
 }
@@ -251,11 +257,8 @@ fn lost(desired: &Desired, host: &HostFacts) -> Vec<Finding> {
         return Vec::new();
     }
     let lost = host.ca.iter().flat_map(|ca| &ca.lost);
-    lost.map(|path| Finding {
-        sentence: format!("{path} is missing"),
-        step: None,
-    })
-    .collect()
+    lost.map(|path| Finding::Lost(format!("{path} is missing")))
+        .collect()
 }
 
 /// Whether the journal of this creation is still open.
@@ -301,7 +304,11 @@ fn programs(
     let install = Step::InstallPrograms { node: key.clone() };
     let owner = names::owner(&desired.name);
     let step = format!("/opt/step/{}/step", version::STEP);
-    let sentences = [step_ca, &step].map(|path| program(path, host, &owner));
+    let paths = [step_ca, step.as_str()];
+    if paths.iter().any(|path| is_unclaimed(path, host, &owner)) {
+        found.push(pending(install.clone()));
+    }
+    let sentences = paths.map(|path| program_fault(path, host));
     let link = lost_link(names::LINK, step_ca, host);
     let archives = [
         (Program::StepCa, version::STEP_CA),
@@ -324,8 +331,11 @@ fn programs(
 }
 
 fn sudo_rules(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Vec<Finding>) {
-    for sentence in sudo::differences(desired, host) {
-        found.push(drift(sentence, Step::WriteSudoRules { node: key.clone() }));
+    for cause in sudo::differences(desired, host) {
+        found.push(Finding::Repairable(
+            cause,
+            Step::WriteSudoRules { node: key.clone() },
+        ));
     }
 }
 

@@ -1,7 +1,12 @@
 //! Orders the steps that the findings call for.
 
 use super::{
-    desired::Desired, findings::findings, names, observed::Observed, root::other_root, step::Step,
+    desired::Desired,
+    findings::{Finding, findings},
+    names,
+    observed::Observed,
+    root::other_root,
+    step::Step,
 };
 use crate::{name::NodeKey, observation::facts::Fact, release::version};
 
@@ -16,16 +21,15 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
         match observed.hosts.get(key) {
             Some(Fact::Known(_)) => {
                 for finding in findings(desired, observed, key) {
-                    match finding.step {
-                        Some(step) if !steps.contains(&step) => steps.push(step),
-                        Some(_) => {}
-                        None => blocked.push(format!(
-                            "{called}: {}. Restore {} and /etc/etcd-node from a backup, then \
+                    match finding {
+                        Finding::Repairable(_, step) if !steps.contains(&step) => steps.push(step),
+                        Finding::Repairable(..) => {}
+                        Finding::Lost(sentence) => blocked.push(format!(
+                            "{called}: {sentence}. Restore {} and /etc/etcd-node from a backup, then \
                              apply. The provider does not recreate the CA, because no member \
                              would trust its new root. Without a backup, create a CA with a \
                              different name and set it as the issuer of the clusters, which \
                              switch to it without downtime",
-                            finding.sentence,
                             names::directory(desired.instance.as_ref())
                         )),
                     }

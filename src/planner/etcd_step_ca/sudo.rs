@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::desired::Desired;
 use crate::{
     host::{item::Item, rendered_file::RenderedFile},
-    lifecycle::finding,
+    lifecycle::finding::{self, Cause},
     name::Name,
     observation::facts::HostFacts,
     pki::renewal::TIMER_HELPER,
@@ -43,20 +43,20 @@ pub fn items(desired: &Desired) -> Vec<Item> {
     }
 }
 
-/// The drift sentences for a host. A sentence is empty if only the configuration has changed.
-pub(super) fn differences(desired: &Desired, host: &HostFacts) -> Vec<String> {
+/// How the rules on a host differ from the configuration.
+pub(super) fn differences(desired: &Desired, host: &HostFacts) -> Vec<Cause> {
     let path = path(&desired.name);
     let fact = host.files.get(&path);
     let Some(file) = file(desired) else {
         let left = fact.filter(|fact| !fact.owner.is_empty());
         return left
-            .map(|_| format!("{path} still allows users to issue certificates"))
+            .map(|_| Cause::Drift(format!("{path} still allows users to issue certificates")))
             .into_iter()
             .collect();
     };
     let opened = fact.filter(|fact| fact.mode != file.mode || fact.user != file.user);
     let mut found = finding::of_files(host, &[], &[file], &[]);
-    found.extend(opened.map(|_| format!("{path} has the wrong owner or mode")));
+    found.extend(opened.map(|_| Cause::Drift(format!("{path} has the wrong owner or mode"))));
     found
 }
 

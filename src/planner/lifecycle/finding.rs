@@ -14,10 +14,27 @@ use crate::{
     },
 };
 
+/// Why a host differs from the configuration.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// The host has changed. Holds the drift sentence, without the node prefix.
+    Drift(String),
+    /// The configuration has changed, or earlier work is unfinished. This is not drift.
+    Pending,
+}
+
+impl Cause {
+    pub(crate) fn into_drift(self) -> Option<String> {
+        match self {
+            Self::Drift(sentence) => Some(sentence),
+            Self::Pending => None,
+        }
+    }
+}
+
 /// One difference on a host.
 pub(crate) struct Finding<S> {
-    /// The drift sentence, without the node prefix. Empty for a configured change.
-    pub(crate) sentence: String,
+    pub(crate) cause: Cause,
     pub(crate) step: S,
 }
 
@@ -70,8 +87,10 @@ pub(crate) fn drift<D: OnHosts, S>(
     let mut sentences = Vec::new();
     for key in desired.nodes().keys() {
         let found = observed.host(key).map(|host| find(key, host));
-        let found = found.into_iter().flatten().map(|finding| finding.sentence);
-        let found = found.filter(|sentence| !sentence.is_empty());
+        let found = found
+            .into_iter()
+            .flatten()
+            .filter_map(|finding| finding.cause.into_drift());
         sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.called(key))));
     }
     sentences.sort();
@@ -79,37 +98,45 @@ pub(crate) fn drift<D: OnHosts, S>(
     sentences
 }
 
-/// The drift sentences for managed directories, files and timers. A sentence is empty if only the
-/// configuration has changed.
+/// How managed directories, files and timers differ from the configuration.
 pub(crate) fn of_files(
     host: &HostFacts,
     directories: &[&str],
     files: &[RenderedFile],
     units: &[String],
-) -> Vec<String> {
+) -> Vec<Cause> {
     let mut found = Vec::new();
     for path in directories {
         let fact = host.files.get(*path);
-        found.extend(fact.and_then(|fact| shut(path, fact, PUBLIC)));
+        found.extend(
+            fact.and_then(|fact| shut(path, fact, PUBLIC))
+                .map(Cause::Drift),
+        );
     }
     if host.timer_helper == Some(false) {
-        found.push("the helper that the timers run is missing or does not start".to_owned());
+        found.push(Cause::Drift(
+            "the helper that the timers run is missing or does not start".to_owned(),
+        ));
     }
     for file in files {
         match host.files.get(&file.path) {
-            None => found.push(format!("{} is missing", file.path)),
+            None => found.push(Cause::Drift(format!("{} is missing", file.path))),
             Some(fact) if fact.sha256 == sha256(file.content.as_bytes()) => {}
-            Some(fact) if fact.is_edited() => found.push(format!("{} was edited", file.path)),
-            Some(_) => found.push(String::new()),
+            Some(fact) if fact.is_edited() => {
+                found.push(Cause::Drift(format!("{} was edited", file.path)));
+            }
+            Some(_) => found.push(Cause::Pending),
         }
     }
     for unit in units {
         let fact = host.units.get(unit);
         if let Some(fault) = fact.and_then(UnitFact::timer_fault) {
-            found.push(format!("{unit} {fault}"));
+            found.push(Cause::Drift(format!("{unit} {fault}")));
         } else if !fact.is_some_and(|fact| fact.is_enabled() && fact.is_up()) {
             let state = fact.map_or("missing", |fact| &fact.active_state);
-            found.push(format!("{unit} is {state}, or is not enabled"));
+            found.push(Cause::Drift(format!(
+                "{unit} is {state}, or is not enabled"
+            )));
         }
     }
     found
@@ -130,7 +157,8 @@ mod tests {
             };
             let mut host = bare();
             host.units.insert("a.timer".to_owned(), timer);
-            of_files(&host, &[], &[], &["a.timer".to_owned()]).concat()
+            let found = of_files(&host, &[], &[], &["a.timer".to_owned()]).into_iter();
+            found.filter_map(Cause::into_drift).collect::<String>()
         };
         assert_eq!(drift("loaded", false), "");
         assert_eq!(drift("loaded", true), "a.timer has no next run");

@@ -14,10 +14,9 @@ use crate::{
 /// A directory that exists on every host and that this version observes. Facts from older versions lack it.
 const LOOKED_AT: &str = "/opt";
 
-/// The drift sentence for a binary. It is empty if the binary is intact but `owner` is not recorded as one of its
-/// users, in which case removing the last recorded user would delete it.
-pub(crate) fn program(path: &str, host: &HostFacts, owner: &str) -> Option<String> {
-    program_fault(path, host).or_else(|| (host.files.get(path)?.owner != owner).then(String::new))
+/// Whether `owner` is missing from the recorded users of an installed binary. Removing the last of those would delete it.
+pub(crate) fn is_unclaimed(path: &str, host: &HostFacts, owner: &str) -> bool {
+    host.files.get(path).is_some_and(|file| file.owner != owner)
 }
 
 /// How a binary differs from the installed one, if it does.

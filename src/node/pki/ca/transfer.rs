@@ -12,6 +12,7 @@ use std::{
     sync::LazyLock,
 };
 
+use formats::ca::Part;
 use store::Transient;
 
 use super::{
@@ -32,23 +33,23 @@ use crate::{
     secret::Secret,
 };
 
-/// The parts of a CA's key material, by display name. A password is hashed together with its key,
+/// The files of each part of a CA's key material. A password is hashed together with its key,
 /// because its hash alone could be brute-forced.
-const PARTS: [(&str, &[&str]); 4] = [
-    ("root", &[ROOT]),
+const PARTS: [(Part, &[&str]); 4] = [
+    (Part::Root, &[ROOT]),
     (
-        "key of the root",
+        Part::RootKey,
         &["secrets/root_ca_key", "secrets/root_password"],
     ),
     (
-        "intermediate",
+        Part::Intermediate,
         &[
             INTERMEDIATE,
             "secrets/intermediate_ca_key",
             "secrets/intermediate_password",
         ],
     ),
-    ("provisioner key", &[PROVISIONER_KEY]),
+    (Part::ProvisionerKey, &[PROVISIONER_KEY]),
 ];
 
 /// Larger than all of a CA's files together, so that no reallocation leaves a copy in memory.
@@ -74,7 +75,7 @@ pub(crate) fn parts(place: &Path) -> HashMap<String, String> {
     };
     let parts = PARTS.iter();
     parts
-        .filter_map(|(name, files)| Some(((*name).to_owned(), hash(files)?)))
+        .filter_map(|(part, files)| Some((part.key().to_owned(), hash(files)?)))
         .collect()
 }
 
