@@ -103,9 +103,22 @@ impl Provider {
     }
 
     pub(crate) fn install(home: &Home, built: &Path, helper: &Path) -> Result<Self, Error> {
+        let provider = install(home, built)?;
+        // A copy, because a later build replaces the original under a running test.
+        let copy = provider.cli_config.with_file_name(workspace::HELPER);
+        let _lock = home.lock("providers")?;
+        if !copy.exists() {
+            let unfinished = copy.with_extension("new");
+            fs::copy(helper, &unfinished)
+                .and_then(|_| fs::rename(&unfinished, &copy))
+                .map_err(|source| Error::File {
+                    path: helper.to_owned(),
+                    source,
+                })?;
+        }
         Ok(Self {
-            helper: helper.to_owned(),
-            ..install(home, built)?
+            helper: copy,
+            ..provider
         })
     }
 
