@@ -21,7 +21,7 @@ fn delay(host: &Host, unit: &str, port: u16) -> Outcome {
 }
 
 #[test]
-fn a_slow_member_is_not_drift_but_a_hung_one_is() -> Outcome {
+fn slow_services_are_not_drift_but_a_hung_member_is() -> Outcome {
     let site = Site::running("slow")?;
     let follows = |number: &usize| {
         let status = site.member(*number).etcdctl(&["endpoint", "status"]);
@@ -32,6 +32,7 @@ fn a_slow_member_is_not_drift_but_a_hung_one_is() -> Outcome {
     let pid = || host.root_text(&["systemctl", "show", "--property=MainPID", &unit]);
     let before = pid()?;
 
+    delay(&site.hosts()[0], "step-ca", 9000)?;
     delay(host, &unit, 2379)?;
     let apply = site.apply()?;
     apply.expect_says("0 added, 0 changed, 0 destroyed");

@@ -1,6 +1,6 @@
 //! Facts about a CA.
 
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path};
 
 use crate::{
     failure::{Failed, chain},
@@ -10,10 +10,8 @@ use crate::{
         x509,
     },
     proto::{CaFact, CaQuery},
+    system::latency::SLOW_TIMEOUT,
 };
-
-/// step-ca answers a health check from memory.
-const HEALTH_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed> {
     if !query.urls.is_empty() {
@@ -82,7 +80,7 @@ async fn health(place: &Path, port: u32, root_pem: &str) -> Result<(), String> {
         ca::loopback(&configuration, port, root_pem).map_err(|failed| failed.0.message)?;
     let response = client
         .get(format!("{url}/health"))
-        .timeout(HEALTH_TIMEOUT)
+        .timeout(SLOW_TIMEOUT)
         .send()
         .await
         .map_err(|error| chain(&error))?;

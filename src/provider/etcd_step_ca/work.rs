@@ -38,6 +38,9 @@ use crate::{
 /// step-ca normally responds within a second of starting.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The timeout while its first process is still running, which may only be slow.
+const SLOW_START_TIMEOUT: Duration = Duration::from_mins(3);
+
 /// The root and the intermediate are valid for ten years.
 const LIFETIME_HOURS: u32 = 87_600;
 
@@ -260,7 +263,13 @@ impl CaWork<'_> {
             return Ok(Ensure::NotNeeded);
         }
         let since = *held(&self.waiting).get_or_insert_with(Instant::now);
-        if since.elapsed() < START_TIMEOUT {
+        let mut units = response.units.iter();
+        let limit = if units.any(|unit| unit.active_state == "active" && unit.restarts == 0) {
+            SLOW_START_TIMEOUT
+        } else {
+            START_TIMEOUT
+        };
+        if since.elapsed() < limit {
             return Err(HostError::NotYet(format!(
                 "step-ca is not responding yet: {}",
                 fact.error
@@ -270,7 +279,7 @@ impl CaWork<'_> {
             why: format!(
                 "step-ca on {} is not responding {} s after it was started: {}",
                 self.desired.called(key),
-                START_TIMEOUT.as_secs(),
+                limit.as_secs(),
                 fact.error
             ),
             hint: common::journal(&self.unit(), &self.hosts.target(key).host),
