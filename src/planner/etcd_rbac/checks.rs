@@ -1,0 +1,196 @@
+//! The checks that keep a change from locking out the provider, or removing access that the plan did not mention.
+
+use formats::{member, role::ROOT_USER};
+
+use super::{desired::is_default_user, step::Step};
+use crate::{
+    etcd_backup_schedule::Member,
+    name::NodeKey,
+    observation::facts::{Fact, HostFacts},
+    problem::Problems,
+};
+
+/// Requires a cluster whose provider, backups and timers authenticate as root.
+pub fn check_administrator(admin_user: Option<&str>, problems: &mut Problems) {
+    if admin_user != Some(ROOT_USER) {
+        problems.error(
+            &["cluster"],
+            "The cluster has no separate administrator",
+            "The provider, backups and timers do not authenticate as the etcd user root, so authentication could lock them \
+             out.\nHint: Set admin_user = \"root\" in the etcd_cluster, which restarts no member. If take_over is set, finish \
+             the takeover and remove it.",
+        );
+    }
+}
+
+/// Refuses steps that remove access, or switch authentication, unless the plan announced them.
+pub fn check_announced(
+    what: &str,
+    steps: &[Step],
+    announced: &[Step],
+    is_creation: bool,
+    problems: &mut Problems,
+) {
+    let unannounced = steps
+        .iter()
+        .filter(|step| step.needs_consent() && !announced.contains(step));
+    let lines: Vec<String> = unannounced
+        .map(|step| format!("  - {}", step.drift()))
+        .collect();
+    if lines.is_empty() {
+        return;
+    }
+    let (summary, hint) = if is_creation {
+        (
+            "the cluster already has other users or roles",
+            "Import this resource with the ID NAME@HOST, which names the cluster and one of its hosts. The plan then shows \
+             what would be removed.",
+        )
+    } else {
+        ("users or roles have changed since the plan", "Plan again.")
+    };
+    let detail = format!(
+        "The provider changes none of these without announcing it:\n{}\nHint: {hint}",
+        lines.join("\n")
+    );
+    problems.error(&[], format!("{what}: {summary}"), detail);
+}
+
+/// Whether the steps would lock out a host that does not authenticate as root, so that all hosts must be verified first.
+pub fn needs_all_members(steps: &[Step]) -> bool {
+    steps.iter().any(|step| match step {
+        Step::DeleteUser { user } | Step::RevokeRole { user, .. } => is_default_user(user),
+        step => *step == Step::Enable,
+    })
+}
+
+/// Requires that a member accepts its host's client certificate as root's. `host` is `None` if `nodes` lacks the member.
+pub fn check_member(
+    key: &NodeKey,
+    member: &Member,
+    host: Option<&Fact<HostFacts>>,
+    problems: &mut Problems,
+) {
+    let (why, hint) = match host {
+        None => (
+            "nodes has no entry with its key".to_owned(),
+            "Add it to nodes, or remove nodes.",
+        ),
+        Some(Fact::Unknown(why)) => (
+            format!("its host could not be observed ({why})"),
+            "Bring the host back or replace it, and apply again.",
+        ),
+        Some(Fact::Known(host)) => match fault(member, host) {
+            Some(why) => (
+                why,
+                "Apply the etcd_cluster with admin_user = \"root\" first.",
+            ),
+            None => return,
+        },
+    };
+    problems.error(
+        &["cluster"],
+        format!("Cannot verify the administrator on node \"{key}\""),
+        format!("This change could lock out the node's backups and timers, because {why}. Nothing was changed.\nHint: {hint}"),
+    );
+}
+
+fn fault(member: &Member, host: &HostFacts) -> Option<String> {
+    let (path, file) = (&member.tls.certificate_file, &member.configuration_file);
+    let certificate = host.certificates.get(path);
+    if !certificate.is_some_and(|fact| fact.key_matches && fact.common_name == ROOT_USER) {
+        return Some(format!(
+            "{path} is not a usable certificate with the common name root"
+        ));
+    }
+    let text = host
+        .files
+        .get(file)
+        .and_then(|file| file.content.as_deref());
+    let options = member::parse(text.unwrap_or_default());
+    let option = options.get("client-transport-security.client-cert-auth");
+    // Without this option, etcd ignores common names (`AuthInfoFromCtx`).
+    let is_verified = option.is_some_and(|value| value == "true");
+    (!is_verified).then(|| format!("{file} does not enable client-cert-auth"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        backup::Tls,
+        etcd_cluster::{self, fixture as cluster, names},
+        etcd_rbac::{Rules, Versions, fixture::desired, plan},
+    };
+
+    #[test]
+    fn a_creation_may_add_to_existing_rules_but_not_remove_any() {
+        let configured = desired(&["a: read=/a/"], &["app: a"]);
+        let steps = |observed: &Rules| plan(&configured, observed, &Versions::new());
+        let is_refused = |roles: &[&str], users: &[&str]| {
+            let mut problems = Problems::default();
+            check_announced(
+                "",
+                &steps(&desired(roles, users).rules),
+                &steps(&Rules::default()),
+                true,
+                &mut problems,
+            );
+            problems.has_errors()
+        };
+        assert!(!is_refused(&["a:"], &[]));
+        assert!(is_refused(&["a: readwrite=/a/"], &[]));
+        assert!(is_refused(&[], &["other:"]));
+    }
+
+    #[test]
+    fn the_former_administrator_is_removed_only_after_all_hosts_are_verified() {
+        let needs = |user: &str| {
+            needs_all_members(&plan(
+                &desired(&[], &[]),
+                &desired(&[], &[user]).rules,
+                &Versions::new(),
+            ))
+        };
+        assert!(needs("k8s.client.etcd.internal: root"));
+        assert!(!needs("app: root"));
+    }
+
+    #[test]
+    fn every_host_must_authenticate_as_root() {
+        let (spec, key) = (cluster::desired(1), cluster::key("1"));
+        let member = Member {
+            url: String::new(),
+            tls: Tls {
+                ca_file: String::new(),
+                certificate_file: names::certificate_stem(&spec.name, &key, "client") + ".crt",
+                key_file: String::new(),
+            },
+            configuration_file: names::configuration(&spec.name, &key),
+        };
+        let passes = |observed: &etcd_cluster::Observed| {
+            let mut problems = Problems::default();
+            check_member(&key, &member, observed.hosts.get(&key), &mut problems);
+            !problems.has_errors()
+        };
+        let mut observed = cluster::observed(&spec);
+        assert!(!passes(&observed));
+        for certificate in cluster::host_mut(&mut observed, "1")
+            .certificates
+            .values_mut()
+        {
+            ROOT_USER.clone_into(&mut certificate.common_name);
+        }
+        assert!(passes(&observed));
+        cluster::edit(
+            &mut observed,
+            "1",
+            &member.configuration_file,
+            "client-cert-auth: true",
+            "client-cert-auth: false",
+        );
+        assert!(!passes(&observed));
+        cluster::lose(&mut observed, "1");
+        assert!(!passes(&observed));
+    }
+}

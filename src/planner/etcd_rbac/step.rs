@@ -1,0 +1,138 @@
+//! The steps that change users and roles.
+
+use std::fmt;
+
+use super::rules::{Keys, Permission};
+
+/// One step. Each step can safely be repeated. The variants are declared in the order in which they run, so that access is
+/// granted before any is removed, and authentication is enabled only when all users exist.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "some names need no explanation")]
+pub enum Step {
+    Disable,
+    CreateRole {
+        role: String,
+    },
+    Grant {
+        role: String,
+        permission: Permission,
+    },
+    CreateUser {
+        user: String,
+        has_password: bool,
+    },
+    SetPassword {
+        user: String,
+    },
+    GrantRole {
+        user: String,
+        role: String,
+    },
+    /// Replaces the role's permission for the same keys, which allowed something that this one does not.
+    Restrict {
+        role: String,
+        permission: Permission,
+    },
+    Revoke {
+        role: String,
+        keys: Keys,
+    },
+    RevokeRole {
+        user: String,
+        role: String,
+    },
+    RemovePassword {
+        user: String,
+    },
+    DeleteUser {
+        user: String,
+    },
+    DeleteRole {
+        role: String,
+    },
+    Enable,
+}
+
+impl Step {
+    /// Whether the step may run only if the plan announced it.
+    pub(super) fn needs_consent(&self) -> bool {
+        match self {
+            Self::CreateRole { .. }
+            | Self::Grant { .. }
+            | Self::CreateUser { .. }
+            | Self::SetPassword { .. }
+            | Self::GrantRole { .. } => false,
+            Self::Disable
+            | Self::Restrict { .. }
+            | Self::Revoke { .. }
+            | Self::RevokeRole { .. }
+            | Self::RemovePassword { .. }
+            | Self::DeleteUser { .. }
+            | Self::DeleteRole { .. }
+            | Self::Enable => true,
+        }
+    }
+
+    /// The difference that the step repairs.
+    pub(super) fn drift(&self) -> String {
+        match self {
+            Self::Disable => "authentication is enabled".to_owned(),
+            Self::CreateRole { role } => format!("role {role:?} is missing"),
+            Self::Grant { role, permission } => format!("role {role:?} lacks {permission}"),
+            Self::CreateUser { user, .. } => format!("user {user:?} is missing"),
+            Self::SetPassword { user } | Self::RemovePassword { user } => {
+                format!("user {user:?} has an outdated password")
+            }
+            Self::GrantRole { user, role } => format!("user {user:?} lacks role {role:?}"),
+            Self::Restrict { role, permission } => {
+                format!("role {role:?} is not limited to {permission}")
+            }
+            Self::Revoke { role, keys } => {
+                format!("role {role:?} has access to {keys}, which is not configured")
+            }
+            Self::RevokeRole { user, role } => {
+                format!("user {user:?} has role {role:?}, which is not configured")
+            }
+            Self::DeleteUser { user } => format!("user {user:?} exists, but is not configured"),
+            Self::DeleteRole { role } => format!("role {role:?} exists, but is not configured"),
+            Self::Enable => "authentication is disabled".to_owned(),
+        }
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Disable => formatter.write_str("disable authentication"),
+            Self::CreateRole { role } => write!(formatter, "create role {role:?}"),
+            Self::Grant { role, permission } => {
+                write!(formatter, "grant role {role:?} {permission}")
+            }
+            Self::CreateUser { user, has_password } => {
+                let with = if *has_password { "with" } else { "without" };
+                write!(formatter, "create user {user:?} {with} a password")
+            }
+            Self::SetPassword { user } => write!(formatter, "set the password of user {user:?}"),
+            Self::GrantRole { user, role } => {
+                write!(formatter, "grant role {role:?} to user {user:?}")
+            }
+            Self::Restrict { role, permission } => {
+                write!(formatter, "limit role {role:?} to {permission}")
+            }
+            Self::Revoke { role, keys } => {
+                write!(formatter, "revoke access to {keys} from role {role:?}")
+            }
+            Self::RevokeRole { user, role } => {
+                write!(formatter, "revoke role {role:?} from user {user:?}")
+            }
+            Self::RemovePassword { user } => {
+                write!(formatter, "remove the password of user {user:?}")
+            }
+            Self::DeleteUser { user } => write!(formatter, "delete user {user:?}"),
+            Self::DeleteRole { role } => write!(formatter, "delete role {role:?}"),
+            Self::Enable => formatter.write_str(
+                "create or replace user \"root\" without a password, and enable authentication",
+            ),
+        }
+    }
+}
