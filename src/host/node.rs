@@ -433,6 +433,8 @@ fn activity(call: &str) -> &'static str {
         "UpdateMember" => "updating a peer URL",
         "Maintain" => "running etcd maintenance",
         "Compact" => "compacting the key space",
+        "ReadRbac" => "reading etcd's users and roles",
+        "ChangeRbac" => "changing etcd's users and roles",
         "FindV2Content" => "checking for etcd v2 data",
         "SetDataAside" => "moving the data directory aside",
         "TakeOver" => "adopting the member",

@@ -748,6 +748,56 @@ pub mod node_client {
             req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "Compact"));
             self.inner.unary(req, path, codec).await
         }
+        /// Lists etcd's users and roles, and whether authentication is enabled. Read-only.
+        pub async fn read_rbac(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::ReadRbacRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::ReadRbacResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/ReadRbac",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "ReadRbac"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Makes one change to etcd's users, roles or authentication.
+        pub async fn change_rbac(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::ChangeRbacRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::MemberResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/ChangeRbac",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "ChangeRbac"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Checks a member's data for v2 API content. Read-only; the member may be running.
         pub async fn find_v2_content(
             &mut self,

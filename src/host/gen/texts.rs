@@ -358,6 +358,30 @@ impl Sent for proto::CompactResponse {
     fn make_printable(&mut self) {
     }
 }
+impl Sent for proto::ReadRbacResponse {
+    fn make_printable(&mut self) {
+        self.users.make_printable();
+        self.roles.make_printable();
+    }
+}
+impl Sent for proto::EtcdUser {
+    fn make_printable(&mut self) {
+        self.name.make_printable();
+        self.roles.make_printable();
+    }
+}
+impl Sent for proto::EtcdRole {
+    fn make_printable(&mut self) {
+        self.name.make_printable();
+        self.permissions.make_printable();
+    }
+}
+impl Sent for proto::EtcdPermission {
+    fn make_printable(&mut self) {
+        self.key.make_printable();
+        self.range_end.make_printable();
+    }
+}
 impl Sent for proto::FindV2ContentResponse {
     fn make_printable(&mut self) {
         self.found.make_printable();

@@ -800,6 +800,9 @@ pub struct EtcdFact {
     /// Whether a compaction would discard earlier revisions. Only set during a NOSPACE alarm.
     #[prost(bool, tag = "26")]
     pub has_history: bool,
+    /// Whether etcd confirmed that authentication is disabled. Only asked with a certificate for the user root.
+    #[prost(bool, tag = "50")]
+    pub is_authentication_off: bool,
     /// Whether a request timed out, as opposed to being refused. Not set for a member that reports
     /// that it has no leader.
     #[prost(bool, tag = "40")]
@@ -1832,6 +1835,178 @@ pub struct CompactResponse {
     /// The oldest revision that clients can still read or watch from, unless another client has compacted further.
     #[prost(int64, tag = "2")]
     pub revision: i64,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadRbacRequest {
+    #[prost(message, optional, tag = "1")]
+    pub etcd: ::core::option::Option<EtcdQuery>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReadRbacResponse {
+    #[prost(bool, tag = "1")]
+    pub is_enabled: bool,
+    #[prost(message, repeated, tag = "2")]
+    pub users: ::prost::alloc::vec::Vec<EtcdUser>,
+    #[prost(message, repeated, tag = "3")]
+    pub roles: ::prost::alloc::vec::Vec<EtcdRole>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdUser {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "2")]
+    pub roles: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct EtcdRole {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "2")]
+    pub permissions: ::prost::alloc::vec::Vec<EtcdPermission>,
+}
+/// As `Permission` in etcd's auth.proto, with the same numbers.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdPermission {
+    #[prost(enumeration = "etcd_permission::Access", tag = "1")]
+    pub access: i32,
+    #[prost(bytes = "vec", tag = "2")]
+    pub key: ::prost::alloc::vec::Vec<u8>,
+    #[prost(bytes = "vec", tag = "3")]
+    pub range_end: ::prost::alloc::vec::Vec<u8>,
+}
+/// Nested message and enum types in `EtcdPermission`.
+pub mod etcd_permission {
+    #[allow(clippy::all)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Access {
+        Read = 0,
+        Write = 1,
+        ReadWrite = 2,
+    }
+    impl Access {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Read => "READ",
+                Self::Write => "WRITE",
+                Self::ReadWrite => "READ_WRITE",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "READ" => Some(Self::Read),
+                "WRITE" => Some(Self::Write),
+                "READ_WRITE" => Some(Self::ReadWrite),
+                _ => None,
+            }
+        }
+    }
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ChangeRbacRequest {
+    #[prost(message, optional, tag = "1")]
+    pub etcd: ::core::option::Option<EtcdQuery>,
+    #[prost(enumeration = "change_rbac_request::Action", tag = "2")]
+    pub action: i32,
+    #[prost(string, tag = "3")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub role: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "5")]
+    pub permission: ::core::option::Option<EtcdPermission>,
+    /// If empty, the user cannot log in with a password. Never stored on the host or logged.
+    #[prost(string, tag = "6")]
+    pub password: ::prost::alloc::string::String,
+}
+/// Nested message and enum types in `ChangeRbacRequest`.
+pub mod change_rbac_request {
+    #[allow(clippy::all)]
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Action {
+        CreateRole = 0,
+        DeleteRole = 1,
+        /// Replaces the role's permission for the same range, if it has one.
+        GrantPermission = 2,
+        RevokePermission = 3,
+        CreateUser = 4,
+        DeleteUser = 5,
+        SetPassword = 6,
+        GrantRole = 7,
+        RevokeRole = 8,
+        /// Recreates the user root without a password, and enables authentication. The certificate must be root's.
+        Enable = 9,
+        Disable = 10,
+    }
+    impl Action {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::CreateRole => "CREATE_ROLE",
+                Self::DeleteRole => "DELETE_ROLE",
+                Self::GrantPermission => "GRANT_PERMISSION",
+                Self::RevokePermission => "REVOKE_PERMISSION",
+                Self::CreateUser => "CREATE_USER",
+                Self::DeleteUser => "DELETE_USER",
+                Self::SetPassword => "SET_PASSWORD",
+                Self::GrantRole => "GRANT_ROLE",
+                Self::RevokeRole => "REVOKE_ROLE",
+                Self::Enable => "ENABLE",
+                Self::Disable => "DISABLE",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "CREATE_ROLE" => Some(Self::CreateRole),
+                "DELETE_ROLE" => Some(Self::DeleteRole),
+                "GRANT_PERMISSION" => Some(Self::GrantPermission),
+                "REVOKE_PERMISSION" => Some(Self::RevokePermission),
+                "CREATE_USER" => Some(Self::CreateUser),
+                "DELETE_USER" => Some(Self::DeleteUser),
+                "SET_PASSWORD" => Some(Self::SetPassword),
+                "GRANT_ROLE" => Some(Self::GrantRole),
+                "REVOKE_ROLE" => Some(Self::RevokeRole),
+                "ENABLE" => Some(Self::Enable),
+                "DISABLE" => Some(Self::Disable),
+                _ => None,
+            }
+        }
+    }
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -3,5 +3,6 @@
 pub(crate) mod defragment;
 pub(crate) mod maintenance;
 pub(crate) mod membership;
+pub(crate) mod rbac;
 pub(crate) mod restore;
 pub(crate) mod v2_store;

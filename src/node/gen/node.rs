@@ -229,6 +229,22 @@ pub mod node_server {
             tonic::Response<::messages::CompactResponse>,
             tonic::Status,
         >;
+        /// Lists etcd's users and roles, and whether authentication is enabled. Read-only.
+        async fn read_rbac(
+            &self,
+            request: tonic::Request<::messages::ReadRbacRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::ReadRbacResponse>,
+            tonic::Status,
+        >;
+        /// Makes one change to etcd's users, roles or authentication.
+        async fn change_rbac(
+            &self,
+            request: tonic::Request<::messages::ChangeRbacRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::MemberResponse>,
+            tonic::Status,
+        >;
         /// Checks a member's data for v2 API content. Read-only; the member may be running.
         async fn find_v2_content(
             &self,
@@ -1592,6 +1608,96 @@ pub mod node_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CompactSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/ReadRbac" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReadRbacSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<::messages::ReadRbacRequest>
+                    for ReadRbacSvc<T> {
+                        type Response = ::messages::ReadRbacResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::ReadRbacRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::read_rbac(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReadRbacSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/ChangeRbac" => {
+                    #[allow(non_camel_case_types)]
+                    struct ChangeRbacSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<::messages::ChangeRbacRequest>
+                    for ChangeRbacSvc<T> {
+                        type Response = ::messages::MemberResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::ChangeRbacRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::change_rbac(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ChangeRbacSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

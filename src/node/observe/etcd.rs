@@ -8,14 +8,16 @@ use std::{
 use etcd_client::{
     AlarmAction, AlarmType, Certificate, ConnectOptions, GetOptions, Identity, TlsOptions,
 };
+use formats::role::ROOT_USER;
 use serde::Deserialize;
 
+use super::auth_status;
 use super::unresponsive;
 use crate::{
     failure::{Failed, chain},
     files::{bounded, root::Root},
-    pki::ca,
-    proto::{EtcdAlarm, EtcdFact, EtcdMember, EtcdQuery, failure::Kind},
+    pki::{ca, x509},
+    proto::{CertificateFact, EtcdAlarm, EtcdFact, EtcdMember, EtcdQuery, failure::Kind},
     system::latency::{SLOW_TIMEOUT, accepts},
 };
 
@@ -42,31 +44,55 @@ struct Version {
 
 impl Client {
     pub(crate) async fn connect(root: &Root, query: &EtcdQuery) -> Result<Self, Failed> {
-        let read = |path: &str| {
-            let place = root.checked_path(path)?;
-            let read = bounded::read(&place);
-            read.map(|file| file.bytes)
-                .map_err(|error| Failed::io("reading", &place, &error))
-        };
         let query = &with_current_endpoint(root, query).await;
         let mut options = ConnectOptions::new()
             .with_connect_timeout(limit(query))
             .with_timeout(limit(query));
         if !query.ca_path.is_empty() {
-            let ca = Certificate::from_pem(read(&query.ca_path)?);
-            let identity =
-                Identity::from_pem(read(&query.certificate_path)?, read(&query.key_path)?);
-            let mut tls = TlsOptions::new().ca_certificate(ca).identity(identity);
-            if let Some(name) = server_name(query) {
-                tls = tls.domain_name(name);
-            }
-            options = options.with_tls(tls);
+            options = options.with_tls(tls(root, query)?);
         }
         etcd_client::Client::connect([&query.endpoint], Some(options))
             .await
             .map(Self)
             .map_err(|error| failed(query, &error))
     }
+}
+
+fn read(root: &Root, path: &str) -> Result<Vec<u8>, Failed> {
+    let place = root.checked_path(path)?;
+    let file = bounded::read(&place).map_err(|error| Failed::io("reading", &place, &error))?;
+    Ok(file.bytes)
+}
+
+fn tls(root: &Root, query: &EtcdQuery) -> Result<TlsOptions, Failed> {
+    let ca = Certificate::from_pem(read(root, &query.ca_path)?);
+    let identity = Identity::from_pem(
+        read(root, &query.certificate_path)?,
+        read(root, &query.key_path)?,
+    );
+    let tls = TlsOptions::new().ca_certificate(ca).identity(identity);
+    Ok(match server_name(query) {
+        Some(name) => tls.domain_name(name),
+        None => tls,
+    })
+}
+
+/// Whether the query's certificate has the common name of etcd's user root.
+pub(crate) fn authenticates_as_root(root: &Root, query: &EtcdQuery) -> bool {
+    let mut fact = CertificateFact::default();
+    x509::describe(
+        &mut fact,
+        &read(root, &query.certificate_path).unwrap_or_default(),
+        None,
+    );
+    fact.common_name == ROOT_USER
+}
+
+pub(crate) async fn has_authentication(root: &Root, query: &EtcdQuery) -> Result<bool, Failed> {
+    let is_enabled = auth_status::is_enabled(&query.endpoint, tls(root, query)?, limit(query));
+    Box::pin(is_enabled)
+        .await
+        .map_err(|error| failed(query, &error))
 }
 
 /// Returns the query with the endpoint that the member currently listens on. After a port change,
@@ -294,6 +320,9 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     fact.alarms = alarms.alarms().iter().filter_map(alarm).collect();
     if fact.linearizable && fact.alarms.iter().any(|alarm| alarm.kind == "CORRUPT") {
         fact.data_hash = data_hash(root, query).await.unwrap_or_default();
+    }
+    if fact.linearizable && authenticates_as_root(root, query) {
+        fact.is_authentication_off = matches!(has_authentication(root, query).await, Ok(false));
     }
     if fact.revision > 1 && fact.alarms.iter().any(|alarm| alarm.kind == "NOSPACE") {
         // etcd rejects a read of a compacted revision.

@@ -1,5 +1,6 @@
 //! Collects facts about the host, without changing anything.
 
+mod auth_status;
 mod ca;
 mod conflict;
 mod dial;
@@ -28,7 +29,10 @@ use crate::{
     system::{account, port, unit},
 };
 
-pub(crate) use etcd::{Client, fact as member, failed as etcd_failed, member as etcd_member};
+pub(crate) use etcd::{
+    Client, authenticates_as_root, fact as member, failed as etcd_failed, has_authentication,
+    member as etcd_member,
+};
 
 /// Collects all requested facts concurrently.
 pub(crate) async fn observe(

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     backup, ensure,
-    etcd::{maintenance, membership, restore, v2_store},
+    etcd::{maintenance, membership, rbac, restore, v2_store},
     failure::Failed,
     imager, install, observe,
     pki::{ca, certificate, renew},
@@ -364,6 +364,44 @@ impl Node for Service {
         let request = request.into_inner();
         self.change_async(call, |root, _| async move {
             maintenance::compact(&root, &request).await
+        })
+        .await
+    }
+
+    async fn read_rbac(
+        &self,
+        request: Request<wire::ReadRbacRequest>,
+    ) -> Answer<wire::ReadRbacResponse> {
+        Ok(Response::new(
+            rbac::read(&self.root, &request.into_inner()).await?,
+        ))
+    }
+
+    async fn change_rbac(
+        &self,
+        request: Request<wire::ChangeRbacRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        let call = Call::new("ChangeRbac", &request);
+        let request = request.into_inner();
+        let endpoint = request
+            .etcd
+            .as_ref()
+            .map_or("", |etcd| etcd.endpoint.as_str());
+        let subject = [
+            endpoint,
+            request.action().as_str_name(),
+            request.user.as_str(),
+            request.role.as_str(),
+        ];
+        let subject: Vec<&str> = subject
+            .into_iter()
+            .filter(|part| !part.is_empty())
+            .collect();
+        let call = call.of("", &subject.join(" "));
+        self.change_async(call, |root, _| async move {
+            Box::pin(rbac::change(&root, &request)).await?;
+            let outcome = wire::Outcome::Updated.into();
+            Ok(wire::MemberResponse { outcome })
         })
         .await
     }

@@ -626,6 +626,17 @@ impl Node for Helper {
         self.unexpected("Compact")
     }
 
+    async fn read_rbac(&self, _: Request<wire::ReadRbacRequest>) -> Answer<wire::ReadRbacResponse> {
+        self.unexpected("ReadRbac")
+    }
+
+    async fn change_rbac(
+        &self,
+        _: Request<wire::ChangeRbacRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        self.unexpected("ChangeRbac")
+    }
+
     async fn find_v2_content(
         &self,
         _: Request<wire::FindV2ContentRequest>,

@@ -1,0 +1,204 @@
+//! Reads and changes etcd's users and roles. Every change is safe to repeat.
+
+use etcd_client::{
+    Client, Error, Permission, PermissionType, RoleRevokePermissionOptions, UserAddOptions,
+};
+use formats::role::ROOT_USER;
+
+use super::membership::connect;
+use crate::{
+    failure::Failed,
+    files::root::Root,
+    observe::{authenticates_as_root, has_authentication},
+    proto::{
+        ChangeRbacRequest, EtcdPermission, EtcdQuery, EtcdRole, EtcdUser, ReadRbacRequest,
+        ReadRbacResponse, change_rbac_request::Action, etcd_permission::Access,
+    },
+};
+
+/// Parts of messages in etcd's `api/v3rpc/rpctypes/error.go` and `server/auth/store.go`.
+const EXISTS: &str = "name already exists";
+const NOT_FOUND: &str = "name not found";
+const NOT_GRANTED: &str = "is not granted";
+const NO_PASSWORD_USER: &str = "no password user";
+
+pub(crate) async fn read(
+    root: &Root,
+    request: &ReadRbacRequest,
+) -> Result<ReadRbacResponse, Failed> {
+    let query = request.etcd.clone().unwrap_or_default();
+    let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
+    let mut response = ReadRbacResponse {
+        is_enabled: has_authentication(root, &query).await?,
+        ..ReadRbacResponse::default()
+    };
+    let users = client.user_list().await.map_err(&failed)?;
+    for name in users.users() {
+        let user = client.user_get(name).await.map_err(&failed)?;
+        response.users.push(EtcdUser {
+            name: name.clone(),
+            roles: user.roles().to_vec(),
+        });
+    }
+    let roles = client.role_list().await.map_err(&failed)?;
+    for name in roles.roles() {
+        response.roles.push(EtcdRole {
+            name: name.clone(),
+            permissions: permissions(&mut client, name).await.map_err(&failed)?,
+        });
+    }
+    Ok(response)
+}
+
+pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(), Failed> {
+    let (user, role) = (request.user.as_str(), request.role.as_str());
+    if user == ROOT_USER || (role == ROOT_USER && user.is_empty()) {
+        return Err(Failed::invalid(
+            ROOT_USER,
+            "the user root and the role root cannot be changed",
+        ));
+    }
+    let query = request.etcd.clone().unwrap_or_default();
+    let permission = request.permission.clone().unwrap_or_default();
+    let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
+    let client = &mut client;
+    let result = match request.action() {
+        Action::Enable if has_authentication(root, &query).await? => Ok(()),
+        Action::Enable => {
+            check_root(root, &query)?;
+            enable(client).await
+        }
+        Action::Disable => client.auth_disable().await.map(drop),
+        Action::CreateRole => except(EXISTS, client.role_add(role).await),
+        Action::DeleteRole => except(NOT_FOUND, client.role_delete(role).await),
+        Action::GrantPermission => grant(client, role, &permission).await,
+        Action::RevokePermission => revoke(client, role, &permission).await,
+        Action::CreateUser => except(EXISTS, add_user(client, user, &request.password).await),
+        Action::DeleteUser => except(NOT_FOUND, client.user_delete(user).await),
+        Action::GrantRole => client.user_grant_role(user, role).await.map(drop),
+        Action::RevokeRole => except(NOT_GRANTED, client.user_revoke_role(user, role).await),
+        // etcd cannot remove a password, and recreating the user would interrupt its certificate clients.
+        Action::SetPassword if request.password.is_empty() => client
+            .user_change_password(user, random_password()?)
+            .await
+            .map(drop),
+        Action::SetPassword => {
+            let can_log_in = has_authentication(root, &query).await?;
+            set_password(client, user, &request.password, can_log_in).await
+        }
+    };
+    result.map_err(failed)
+}
+
+/// Refuses to enable authentication with a certificate that would then be denied.
+fn check_root(root: &Root, query: &EtcdQuery) -> Result<(), Failed> {
+    if authenticates_as_root(root, query) {
+        return Ok(());
+    }
+    let path = &query.certificate_path;
+    Err(Failed::invalid(
+        path,
+        format!("{path} does not have the common name root"),
+    ))
+}
+
+/// Treats the error that contains `part` as success.
+fn except<T>(part: &str, result: Result<T, Error>) -> Result<(), Error> {
+    match result {
+        Err(error) if !says(&error, part) => Err(error),
+        _ => Ok(()),
+    }
+}
+
+fn says(error: &Error, part: &str) -> bool {
+    matches!(error, Error::GRpcStatus(status) if status.message().contains(part))
+}
+
+/// Recreates the user root first. While authentication was disabled, any client could give it a password.
+async fn enable(client: &mut Client) -> Result<(), Error> {
+    except(NOT_FOUND, client.user_delete(ROOT_USER).await)?;
+    add_user(client, ROOT_USER, "").await?;
+    except(EXISTS, client.role_add(ROOT_USER).await)?;
+    client.user_grant_role(ROOT_USER, ROOT_USER).await?;
+    client.auth_enable().await.map(drop)
+}
+
+async fn add_user(client: &mut Client, user: &str, password: &str) -> Result<(), Error> {
+    let options = password
+        .is_empty()
+        .then(|| UserAddOptions::new().with_no_pwd());
+    client.user_add(user, password, options).await.map(drop)
+}
+
+/// etcd silently ignores a new password for a user that was created without one, and reveals this only at a login. Such
+/// a user is recreated. So is any user while authentication is disabled, which no client notices.
+async fn set_password(
+    client: &mut Client,
+    user: &str,
+    password: &str,
+    can_log_in: bool,
+) -> Result<(), Error> {
+    if can_log_in {
+        client.user_change_password(user, password).await?;
+        let mut auth = client.auth_client();
+        match auth
+            .authenticate(user.to_owned(), password.to_owned())
+            .await
+        {
+            Err(error) if says(&error, NO_PASSWORD_USER) => {}
+            result => return result.map(drop),
+        }
+    }
+    let roles = client.user_get(user).await?.roles().to_vec();
+    client.user_delete(user).await?;
+    add_user(client, user, password).await?;
+    for role in roles {
+        client.user_grant_role(user, role).await?;
+    }
+    Ok(())
+}
+
+fn random_password() -> Result<String, Failed> {
+    let mut bytes = [0; 32];
+    aws_lc_rs::rand::fill(&mut bytes)
+        .map_err(|_| Failed::internal("password", "the system returned no random bytes"))?;
+    Ok(hex::encode(bytes))
+}
+
+async fn permissions(client: &mut Client, role: &str) -> Result<Vec<EtcdPermission>, Error> {
+    let permissions = client.role_get(role).await?.permissions();
+    let convert = |permission: &Permission| EtcdPermission {
+        access: permission.get_type(),
+        key: permission.key().to_vec(),
+        range_end: permission.range_end().to_vec(),
+    };
+    Ok(permissions.iter().map(convert).collect())
+}
+
+/// Makes `permission` the role's only one for its range. etcd updates a permission in place only if it is the first with
+/// its key (`RoleGrantPermission`), and otherwise adds a second one.
+async fn grant(client: &mut Client, role: &str, permission: &EtcdPermission) -> Result<(), Error> {
+    let access = match permission.access() {
+        Access::Read => PermissionType::Read,
+        Access::Write => PermissionType::Write,
+        Access::ReadWrite => PermissionType::Readwrite,
+    };
+    let granted = Permission::new(access, permission.key.clone())
+        .with_range_end(permission.range_end.clone());
+    client.role_grant_permission(role, granted.clone()).await?;
+    let is_stale = |other: &EtcdPermission| {
+        (&other.key, &other.range_end) == (&permission.key, &permission.range_end)
+            && other.access != permission.access
+    };
+    if permissions(client, role).await?.iter().any(is_stale) {
+        revoke(client, role, permission).await?;
+        client.role_grant_permission(role, granted).await?;
+    }
+    Ok(())
+}
+
+async fn revoke(client: &mut Client, role: &str, permission: &EtcdPermission) -> Result<(), Error> {
+    let range = RoleRevokePermissionOptions::new().with_range_end(permission.range_end.clone());
+    let revoked = client.role_revoke_permission(role, permission.key.clone(), Some(range));
+    except(NOT_GRANTED, revoked.await)
+}
