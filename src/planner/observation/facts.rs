@@ -419,6 +419,9 @@ pub struct EtcdFact {
     /// Why etcd's RBAC denies membership changes to the helper's user; empty if it allows them.
     #[serde(default)]
     pub denied: String,
+    /// Whether etcd confirmed that authentication is disabled. It is asked only with `admin_user`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_authentication_off: bool,
 }
 
 /// One entry of the member list.

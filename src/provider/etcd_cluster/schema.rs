@@ -58,6 +58,7 @@ pub(crate) fn cluster() -> Type {
         ("name", Type::String),
         ("id", Type::String),
         ("client_name", Type::String),
+        ("admin_user", Type::String),
         ("client_port", Type::Number),
         ("peer_port", Type::Number),
         ("members", Type::map(member())),
@@ -256,6 +257,14 @@ fn arguments() -> Vec<Attribute> {
             "Arbitrary string, such as a date. Changing it to a new value triggers a rolling restart: one member at a time, \
              the leader last, and only while the other members form a quorum. Removing it restarts nothing.",
         ),
+        Attribute::optional(
+            "admin_user",
+            Type::String,
+            "The etcd user that the provider, backups and timers authenticate as. Set it to `root`, the only accepted value, \
+             to use [`etcd_rbac`](rbac.md) or if authentication is already enabled. Changing it reissues the client \
+             certificates on the members' hosts without a restart, and takes effect unless `take_over` is set. Default: \
+             `<name>.client.etcd.internal`, which is also the default user of clients.",
+        ),
         Attribute::optional_computed(
             "user",
             Type::String,
@@ -373,6 +382,10 @@ fn computed() -> Vec<Attribute> {
             (
                 "client_name",
                 "DNS name that the members require in client certificates.",
+            ),
+            (
+                "admin_user",
+                "The `admin_user` of this resource, unless `take_over` is set.",
             ),
             ("client_port", "Port on which the members serve clients."),
             ("peer_port", "Port on which the members serve their peers."),

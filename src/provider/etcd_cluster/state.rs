@@ -66,6 +66,10 @@ pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
         ("name", Value::string(desired.name.as_str())),
         ("id", made(&desired.id)),
         ("client_name", made(&admitted(desired, Role::Client))),
+        (
+            "admin_user",
+            Value::optional_string(desired.admin_user.as_ref().filter(|_| desired.is_root())),
+        ),
         ("client_port", Value::integer(desired.client_port)),
         ("peer_port", Value::integer(desired.peer_port)),
         ("members", members.clone()),

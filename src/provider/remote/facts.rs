@@ -259,6 +259,7 @@ fn etcd(fact: proto::EtcdFact) -> EtcdFact {
             .collect(),
         linearizable: fact.linearizable,
         denied: fact.denied,
+        is_authentication_off: fact.is_authentication_off,
     }
 }
 

@@ -36,6 +36,7 @@ resource "etcd_cluster" "this" {
   renew_trigger             = var.renew_trigger
   restart_trigger           = var.restart_trigger
   trusted_roots             = var.trusted_roots
+  admin_user                = var.admin_user
   user                      = var.user
   release_sha256            = var.release_sha256
   heartbeat_interval_ms     = var.heartbeat_interval_ms

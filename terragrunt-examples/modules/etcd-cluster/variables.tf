@@ -133,6 +133,12 @@ variable "renewal_timers" {
   default     = null
 }
 
+variable "admin_user" {
+  description = "The etcd user of the provider, backups and timers. Set it to \"root\" to use authentication."
+  type        = string
+  default     = null
+}
+
 variable "restart_trigger" {
   description = "Arbitrary string. Changing it triggers a rolling restart."
   type        = string

@@ -1,6 +1,6 @@
 //! The three certificates of a member and their keys.
 
-use formats::role::Role;
+use formats::role::{ROOT_USER, Role};
 
 use crate::{
     etcd_cluster::{
@@ -67,6 +67,7 @@ pub(super) fn certificates(
             ));
         } else if sorted(&certificate.dns_names) != expected_names.dns_names
             || !has_addresses(role, &ip_addresses, &expected_names.ip_addresses)
+            || (certificate.common_name == ROOT_USER) != (expected_names.common_name == ROOT_USER)
             || has_other_lifetime(certificate, desired.certificate_lifetime_s)
             || desired.change.replaced.contains(&certificate.fingerprint)
         {

@@ -1,5 +1,6 @@
 //! The table of preflight checks for a cluster, and the stages at which each one runs.
 
+mod admin_user;
 pub(crate) mod admission;
 pub(crate) mod backup;
 pub(crate) mod ca_rotation;
@@ -86,6 +87,7 @@ const CHECKS: &[Check<View>] = &[
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
             refuse(before, &view.desired, problems);
+            admin_user::check(before, &view.desired, &view.observed, problems);
             // Adopted members get their directories when they converge.
             if before
                 .nodes

@@ -17,7 +17,7 @@ pub const KEY_MODE: u32 = 0o400;
 /// The names that a certificate must contain. Renewal preserves them, so they must be correct when it is issued.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subject {
-    /// Common name: the role in the cluster.
+    /// Common name: the role in the cluster, or an etcd user.
     pub common_name: String,
     /// DNS names, sorted.
     pub dns_names: Vec<String>,
@@ -39,7 +39,8 @@ pub fn admitted(desired: &Desired, role: Role) -> String {
 /// The names for `role` of node `key`. `sources` are the source addresses of its host's peer connections.
 pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String]) -> Subject {
     let node = &desired.nodes[key];
-    let common_name = common_name(&desired.name, role);
+    let admin_user = desired.admin_user.clone().filter(|_| role == Role::Client);
+    let common_name = admin_user.unwrap_or_else(|| common_name(&desired.name, role));
     let mut sans = vec![admitted(desired, role)];
     match role {
         // etcd compares a peer's remote address with its IP SANs (`listener_tls.go`). The host's routes choose that

@@ -69,6 +69,8 @@ pub struct Config {
     /// The cluster's unique part of certificate names. `None` before creation, or if an older
     /// release created it.
     pub certificate_scope: Option<String>,
+    /// The etcd user of the provider, backups and timers.
+    pub admin_user: Option<String>,
     /// The members' system user. `None` if an older release created the cluster.
     pub user: Option<String>,
     /// The known checksums of release archives.
@@ -122,6 +124,7 @@ impl Spec {
         let lifetime = renewal::read_lifetime(config.certificate_lifetime.as_deref(), problems);
         let disks = read_disks(config, problems);
         check_scope(config, problems);
+        check_admin_user(config.admin_user.as_deref(), problems);
         let adoption = read_adoption(config, problems);
         let user = config
             .user
@@ -152,6 +155,7 @@ impl Spec {
             restart_trigger: config.restart_trigger.clone(),
             trusted_roots: config.trusted_roots.clone(),
             certificate_scope: config.certificate_scope.clone(),
+            admin_user: config.admin_user.clone(),
             user,
             archives: config.archives.clone(),
             restore: config.restore.clone(),
@@ -180,6 +184,20 @@ fn read_name(name: &str, problems: &mut Problems) -> Option<Name> {
             );
         })
         .ok()
+}
+
+fn check_admin_user(name: Option<&str>, problems: &mut Problems) {
+    if let Some(name) = name.filter(|name| *name != formats::role::ROOT_USER) {
+        problems.error(
+            &["admin_user"],
+            "Invalid admin_user",
+            format!(
+                "The provider cannot authenticate as {name:?}, because a client certificate could have that name, and the \
+                 user could be deleted or be missing from a restored backup.\nHint: Set admin_user = \"root\". Every cluster \
+                 with authentication has this user, and its password is not needed."
+            ),
+        );
+    }
 }
 
 /// Refuses SANs that would grant access to another cluster.

@@ -73,6 +73,8 @@ pub struct Spec {
     /// The part of certificate names that is unique to this cluster. `None` if an older release
     /// created it.
     pub certificate_scope: Option<String>,
+    /// The common name of the members' client certificates, if it is not the one that clients have by default.
+    pub admin_user: Option<String>,
     /// The system user that the members run as.
     pub user: String,
     /// The expected checksums of the release archives.
@@ -90,6 +92,11 @@ pub struct Spec {
 }
 
 impl Spec {
+    /// Whether the provider authenticates as etcd's user root. During a takeover it uses the previous tool's certificates.
+    pub fn is_root(&self) -> bool {
+        self.admin_user.is_some() && self.trust != Trust::Kept
+    }
+
     /// The trigger of an in-place restore, if one is configured.
     pub(crate) fn restore_trigger(&self) -> Option<&str> {
         self.restore.as_ref()?.trigger.as_deref()

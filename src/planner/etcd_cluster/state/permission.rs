@@ -11,12 +11,16 @@ use crate::{
     problem::Problems,
 };
 
-/// The consequence of the commands that [`denied`] gives: the provider has no identity of its own.
-pub(crate) const GRANT_CAVEAT: &str = "All client certificates of this cluster have that common name, so the grant makes every \
-    client that has one an etcd root user, which can read and write all keys and run `auth disable`.";
+/// The consequence of the commands that [`denied`] gives, and the alternative.
+pub(crate) const GRANT_CAVEAT: &str = "The grant makes every client whose certificate has that common name an etcd root user, \
+    which can read and write all keys and run `auth disable`. To avoid this, set admin_user = \"root\" instead, which takes \
+    effect unless take_over is set.";
 
-/// Why the provider cannot change members, and the commands that grant access. `None` if it has access.
+/// Why the provider cannot change members, and the commands that grant access. `None` if it has access, or gets it with the certificates that an apply issues first.
 pub(crate) fn denied(desired: &Desired, observed: &Observed) -> Option<[String; 2]> {
+    if desired.is_root() {
+        return None;
+    }
     let members = observed.hosts.values().filter_map(Fact::known);
     let mut members = members.filter_map(|host| host.etcd.as_ref());
     let denied = &members.find(|etcd| !etcd.denied.is_empty())?.denied;
@@ -87,11 +91,11 @@ mod tests {
         expect![[r#"
             Cluster k8s: the provider lacks permission to change members
             Authentication is enabled, and etcd has no user k8s.client.etcd.internal, which the provider authenticates as. Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot can be taken.
-            Hint: As an etcd user with the root role, run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&reported("etcdserver: user name not found"));
+            Hint: As an etcd user with the root role, run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`. The grant makes every client whose certificate has that common name an etcd root user, which can read and write all keys and run `auth disable`. To avoid this, set admin_user = "root" instead, which takes effect unless take_over is set."#]].assert_eq(&reported("etcdserver: user name not found"));
         expect![[r#"
             Cluster k8s: the provider lacks permission to change members
             Authentication is enabled, and the etcd user k8s.client.etcd.internal, which the provider authenticates as, lacks the root role (etcdserver: permission denied). Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot can be taken.
-            Hint: As an etcd user with the root role, run `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&reported("etcdserver: permission denied"));
+            Hint: As an etcd user with the root role, run `etcdctl user grant-role k8s.client.etcd.internal root`. The grant makes every client whose certificate has that common name an etcd root user, which can read and write all keys and run `auth disable`. To avoid this, set admin_user = "root" instead, which takes effect unless take_over is set."#]].assert_eq(&reported("etcdserver: permission denied"));
     }
 
     #[test]

@@ -9,6 +9,7 @@ use super::{Logins, host_keys};
 use crate::config::{cluster_handle, nodes};
 
 const SSH: &str = "ssh";
+const ADMIN_USER: &str = "admin_user";
 const PINNED: &str = "pinned_host_key";
 
 /// Members of an entry that are also members of a node.
@@ -36,7 +37,7 @@ const DESCRIPTIONS: [(&str, &str); 7] = [
     ),
 ];
 
-/// Adds `ssh` to the type of a `cluster` attribute. It is optional in inputs, which may come from an older state.
+/// Adds `ssh` to the type of a `cluster` attribute. It and `admin_user` are optional in inputs, which may come from an older state.
 pub(super) fn extend_type(attribute: &mut Attribute) {
     let Type::Object(handle) = &mut attribute.ty else {
         return;
@@ -60,7 +61,7 @@ pub(super) fn extend_type(attribute: &mut Attribute) {
     if attribute.mode == Mode::Computed {
         *attribute = attribute.clone().with_nested(&DESCRIPTIONS);
     } else {
-        handle.optional.push(SSH.to_owned());
+        handle.optional.extend([ADMIN_USER, SSH].map(str::to_owned));
     }
 }
 

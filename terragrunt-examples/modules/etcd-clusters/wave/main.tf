@@ -52,6 +52,7 @@ module "cluster" {
   certificate_lifetime      = lookup(each.value, "certificate_lifetime", null)
   renewal_timers            = lookup(each.value, "renewal_timers", null)
   renew_trigger             = lookup(each.value, "renew_trigger", null)
+  admin_user                = lookup(each.value, "admin_user", null)
   restart_trigger           = lookup(each.value, "restart_trigger", null)
   user                      = lookup(each.value, "user", null)
   release_sha256            = lookup(each.value, "release_sha256", null)
