@@ -21,6 +21,7 @@ mod etcd_cluster;
     reason = "the pin in a `Target` hashes by address"
 )]
 mod etcd_discovery;
+mod etcd_rbac;
 mod etcd_snapshot;
 #[allow(
     clippy::mutable_key_type,

@@ -27,6 +27,7 @@ use crate::{
     etcd_client_certificate::{EphemeralCertificate, EtcdClientCertificate},
     etcd_cluster::EtcdCluster,
     etcd_discovery::EtcdDiscovery,
+    etcd_rbac::EtcdRbac,
     etcd_snapshot::EtcdSnapshot,
     etcd_status::EtcdStatus,
     etcd_step_ca::EtcdStepCa,
@@ -286,6 +287,7 @@ impl Provider for EtcdProvider {
                 Role::Dependent,
                 &self.shared,
             ),
+            WithSsh::wrap(EtcdRbac(shared()), Role::Dependent, &self.shared),
             WithSsh::wrap(
                 HostResource::<EtcdClientCertificate>::new(shared()),
                 Role::Dependent,

@@ -35,6 +35,7 @@ mod plans;
 mod ports;
 mod programs;
 mod quickstart;
+mod rbac;
 mod reboots;
 mod rejoin;
 mod renewal;

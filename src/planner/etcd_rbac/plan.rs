@@ -120,11 +120,11 @@ mod tests {
     fn enables_authentication_last_and_disables_it_first() {
         let mut desired = desired(&["a: readwrite=/a/"], &["app: a"]);
         expect![[r#"
-            create role "a"
-            grant role "a" readwrite access to prefix "/a/"
-            create user "app" without a password
-            grant role "a" to user "app"
-            create or replace user "root" without a password, and enable authentication"#]]
+            create role a
+            grant role a readwrite access to prefix "/a/"
+            create user app without a password
+            grant role a to user app
+            create or replace user root without a password, and enable authentication"#]]
         .assert_eq(&planned(&desired, &Rules::default(), &Versions::new()));
         let observed = desired.rules.clone();
         assert_eq!(planned(&desired, &observed, &Versions::new()), "");
@@ -132,7 +132,7 @@ mod tests {
         desired.rules.users.clear();
         assert_eq!(
             planned(&desired, &observed, &Versions::new()),
-            "disable authentication\ndelete user \"app\""
+            "disable authentication\ndelete user app"
         );
     }
 
@@ -148,19 +148,19 @@ mod tests {
             &["app: a new"],
         );
         expect![[r#"
-            create role "new"
-            grant role "a" readwrite access to prefix "/b/"
-            grant role "new" write access to prefix "/a/"
-            grant role "new" to user "app"
-            limit role "a" to read access to prefix "/a/"
-            revoke access to prefix "/c/" from role "a"
-            revoke role "old" from user "app"
-            delete user "gone"
-            delete role "old""#]]
+            create role new
+            grant role a readwrite access to prefix "/b/"
+            grant role new write access to prefix "/a/"
+            grant role new to user app
+            limit role a to read access to prefix "/a/"
+            revoke access to prefix "/c/" from role a
+            revoke role old from user app
+            delete user gone
+            delete role old"#]]
         .assert_eq(&planned(&desired, &observed, &Versions::new()));
         assert!(
             drift(&desired, &observed)
-                .contains(&"user \"gone\" exists, but is not configured".to_owned())
+                .contains(&"user gone exists, but is not configured".to_owned())
         );
     }
 
@@ -176,14 +176,8 @@ mod tests {
             planned(&desired, &desired.rules, &version(before))
         };
         assert_eq!(change(Some("1"), Some("1")), "");
-        assert_eq!(change(None, Some("1")), "set the password of user \"app\"");
-        assert_eq!(
-            change(Some("1"), Some("2")),
-            "set the password of user \"app\""
-        );
-        assert_eq!(
-            change(Some("1"), None),
-            "remove the password of user \"app\""
-        );
+        assert_eq!(change(None, Some("1")), "set the password of user app");
+        assert_eq!(change(Some("1"), Some("2")), "set the password of user app");
+        assert_eq!(change(Some("1"), None), "remove the password of user app");
     }
 }

@@ -77,24 +77,24 @@ impl Step {
     pub(super) fn drift(&self) -> String {
         match self {
             Self::Disable => "authentication is enabled".to_owned(),
-            Self::CreateRole { role } => format!("role {role:?} is missing"),
-            Self::Grant { role, permission } => format!("role {role:?} lacks {permission}"),
-            Self::CreateUser { user, .. } => format!("user {user:?} is missing"),
+            Self::CreateRole { role } => format!("role {role} is missing"),
+            Self::Grant { role, permission } => format!("role {role} lacks {permission}"),
+            Self::CreateUser { user, .. } => format!("user {user} is missing"),
             Self::SetPassword { user } | Self::RemovePassword { user } => {
-                format!("user {user:?} has an outdated password")
+                format!("user {user} has an outdated password")
             }
-            Self::GrantRole { user, role } => format!("user {user:?} lacks role {role:?}"),
+            Self::GrantRole { user, role } => format!("user {user} lacks role {role}"),
             Self::Restrict { role, permission } => {
-                format!("role {role:?} is not limited to {permission}")
+                format!("role {role} is not limited to {permission}")
             }
             Self::Revoke { role, keys } => {
-                format!("role {role:?} has access to {keys}, which is not configured")
+                format!("role {role} has access to {keys}, which is not configured")
             }
             Self::RevokeRole { user, role } => {
-                format!("user {user:?} has role {role:?}, which is not configured")
+                format!("user {user} has role {role}, which is not configured")
             }
-            Self::DeleteUser { user } => format!("user {user:?} exists, but is not configured"),
-            Self::DeleteRole { role } => format!("role {role:?} exists, but is not configured"),
+            Self::DeleteUser { user } => format!("user {user} exists, but is not configured"),
+            Self::DeleteRole { role } => format!("role {role} exists, but is not configured"),
             Self::Enable => "authentication is disabled".to_owned(),
         }
     }
@@ -104,34 +104,34 @@ impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Disable => formatter.write_str("disable authentication"),
-            Self::CreateRole { role } => write!(formatter, "create role {role:?}"),
+            Self::CreateRole { role } => write!(formatter, "create role {role}"),
             Self::Grant { role, permission } => {
-                write!(formatter, "grant role {role:?} {permission}")
+                write!(formatter, "grant role {role} {permission}")
             }
             Self::CreateUser { user, has_password } => {
                 let with = if *has_password { "with" } else { "without" };
-                write!(formatter, "create user {user:?} {with} a password")
+                write!(formatter, "create user {user} {with} a password")
             }
-            Self::SetPassword { user } => write!(formatter, "set the password of user {user:?}"),
+            Self::SetPassword { user } => write!(formatter, "set the password of user {user}"),
             Self::GrantRole { user, role } => {
-                write!(formatter, "grant role {role:?} to user {user:?}")
+                write!(formatter, "grant role {role} to user {user}")
             }
             Self::Restrict { role, permission } => {
-                write!(formatter, "limit role {role:?} to {permission}")
+                write!(formatter, "limit role {role} to {permission}")
             }
             Self::Revoke { role, keys } => {
-                write!(formatter, "revoke access to {keys} from role {role:?}")
+                write!(formatter, "revoke access to {keys} from role {role}")
             }
             Self::RevokeRole { user, role } => {
-                write!(formatter, "revoke role {role:?} from user {user:?}")
+                write!(formatter, "revoke role {role} from user {user}")
             }
             Self::RemovePassword { user } => {
-                write!(formatter, "remove the password of user {user:?}")
+                write!(formatter, "remove the password of user {user}")
             }
-            Self::DeleteUser { user } => write!(formatter, "delete user {user:?}"),
-            Self::DeleteRole { role } => write!(formatter, "delete role {role:?}"),
+            Self::DeleteUser { user } => write!(formatter, "delete user {user}"),
+            Self::DeleteRole { role } => write!(formatter, "delete role {role}"),
             Self::Enable => formatter.write_str(
-                "create or replace user \"root\" without a password, and enable authentication",
+                "create or replace user root without a password, and enable authentication",
             ),
         }
     }

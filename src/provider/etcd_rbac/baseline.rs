@@ -1,0 +1,70 @@
+//! What a plan assumes about the cluster, from the prior state and the last refresh.
+
+use planner::{
+    etcd_rbac::{Desired, Rules, Step, Versions, plan},
+    problem::Problems,
+};
+use serde_json::{Value as Json, json};
+use tf_plugin::{Value, provider::Change};
+
+use super::config;
+
+/// The version of the private state.
+const FORMAT: u32 = 1;
+
+#[derive(Default)]
+pub(super) struct Baseline {
+    /// Whether the resource has not been applied to this cluster yet.
+    pub(super) is_creation: bool,
+    pub(super) rules: Rules,
+    /// The versions of the passwords that were last set.
+    pub(super) applied: Versions,
+}
+
+impl Baseline {
+    pub(super) fn of(change: &Change) -> Self {
+        let (old, new) = (
+            change.prior.get("cluster").get("id"),
+            change.config.get("cluster").get("id"),
+        );
+        let is_other_cluster = new.as_str().is_some() && new != old;
+        if change.prior.is_null() || is_other_cluster {
+            return Self {
+                is_creation: true,
+                ..Self::default()
+            };
+        }
+        let before = config::read(&change.prior, &mut Problems::default()).unwrap_or_default();
+        Self {
+            is_creation: false,
+            rules: load(&change.private).unwrap_or(before.rules),
+            applied: before.password_versions,
+        }
+    }
+
+    /// The steps that the plan announces.
+    pub(super) fn steps(&self, desired: &Desired) -> Vec<Step> {
+        plan(desired, &self.rules, &self.applied)
+    }
+}
+
+/// Names the resource in diagnostics.
+pub(super) fn what(values: &Value) -> String {
+    match values.get("cluster").get("name").as_str() {
+        Some(name) => format!("RBAC of cluster {name}"),
+        None => "RBAC".to_owned(),
+    }
+}
+
+/// The private state for observed rules.
+pub(super) fn store(rules: &Rules) -> Vec<u8> {
+    json!({ "format": FORMAT, "rules": rules })
+        .to_string()
+        .into_bytes()
+}
+
+fn load(private: &[u8]) -> Option<Rules> {
+    let stored = serde_json::from_slice::<Json>(private).ok();
+    let stored = stored.filter(|stored| stored["format"] == FORMAT)?;
+    serde_json::from_value(stored["rules"].clone()).ok()
+}

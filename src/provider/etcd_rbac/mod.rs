@@ -1,0 +1,285 @@
+//! The `etcd_rbac` resource: the users, roles and authentication of a cluster (ADR 20).
+
+mod apply;
+mod baseline;
+mod config;
+mod members;
+mod schema;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use planner::{
+    etcd_rbac::{Desired, Rules, check_administrator, check_announced, drift, plan, warn},
+    problem::Problems,
+};
+use tf_plugin::{
+    Diagnostic, Diagnostics, Schema, Value,
+    provider::{Change, Current, Import, Outcome, Plan, Resource},
+};
+use tokio::time::timeout;
+
+use self::{
+    apply::Run,
+    baseline::{Baseline, store, what},
+    members::Members,
+};
+use crate::{
+    config::{
+        change_plan::{self, CHANGE_PLAN},
+        nodes, timeouts,
+    },
+    context::{Setup, ready},
+    etcd_cluster::EtcdCluster,
+    lifecycle::{
+        computed::set_sentences,
+        diagnostics,
+        outcome::{created, gone, not_read},
+    },
+    on_hosts::{HostResource, Kind as _},
+    provider::Shared,
+};
+
+const READY: &str = "ready";
+
+pub(crate) struct EtcdRbac(pub(crate) Arc<Shared>);
+
+#[async_trait]
+impl Resource for EtcdRbac {
+    fn type_name(&self) -> &'static str {
+        "etcd_rbac"
+    }
+
+    fn schema(&self) -> Schema {
+        schema::schema()
+    }
+
+    async fn validate(&self, values: &Value) -> Diagnostics {
+        let mut problems = Problems::default();
+        config::read(values, &mut problems);
+        config::check_passwords(values, &mut problems);
+        let mut diagnostics = diagnostics::problems(problems);
+        nodes::read(values.get("nodes"), &mut diagnostics);
+        timeouts::validate(values, &mut diagnostics);
+        diagnostics
+    }
+
+    async fn read(&self, mut current: Current) -> Outcome {
+        let setup = self.0.get();
+        if !matches!(setup, Setup::Ready(_)) {
+            return not_read(&setup, current);
+        }
+        let mut diagnostics = Diagnostics::new();
+        match self.observe(&current.state).await {
+            Ok(rules) => {
+                let desired =
+                    config::read(&current.state, &mut Problems::default()).unwrap_or_default();
+                set_sentences(&mut current.state, &drift(&desired, &rules), READY);
+                current.private = store(&rules);
+            }
+            // An error would block the plan that repairs the cluster.
+            Err(why) => {
+                current
+                    .state
+                    .set("status", Value::string("users and roles could not be read"));
+                diagnostics.warning(
+                    format!("{} was not refreshed", what(&current.state)),
+                    format!("{why} The plan uses the last known users and roles."),
+                );
+            }
+        }
+        Outcome::unchanged(current, diagnostics)
+    }
+
+    async fn plan(&self, change: Change) -> Plan {
+        let (mut planned, mut problems) = (change.planned.clone(), Problems::default());
+        planned.set(
+            "nodes",
+            nodes::normalize(change.prior.get("nodes"), change.config.get("nodes")),
+        );
+        planned.set("drift", Value::List(Vec::new()));
+        let (cluster, what) = (change.config.get("cluster"), what(&change.config));
+        if !cluster.is_unknown() && !cluster.get("admin_user").is_unknown() {
+            check_administrator(cluster.get("admin_user").as_str(), &mut problems);
+        }
+        let baseline = Baseline::of(&change);
+        let desired = config::read(&change.config, &mut problems);
+        let mut steps = Vec::new();
+        match &desired {
+            Some(_) if problems.has_errors() => {}
+            Some(desired) => {
+                steps.extend(baseline.steps(desired).iter().map(ToString::to_string));
+                self.check(&change.config, &baseline, desired, &mut problems).await;
+            }
+            None => problems.warning(
+                &[],
+                format!("{what}: clients may lose access"),
+                "Some users or roles are known only after apply, so the plan cannot list the changes.",
+            ),
+        }
+        // The steps differ if the cluster turns out to be a new one.
+        if desired.is_none() || (!baseline.is_creation && cluster.get("id").as_str().is_none()) {
+            planned.set(CHANGE_PLAN, Value::unknown());
+            planned.set("status", Value::unknown());
+        } else if baseline.is_creation || !steps.is_empty() {
+            change_plan::announce(&mut planned, &change.prior, steps.clone());
+            planned.set("status", Value::string(READY));
+        }
+        let mut diagnostics = diagnostics::problems(problems);
+        if !change.prior.is_null() {
+            change_plan::list_steps(&what, &steps, &mut diagnostics);
+        }
+        Plan {
+            planned,
+            private: change.private,
+            identity: change.identity,
+            diagnostics,
+        }
+    }
+
+    async fn create(&self, change: Change) -> Outcome {
+        created(self.apply(&change, "create").await)
+    }
+
+    async fn update(&self, change: Change) -> Outcome {
+        let result = self.apply(&change, "update").await;
+        result.unwrap_or_else(|diagnostics| outcome(change.prior, change.private, diagnostics))
+    }
+
+    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
+        let mut diagnostics = Diagnostics::new();
+        if current.state.get("enabled").as_bool() != Some(false) {
+            diagnostics.warning(
+                format!("{}: authentication stays enabled", what(&current.state)),
+                "Destroying this resource changes nothing in etcd, so all users keep their access.\nHint: To disable \
+                 authentication, first apply enabled = false.",
+            );
+        }
+        (current.private, diagnostics)
+    }
+
+    async fn delete(&self, _current: Current) -> Outcome {
+        gone(Diagnostics::new())
+    }
+
+    async fn import(&self, target: Import) -> Outcome {
+        self.find(target).await.unwrap_or_else(Outcome::failed)
+    }
+}
+
+impl EtcdRbac {
+    /// Reads the rules for a refresh, plan or import. The error is a sentence.
+    async fn observe(&self, values: &Value) -> Result<Rules, String> {
+        let members = ready(&self.0.get()).and_then(|context| Members::of(&context, values));
+        let members = members.map(Members::hurried).map_err(|diagnostics| {
+            let details = diagnostics
+                .iter()
+                .map(|diagnostic| diagnostic.detail.as_str());
+            details.collect::<Vec<_>>().join(" ")
+        })?;
+        let limit = timeouts::limit(values, "read");
+        match timeout(limit, members.read()).await {
+            Ok(Ok((_, rules))) => Ok(rules),
+            Ok(Err(error)) => Err(diagnostics::sentence(&error.line())),
+            Err(_) => Err(format!("No member answered within {} s.", limit.as_secs())),
+        }
+    }
+
+    /// Reports which clients lose access. No refresh precedes a creation, so an existing cluster is asked here.
+    async fn check(
+        &self,
+        values: &Value,
+        baseline: &Baseline,
+        desired: &Desired,
+        problems: &mut Problems,
+    ) {
+        let is_known = ["cluster", "nodes"]
+            .iter()
+            .all(|name| values.get(name).is_wholly_known());
+        let mut observed = None;
+        if baseline.is_creation && is_known {
+            // The apply reports a cluster that is unreachable.
+            observed = self.observe(values).await.ok();
+        }
+        let (observed, what) = (observed.as_ref().unwrap_or(&baseline.rules), what(values));
+        let steps = plan(desired, observed, &baseline.applied);
+        check_announced(
+            &what,
+            &steps,
+            &baseline.steps(desired),
+            baseline.is_creation,
+            problems,
+        );
+        if !problems.has_errors() {
+            warn(&what, observed, &desired.rules, &steps, problems);
+        }
+    }
+
+    async fn apply(&self, change: &Change, operation: &str) -> Result<Outcome, Diagnostics> {
+        let mut problems = Problems::default();
+        let desired = config::read(&change.config, &mut problems);
+        config::check_passwords(&change.config, &mut problems);
+        let Some(desired) = desired.filter(|_| !problems.has_errors()) else {
+            problems.error(
+                &[],
+                "Invalid users or roles",
+                "The configuration is invalid or incomplete. Nothing was changed.",
+            );
+            return Err(diagnostics::problems(problems));
+        };
+        let baseline = Baseline::of(change);
+        let mut private = change.private.clone();
+        if baseline.is_creation || !baseline.steps(&desired).is_empty() {
+            let run = Run {
+                members: Members::of(&ready(&self.0.get())?, &change.planned)?,
+                desired: &desired,
+                baseline,
+                config: &change.config,
+            };
+            private =
+                store(&Box::pin(run.finish(timeouts::limit(&change.planned, operation))).await?);
+        }
+        Ok(outcome(change.planned.clone(), private, Diagnostics::new()))
+    }
+
+    /// Finds the cluster as its own import would, and reads its rules.
+    async fn find(&self, target: Import) -> Result<Outcome, Diagnostics> {
+        let found = HostResource::<EtcdCluster>::new(Arc::clone(&self.0))
+            .import(target)
+            .await;
+        let (mut cluster, mut diagnostics) = (found.state, found.diagnostics);
+        if diagnostics.has_errors() {
+            return Err(diagnostics);
+        }
+        let read = EtcdCluster::read(&cluster, &self.0.get().archives(), &mut diagnostics);
+        let Some(desired) = read.desired else {
+            diagnostics.error(
+                "Cannot import users and roles",
+                "The cluster's record on its hosts is incomplete. Apply the cluster first.",
+            );
+            return Err(diagnostics);
+        };
+        EtcdCluster::set_derived(&mut cluster, &desired);
+        let mut state = Value::object([
+            ("cluster", cluster.get("cluster").clone()),
+            ("nodes", cluster.get("nodes").clone()),
+            (CHANGE_PLAN, Value::List(Vec::new())),
+        ]);
+        let rules = self.observe(&state).await.map_err(|why| {
+            let hint = "If authentication is enabled, first apply admin_user = \"root\" in the etcd_cluster.";
+            Diagnostic::error(format!("Cannot import {}", what(&state)), format!("{why}\nHint: {hint}"))
+        })?;
+        config::describe(&mut state, &rules);
+        set_sentences(&mut state, &[], READY);
+        Ok(outcome(state, store(&rules), Diagnostics::new()))
+    }
+}
+
+fn outcome(state: Value, private: Vec<u8>, diagnostics: Diagnostics) -> Outcome {
+    Outcome {
+        state,
+        private,
+        identity: Value::Null,
+        diagnostics,
+    }
+}
