@@ -45,7 +45,7 @@ impl Cli {
         match self {
             Self::Terraform if self.is_on_path() => Ok(on_path(name)),
             Self::Terraform | Self::NewestTerraform => {
-                let installed = program::from_conda_forge(home, NEWEST_TERRAFORM, name)?;
+                let installed = program::from_conda_forge(home, NEWEST_TERRAFORM, &[name])?;
                 Ok(installed.map_or_else(|| on_path(name), |directory| directory.join(name)))
             }
             Self::Tofu | Self::Terragrunt => {

@@ -141,14 +141,21 @@ pub(crate) fn archive_name(name: &str, version: &str, architecture: Architecture
     }
 }
 
-/// Installs `package` (`name=version`) with micromamba, and copies its static `binary` into `directory/bin`.
-pub(crate) fn from_conda_forge(package: &str, binary: &str, directory: &Path) -> Result<(), Error> {
+/// Installs `packages` (`name=version ...`) with micromamba, and copies their static `binaries` into `directory/bin`.
+pub(crate) fn from_conda_forge(
+    packages: &str,
+    binaries: &[&str],
+    directory: &Path,
+) -> Result<(), Error> {
     let prefix = directory.join("environment");
     let mut micromamba = command(&["micromamba", "create", "--yes", "--quiet", "--no-deps"]);
-    micromamba.args(["--override-channels", "--channel", "conda-forge", package]);
-    command::long(package, micromamba.arg("--prefix").arg(&prefix))?;
-    let installed = prefix.join("bin").join(binary);
-    fs::copy(&installed, directory.join("bin").join(binary)).map_err(failed(&installed))?;
+    micromamba.args(["--override-channels", "--channel", "conda-forge"]);
+    micromamba.args(packages.split_whitespace());
+    command::long(packages, micromamba.arg("--prefix").arg(&prefix))?;
+    for binary in binaries {
+        let installed = prefix.join("bin").join(binary);
+        fs::copy(&installed, directory.join("bin").join(binary)).map_err(failed(&installed))?;
+    }
     fs::remove_dir_all(&prefix).map_err(failed(&prefix))
 }
 

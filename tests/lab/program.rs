@@ -4,8 +4,8 @@
 //! Each is a Go module below `programs/` that names main packages of upstream as its tools;
 //! `go.sum` pins every source. A file `ldflags` beside it holds what upstream's own release build
 //! sets, such as the version that it prints; a file `toolchain` names the compiler where the one at
-//! hand is too new for the sources. A file `conda-forge` names a package that may replace the
-//! binary where the exact version does not matter.
+//! hand is too new for the sources. A file `conda-forge` names packages that may replace the
+//! binaries where the exact version does not matter.
 
 use std::fs;
 use std::io;
@@ -161,7 +161,9 @@ impl Program {
             return Ok(installed.join("bin"));
         }
         if !self.download(home)? {
-            if let Some(binaries) = from_conda_forge(home, package, &self.name)? {
+            let tools = self.packages()?;
+            let names: Vec<&str> = tools.iter().map(|tool| binary(tool)).collect();
+            if let Some(binaries) = from_conda_forge(home, package, &names)? {
                 return Ok(binaries);
             }
             self.build_all(home, &exact)?;
@@ -259,14 +261,14 @@ impl Program {
     }
 }
 
-/// Installs `binary` from `package` (`name=version`) if micromamba can, and returns the directory that holds it.
+/// Installs `binaries` from `package` (`name=version`, or several) if micromamba can, and returns their directory.
 pub(crate) fn from_conda_forge(
     home: &Home,
     package: &str,
-    binary: &str,
+    binaries: &[&str],
 ) -> Result<Option<PathBuf>, Error> {
     let directory = conda_forge_directory(home, package);
-    let fetch = |into: &Path| prebuilt::from_conda_forge(package, binary, into);
+    let fetch = |into: &Path| prebuilt::from_conda_forge(package, binaries, into);
     let is_installed = directory.is_dir()
         || (prerequisite::is_there("micromamba")
             && install_prebuilt(home, &directory, package, fetch)?);
@@ -274,7 +276,7 @@ pub(crate) fn from_conda_forge(
 }
 
 fn conda_forge_directory(home: &Home, package: &str) -> PathBuf {
-    let name = format!("conda-forge-{}", package.replace('=', "-"));
+    let name = format!("conda-forge-{}", package.replace(['=', ' '], "-"));
     home.programs().join(name)
 }
 

@@ -398,7 +398,8 @@ impl Run<'_> {
                 .chain(SOAK_PROGRAMS.iter().filter(|_| is_soak))
             {
                 for program in Program::named(name)? {
-                    if is_soak {
+                    // Building Kubernetes takes too long, and no test depends on its patch version.
+                    if is_soak && !SOAK_PROGRAMS.contains(name) {
                         program.ensure(home)?;
                     } else {
                         program.ensure_any(home)?;

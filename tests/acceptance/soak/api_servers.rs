@@ -1,6 +1,6 @@
 //! The guide for API servers: a real kube-apiserver keeps its objects in a cluster, set up by
 //! kubeadm, by the flags of an output, and on a host of its own with a certificate that the
-//! provider issued.
+//! provider issued. Two Kubernetes clusters share one etcd cluster.
 
 use std::{error::Error, fs, path::Path};
 
@@ -103,7 +103,7 @@ fn api_servers_keep_their_objects_in_a_cluster() -> Outcome {
     let output = code(GUIDE, "## On the hosts of members", "terraform")?;
     let main = get_started(&newcomer, |text| text + &output.concat())?;
 
-    let programs = Program::newest("kubernetes")?.ensure(&Home::open()?)?;
+    let programs = Program::newest("kubernetes")?.ensure_any(&Home::open()?)?;
     let links = code(GUIDE, "## With kubeadm", "shell")?;
     host.root_text(&["sh", "-ec", &links.concat()])?;
     let configuration = newcomer.read(&code(GUIDE, "## With kubeadm", "yaml")?.concat());
@@ -129,5 +129,80 @@ fn api_servers_keep_their_objects_in_a_cluster() -> Outcome {
     keep(other, "by-certificate")?;
     assert_eq!(kept(host)?, ["by-certificate", "by-kubeadm", "by-output"]);
     newcomer.follow("tofu plan -detailed-exitcode")?.expect_ok();
+    site.down()
+}
+
+#[test]
+fn api_servers_with_different_prefixes_cannot_read_each_other() -> Outcome {
+    let site = Site::new("tenants", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let hosts = site.hosts();
+    let tenants = [("blue", &hosts[1], "green"), ("green", &hosts[2], "blue")];
+    site.example("quickstart")?;
+    let mut variables = site.quickstart();
+    variables["hosts"] = Json::from(vec![hosts[0].address().to_string()]);
+    site.set(&variables)?;
+    site.write("main.tf", &site.with("admin_user = \"root\"")?)?;
+    let shared = code(GUIDE, "## Share a cluster", "terraform")?.concat();
+    let shared = shared
+        .replace("etcd_cluster.k8s", "etcd_cluster.demo")
+        .replace("10.0.1.21", &hosts[1].address().to_string())
+        .replace("10.0.1.22", &hosts[2].address().to_string());
+    site.write("shared.tf", &shared)?;
+    site.init()?;
+    site.apply()?.expect_ok();
+
+    let output = site
+        .command(&["output", "-json", "tenant_flags"])?
+        .output()?;
+    let flags: Json = serde_json::from_slice(&output.stdout)?;
+    let programs = Program::newest("kubernetes")?.ensure_any(&Home::open()?)?;
+    let configuration = code(GUIDE, "## With kubeadm", "yaml")?.concat();
+    for (name, host, _) in tenants {
+        let manifest = prepare(host, &programs, &configuration)?;
+        serve(host, &with_output(&manifest, flags[name].as_array())?)?;
+        keep(host, &format!("by-{name}"))?;
+    }
+    let etcdctl = hosts[0].root_text(&["readlink", "-f", "/opt/bin/etcdctl"])?;
+    let etcdctl = hosts[0]
+        .root_directory()
+        .join(etcdctl.trim().trim_start_matches('/'));
+    for (name, host, other) in tenants {
+        assert_eq!(kept(host)?, [format!("by-{name}")]);
+        fs::copy(
+            &etcdctl,
+            host.root_directory().join("usr/local/bin/etcdctl"),
+        )?;
+        let run = |words: String| {
+            let script = format!(
+                "cd /etc/etcd-client/ssl; etcdctl --endpoints https://{}:2379 --cacert etcd-demo-ca.crt \
+                 --cert etcd-demo-client.crt --key etcd-demo-client.key {words} 2>&1 || true",
+                hosts[0].address()
+            );
+            host.root_text(&["sh", "-c", &script])
+        };
+        let own = run(format!("get /{name}/ --prefix --keys-only"))?;
+        assert!(
+            own.contains(&format!("/{name}/namespaces/by-{name}")),
+            "{own}"
+        );
+        for words in [
+            format!("get /{other}/namespaces/by-{other}"),
+            "get / --prefix".to_owned(),
+            format!("del /{other}/ --prefix"),
+        ] {
+            let answer = run(words)?;
+            assert!(answer.contains("permission denied"), "{answer}");
+        }
+        let log = host.root_text(&["journalctl", "--no-pager", "--unit=kube-apiserver"])?;
+        let denied: Vec<&str> = log
+            .lines()
+            .filter(|line| line.contains("permission denied"))
+            .collect();
+        assert!(
+            denied.is_empty(),
+            "the role lacks a permission: {denied:#?}"
+        );
+    }
+    site.expect_no_change()?;
     site.down()
 }
