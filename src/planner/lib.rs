@@ -11,6 +11,7 @@ pub mod etcd_client_certificate;
 pub mod etcd_cluster;
 pub mod etcd_discovery;
 pub mod etcd_rbac;
+pub mod etcd_signed_certificate;
 pub mod etcd_status;
 pub mod etcd_step_ca;
 #[cfg(test)]

@@ -22,6 +22,7 @@ mod etcd_cluster;
 )]
 mod etcd_discovery;
 mod etcd_rbac;
+mod etcd_signed_certificate;
 mod etcd_snapshot;
 #[allow(
     clippy::mutable_key_type,

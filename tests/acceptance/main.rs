@@ -42,6 +42,7 @@ mod renewal;
 mod secrets;
 mod sharing;
 mod sight;
+mod signed_certificates;
 mod slow_hosts;
 mod soak;
 mod ssh;

@@ -65,7 +65,7 @@ fn check(path: &str, text: &str) {
 fn subcategory(name: &str) -> &'static str {
     match name {
         "etcd_cluster" | "etcd_discovery" | "etcd_rbac" | "etcd_status" => "Clusters",
-        "etcd_client_certificate" | "etcd_step_ca" => "Certificates",
+        "etcd_client_certificate" | "etcd_signed_certificate" | "etcd_step_ca" => "Certificates",
         "etcd_backup_key" | "etcd_backup_schedule" | "etcd_backups" | "etcd_snapshot" => "Backups",
         "schematic_id" | "talos_artifact" | "talos_artifact_copy" => "Talos",
         _ => panic!("{name} has no subcategory"),

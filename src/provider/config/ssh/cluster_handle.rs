@@ -38,7 +38,7 @@ const DESCRIPTIONS: [(&str, &str); 7] = [
 ];
 
 /// Adds `ssh` to the type of a `cluster` attribute. It and `admin_user` are optional in inputs, which may come from an older state.
-pub(super) fn extend_type(attribute: &mut Attribute) {
+pub(crate) fn extend_type(attribute: &mut Attribute) {
     let Type::Object(handle) = &mut attribute.ty else {
         return;
     };

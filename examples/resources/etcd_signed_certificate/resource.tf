@@ -1,0 +1,25 @@
+variable "csr" {
+  description = "The client's PEM-encoded certificate signing request."
+  type        = string
+}
+
+resource "etcd_step_ca" "main" {
+  name        = "main"
+  nodes       = { "1" = { host = "10.0.1.10" } }
+  active_node = "1"
+}
+
+resource "etcd_cluster" "k8s" {
+  name                   = "k8s"
+  issuer                 = etcd_step_ca.main.issuer
+  nodes                  = { "1" = { host = "10.0.1.11" } }
+  certificate_revocation = true
+}
+
+resource "etcd_signed_certificate" "app" {
+  cluster              = etcd_cluster.k8s.cluster
+  csr                  = var.csr
+  common_name          = "app"
+  certificate_lifetime = "2160h"
+  revoke_on_destroy    = true
+}
