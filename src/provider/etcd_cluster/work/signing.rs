@@ -1,7 +1,7 @@
 //! Certificate issuance. The CA may be down for a long time, so only steps that need a signature wait for it.
 
 use futures::future::try_join_all;
-use host::proto::{ForeignCa, ObserveRequest};
+use host::proto::ObserveRequest;
 use planner::{
     etcd_cluster::{self as cluster, Desired, Observed, Role, names},
     name::NodeKey,
@@ -9,7 +9,7 @@ use planner::{
 
 use super::{ClusterWork, held};
 use crate::{
-    common::{self, text},
+    common,
     etcd_cluster::certify::order,
     lifecycle::{diagnostics::HostError, executor::Ensure},
     pki::issuance::{self, Order, issue},
@@ -63,7 +63,11 @@ impl ClusterWork<'_> {
         let sources = sources.unwrap_or_default();
         let desired = self.for_now(key);
         let order = Order {
-            foreign: self.foreign()?,
+            foreign: issuance::foreign(
+                &self.desired.issuer,
+                self.config.get("issuer"),
+                self.config,
+            )?,
             ..order(&desired, key, role, &sources)
         };
         let issued = issue(self.hosts, self.ca, key, order).await;
@@ -75,28 +79,6 @@ impl ClusterWork<'_> {
             }
         }
         issued
-    }
-
-    /// How to reach an unmanaged CA; `None` for a managed one.
-    fn foreign(&self) -> Result<Option<ForeignCa>, HostError> {
-        let issuer = &self.desired.issuer;
-        if !issuer.is_foreign() {
-            return Ok(None);
-        }
-        let password = text(self.config, "issuer_password");
-        let password = password.ok_or_else(|| HostError::Refused {
-            why: format!(
-                "the CA {} requires its provisioner password to sign certificates",
-                issuer.name
-            ),
-            hint: "set issuer_password, and apply again.".to_owned(),
-        })?;
-        Ok(Some(ForeignCa {
-            urls: issuer.urls.clone(),
-            root_fingerprint: issuer.fingerprint.clone().unwrap_or_default(),
-            provisioner: text(self.config.get("issuer"), "provisioner").unwrap_or_default(),
-            password,
-        }))
     }
 
     /// Whether signing failed and other steps can run without the CA.
