@@ -16,6 +16,7 @@ pub mod member;
 pub mod name;
 pub mod problem;
 pub mod quorum;
+pub mod revocation;
 pub mod role;
 pub mod system_user;
 pub mod text;

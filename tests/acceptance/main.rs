@@ -39,6 +39,7 @@ mod rbac;
 mod reboots;
 mod rejoin;
 mod renewal;
+mod revocation;
 mod secrets;
 mod sharing;
 mod sight;

@@ -1041,7 +1041,7 @@ pub struct EnsureRequest {
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Item {
-    #[prost(oneof = "item::Item", tags = "1, 2, 3, 4, 5, 6, 7, 9, 10")]
+    #[prost(oneof = "item::Item", tags = "1, 2, 3, 4, 5, 6, 7, 9, 20, 10")]
     pub item: ::core::option::Option<item::Item>,
 }
 /// Nested message and enum types in `Item`.
@@ -1067,6 +1067,8 @@ pub mod item {
         Absent(super::Absent),
         #[prost(message, tag = "9")]
         Owned(super::Owned),
+        #[prost(message, tag = "20")]
+        Revocations(super::Revocations),
         #[prost(message, tag = "10")]
         GatewayTrust(super::GatewayTrust),
     }
@@ -1092,6 +1094,15 @@ pub struct GatewayTrust {
     pub user: ::prost::alloc::string::String,
     #[prost(string, tag = "6")]
     pub group: ::prost::alloc::string::String,
+}
+/// Adds serial numbers to a cluster's revocation list, and writes the list and the CRL.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Revocations {
+    #[prost(string, tag = "1")]
+    pub cluster: ::prost::alloc::string::String,
+    #[prost(fixed64, repeated, tag = "2")]
+    pub serials: ::prost::alloc::vec::Vec<u64>,
 }
 /// A system user; shared between owners.
 #[allow(clippy::all)]

@@ -12,6 +12,7 @@ mod link;
 mod mount;
 mod ownership;
 mod port;
+mod revocations;
 mod timer_helper;
 
 use crate::{
@@ -45,7 +46,10 @@ pub(crate) fn ensure(
     if request.claims_ports {
         port::claim(&mut ledger, &request.owner, &request.id, &request.ports)?;
     }
-    let expanded = request.items.iter().map(|item| gateway::expand(root, item));
+    let expanded = request.items.iter().map(|item| match &item.item {
+        Some(Desired::Revocations(list)) => revocations::expand(root, list),
+        _ => gateway::expand(root, item),
+    });
     let expanded = expanded.collect::<Result<Vec<_>, _>>()?;
     for item in expanded.iter().flatten() {
         track(root, &mut ledger, &request.owner, item)?;
@@ -99,6 +103,7 @@ pub(crate) fn label(item: &Item) -> &str {
         Some(Desired::Absent(absent)) => &absent.path,
         Some(Desired::Owned(owned)) => &owned.path,
         Some(Desired::GatewayTrust(trust)) => &trust.anchors_path,
+        Some(Desired::Revocations(_)) => "revocation list",
         Some(Desired::TimerHelper(_)) => CURRENT,
         Some(Desired::Reload(_)) => "systemd",
         None => "nothing",
@@ -155,7 +160,12 @@ fn track(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<(
         Some(Desired::Link(desired)) => link::track(root, ledger, owner, desired).map(|_| ()),
         Some(Desired::Absent(desired)) => absent::check(root, ledger, owner, &desired.path),
         Some(Desired::Owned(desired)) => ownership::check(root, ledger, owner, desired),
-        Some(Desired::TimerHelper(_) | Desired::Reload(_) | Desired::GatewayTrust(_)) => Ok(()),
+        Some(
+            Desired::TimerHelper(_)
+            | Desired::Reload(_)
+            | Desired::GatewayTrust(_)
+            | Desired::Revocations(_),
+        ) => Ok(()),
         None => Err(Failed::invalid(owner, "the request contains an empty item")),
     }
 }
@@ -179,7 +189,9 @@ fn apply(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<O
         Some(Desired::TimerHelper(_)) => timer_helper::point(root),
         Some(Desired::Absent(desired)) => absent::remove(root, ledger, owner, &desired.path),
         Some(Desired::Owned(desired)) => ownership::chown(root, desired),
-        Some(Desired::Reload(_) | Desired::GatewayTrust(_)) | None => Ok(Outcome::NotNeeded),
+        Some(Desired::Reload(_) | Desired::GatewayTrust(_) | Desired::Revocations(_)) | None => {
+            Ok(Outcome::NotNeeded)
+        }
     }
 }
 

@@ -47,6 +47,15 @@ fn refuse(view: &View, problems: &mut Problems) {
     let (Some(before), desired) = (&view.before, &view.desired) else {
         return;
     };
+    if desired.is_revocable && !before.is_revocable {
+        problems.error(
+            &["revoke_on_destroy"],
+            "An existing certificate cannot become revocable",
+            "Its earlier certificates have unknown serial numbers, and their holders can renew \
+             them. Nothing was changed.\nHint: Create a second certificate with \
+             revoke_on_destroy, and switch the services to it.",
+        );
+    }
     let names = [("name", before.name.as_str(), desired.name.as_str())].into_iter();
     let paths = before.paths().into_iter().zip(desired.paths());
     let paths = paths.map(|((attribute, old), (_, new))| (attribute, old, new));
@@ -168,6 +177,21 @@ mod tests {
         let mut forgotten = host(&desired());
         forgotten.owner = None;
         assert_eq!(summaries(Stage::Read, forgotten).len(), 1);
+    }
+
+    #[test]
+    fn only_a_new_certificate_can_be_revocable() {
+        let revocable = Desired {
+            is_revocable: true,
+            ..desired()
+        };
+        let errors = |before: Desired, after: Desired| {
+            let mut view = View::of(after, seen(host(&before)));
+            view.before = Some(before);
+            check(Stage::PlanChange, &view).0.len()
+        };
+        assert_eq!(errors(desired(), revocable.clone()), 1);
+        assert_eq!(errors(revocable, desired()), 0);
     }
 
     #[test]

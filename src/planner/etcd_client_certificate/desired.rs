@@ -47,6 +47,8 @@ pub struct Config {
     pub certificate_lifetime: Option<String>,
     /// Whether timers renew it; `true` by default.
     pub renewal_timers: Option<bool>,
+    /// Whether a destroy revokes it; `false` by default.
+    pub revoke_on_destroy: Option<bool>,
     /// A change reissues the certificate.
     pub renew_trigger: Option<String>,
     /// The trusted roots, if they are not only the issuer's root.
@@ -87,6 +89,8 @@ pub struct Desired {
     pub lifetime_s: u32,
     /// Whether timers on the hosts renew it.
     pub has_timers: bool,
+    /// Whether a destroy revokes it. step-ca then refuses to renew it.
+    pub is_revocable: bool,
     /// A change reissues the certificate.
     pub renew_trigger: Option<String>,
     /// The trusted roots, if they are not only the issuer's root.
@@ -158,6 +162,7 @@ impl Desired {
                 "Set common_name to a name, or remove it.",
             );
         }
+        let is_revocable = read_revocable(config, &issuer, problems);
         let key_mode = read_mode(config.key_mode.as_deref(), problems);
         let common_name = common_name::read(config.common_name.as_deref(), &cluster.name, problems);
         node::check_sans(&["sans"], &config.sans, problems);
@@ -192,7 +197,8 @@ impl Desired {
             common_name,
             sans: config.sans.clone(),
             lifetime_s: lifetime_s?,
-            has_timers: config.renewal_timers != Some(false),
+            has_timers: config.renewal_timers.unwrap_or(!is_revocable),
+            is_revocable,
             renew_trigger: config.renew_trigger.clone(),
             trusted_roots: config.trusted_roots.clone(),
             replaced: Vec::new(),
@@ -213,6 +219,27 @@ impl Desired {
             ("key_file", &self.key_file),
         ]
     }
+}
+
+fn read_revocable(config: &Config, issuer: &Issuer, problems: &mut Problems) -> bool {
+    let is_revocable = config.revoke_on_destroy == Some(true);
+    let why = "step-ca would renew a stolen copy under a serial number that cannot be revoked.";
+    if is_revocable && issuer.is_foreign() {
+        let summary = "revoke_on_destroy requires an etcd_step_ca";
+        problems.error(
+            &["revoke_on_destroy"],
+            summary,
+            format!("The external {why}"),
+        );
+    }
+    if is_revocable && config.renewal_timers == Some(true) {
+        problems.error(
+            &["renewal_timers"],
+            "A revocable certificate cannot have renewal timers",
+            format!("Otherwise {why} Remove renewal_timers; an apply reissues it when it is due."),
+        );
+    }
+    is_revocable
 }
 
 fn read_mode(text: Option<&str>, problems: &mut Problems) -> Option<u32> {
@@ -296,6 +323,18 @@ mod tests {
             let found = summaries(|config| path.clone_into(&mut config.certificate_file));
             assert_eq!(found, [expected], "{path}");
         }
+    }
+
+    #[test]
+    fn a_revocable_certificate_has_no_timers() {
+        let found = summaries(|config| {
+            config.revoke_on_destroy = Some(true);
+            config.renewal_timers = Some(true);
+        });
+        assert_eq!(
+            found,
+            ["A revocable certificate cannot have renewal timers"]
+        );
     }
 
     #[test]

@@ -22,8 +22,14 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
 pub fn renewing(view: &View) -> Desired {
     let mut desired = view.desired.clone();
     let before = view.before.as_ref().map(|before| &before.renew_trigger);
-    if desired.renew_trigger.is_some()
-        && before.is_some_and(|before| *before != desired.renew_trigger)
+    let was_revocable = view
+        .before
+        .as_ref()
+        .is_some_and(|before| before.is_revocable);
+    if (desired.renew_trigger.is_some()
+        && before.is_some_and(|before| *before != desired.renew_trigger))
+        // Timers cannot renew a revocable certificate.
+        || (was_revocable && !desired.is_revocable)
     {
         let present = desired.nodes.keys().filter_map(|key| {
             view.observed

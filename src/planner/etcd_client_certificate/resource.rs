@@ -59,7 +59,10 @@ impl OnHosts for Desired {
             .map(|(key, node)| format!("{key}={}", node.host));
         let nodes: Vec<String> = nodes.collect();
         let paths = self.paths().map(|(_, path)| path);
-        sha256(format!("{} {} {}", self.name, paths.join(" "), nodes.join(" ")).as_bytes())
+        // A renewable certificate of an unfinished creation must not be kept as a revocable one.
+        let revocable = if self.is_revocable { " revocable" } else { "" };
+        let (paths, nodes) = (paths.join(" "), nodes.join(" "));
+        sha256(format!("{} {paths} {nodes}{revocable}", self.name).as_bytes())
     }
 
     fn settings(&self) -> Self {

@@ -57,6 +57,7 @@ pub use render::install::{
 pub use render::restoration::{
     Restoration, Shutdown, backup_in_progress, backup_to_restore, revision_bump, shutdown,
 };
+pub use render::revocation::{revocation_list, revocation_timer};
 pub use render::running::as_it_runs;
 pub use resource::Answers;
 pub use spec::Spec;

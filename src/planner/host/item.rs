@@ -1,6 +1,8 @@
 //! The desired contents of a host. The helper applies the items in order.
 
-use crate::host::rendered_file::RenderedFile;
+use std::collections::BTreeSet;
+
+use crate::{host::rendered_file::RenderedFile, name::Name};
 
 /// One managed object on a host. Paths are absolute.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +53,11 @@ pub enum Item {
         /// The owner of the identity.
         user: String,
         group: &'static str,
+    },
+    /// A cluster's revocation list and its CRL, with these serial numbers added.
+    Revocations {
+        cluster: Name,
+        serials: BTreeSet<u64>,
     },
     /// A file that must not exist.
     Absent(String),

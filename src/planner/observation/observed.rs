@@ -1,7 +1,8 @@
 //! The observed state of a resource's hosts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use formats::revocation;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -21,6 +22,9 @@ pub struct Observed {
     /// The last known machine IDs of nodes that could not be observed this time.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     machines: BTreeMap<NodeKey, String>,
+    /// The serial numbers that earlier observations found revoked, for hosts that replace all others.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    revoked: BTreeSet<u64>,
 }
 
 impl Observed {
@@ -29,11 +33,12 @@ impl Observed {
         Self {
             hosts,
             machines: BTreeMap::new(),
+            revoked: BTreeSet::new(),
         }
     }
 
     /// Adds the last known machine IDs of unobserved hosts, so that a refresh during an outage does
-    /// not forget which machine a member is on.
+    /// not forget which machine a member is on. Revocations are kept as well.
     #[must_use]
     pub fn remembering(mut self, before: &Self) -> Self {
         let unobserved = self.hosts.keys().filter(|key| self.machine(key).is_none());
@@ -41,7 +46,22 @@ impl Observed {
             unobserved.filter_map(|key| Some((key.clone(), before.machine(key)?.to_owned())));
         let known: Vec<_> = known.collect();
         self.machines.extend(known);
+        self.revoked.extend(before.revoked());
         self
+    }
+
+    /// The serial numbers in the revocation lists of the observed hosts.
+    pub(crate) fn revoked_on_hosts(&self) -> BTreeSet<u64> {
+        let hosts = self.hosts.values().filter_map(Fact::known);
+        let files = hosts.flat_map(|host| &host.files);
+        let lists = files.filter(|(path, _)| path.ends_with(revocation::LIST_END));
+        let texts = lists.filter_map(|(_, file)| file.content.as_deref());
+        texts.flat_map(revocation::parse).collect()
+    }
+
+    /// Every serial number that is known to be revoked.
+    pub fn revoked(&self) -> BTreeSet<u64> {
+        &self.revoked | &self.revoked_on_hosts()
     }
 
     /// The current or last known machine ID of a node's host.

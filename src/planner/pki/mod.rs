@@ -4,4 +4,5 @@ pub mod certificate;
 pub mod common_name;
 pub mod issuer;
 pub(crate) mod renewal;
+pub mod revocation;
 pub mod trusted_roots;

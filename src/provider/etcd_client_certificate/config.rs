@@ -23,7 +23,7 @@ use crate::{
 const PATHS: [&str; 3] = ["ca_file", "certificate_file", "key_file"];
 
 /// Attributes that must be known before anything can be planned.
-const DECISIVE: [&str; 15] = [
+const DECISIVE: [&str; 16] = [
     "name",
     "cluster",
     "user",
@@ -34,6 +34,7 @@ const DECISIVE: [&str; 15] = [
     "certificate_lifetime",
     "renewal_timers",
     "renew_trigger",
+    "revoke_on_destroy",
     "trusted_roots",
     "ca_file",
     "certificate_file",
@@ -131,6 +132,7 @@ fn config(
         sans: texts(values, "sans"),
         certificate_lifetime: text("certificate_lifetime"),
         renewal_timers: values.get("renewal_timers").as_bool(),
+        revoke_on_destroy: values.get("revoke_on_destroy").as_bool(),
         renew_trigger: text("renew_trigger"),
         trusted_roots: root_certificate::trusted(values, diagnostics),
         ca_file: text("ca_file").unwrap_or(ca_file),

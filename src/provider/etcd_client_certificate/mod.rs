@@ -5,6 +5,8 @@ mod ephemeral;
 mod schema;
 mod work;
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
 use planner::{
@@ -19,11 +21,13 @@ use planner::{
 use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
 
 use crate::{
+    context::Context,
     lifecycle::{
         diagnostics::HostError,
         executor::{Ensure, Error, Limits},
     },
     on_hosts::{Job, Kind, Ran, Read, Steps, Target, check_joining, take_all},
+    pki::revocation,
 };
 
 pub(crate) use ephemeral::EphemeralCertificate;
@@ -129,6 +133,15 @@ impl Kind for EtcdClientCertificate {
             ran.result = reloaded.and(ran.result);
         }
         ran
+    }
+
+    /// Revokes first, because a compromised host may no longer be reachable.
+    async fn before_removal(
+        context: &Arc<Context>,
+        _target: &Target<Desired>,
+        state: &Value,
+    ) -> Result<Diagnostics, Diagnostics> {
+        revocation::revoke(context, state).await
     }
 }
 

@@ -8,6 +8,7 @@ use crate::{
         timeouts,
     },
     etcd_cluster::handle_type,
+    pki::revocation,
 };
 
 pub(super) fn schema() -> Schema {
@@ -20,8 +21,8 @@ pub(super) fn schema() -> Schema {
                  its host and never leaves it. A systemd timer renews the certificate.\n\nFor a \
                  certificate that is needed only during a plan or an apply, use the [ephemeral \
                  resource](../ephemeral-resources/client_certificate.md).\n\n~> **Note:** \
-                 Destroying this resource deletes the files but does not revoke the certificate. \
-                 The cluster accepts a copy of it until it expires."
+                 Destroying this resource deletes the files. Unless `revoke_on_destroy` is set, the \
+                 cluster still accepts a copy of them."
                     .to_owned(),
             attributes: attributes(),
             blocks: vec![timeouts::block()],
@@ -100,7 +101,8 @@ pub(super) fn attributes() -> Vec<Attribute> {
             "renewal_timers",
             Type::Bool,
             "Whether systemd timers on the hosts renew the certificates. If `false`, the plan \
-             lists the certificates that are due and the apply renews them. Default: `true`.",
+             lists the certificates that are due and the apply renews them. Default: `true`, \
+             unless `revoke_on_destroy` is set.",
         ),
         text(
             "renew_trigger",
@@ -121,6 +123,10 @@ pub(super) fn attributes() -> Vec<Attribute> {
              certificates, and is never stored.",
         )
         .write_only(),
+        revocation::attribute(
+            "It can be enabled only at creation, and replaces the renewal timers with renewal by \
+             apply. ",
+        ),
         path("ca_file", "the trusted root certificates", "ca.crt"),
         path("certificate_file", "the certificate", "client.crt"),
         path("key_file", "the private key", "client.key"),

@@ -68,6 +68,7 @@ pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensur
             id: desired.cluster.id.clone(),
             ..Consumer::default()
         },
+        serial: planner::revocation::serial(&desired.id).filter(|_| desired.is_revocable),
         foreign: issuance::foreign(
             &desired.issuer,
             job.config.get("cluster").get("issuer"),

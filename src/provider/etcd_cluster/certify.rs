@@ -91,6 +91,7 @@ pub(super) fn order<'a>(
         lifetime_s: desired.certificate_lifetime_s,
         issuer: &desired.issuer,
         consumer: consumer(desired),
+        serial: None,
         foreign: None,
     }
 }

@@ -7,12 +7,13 @@ use planner::{
     config::address,
     etcd_cluster::{
         Desired, GatewayFiles, InitialState, Observed, Reach, Role, Trust, added, admitted,
-        defragmentation_units, files, kept_stem, names, peer_ports, without_data,
+        defragmentation_units, files, kept_stem, names, peer_ports, revocation_timer, without_data,
     },
     host::disk_space,
     name::NodeKey,
     observation::facts::Fact,
     release::version,
+    revocation,
 };
 
 use crate::{
@@ -282,6 +283,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         peers: others.map(|(_, node)| node.address.to_string()).collect(),
         units: std::iter::once(names::unit(&desired.name, key))
             .chain(renewals)
+            .chain(revocation_timer(desired))
             .chain(desired.defragmentation_hour.map(|_| defragmentation))
             .collect(),
         certificates: certificate_queries(desired, key),
@@ -340,6 +342,14 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
     // Even without the gateway, because an interrupted apply may have enabled it.
     let gateway = GatewayFiles::paths(desired, key);
     queries.extend([gateway.anchors, gateway.identity].map(plain));
+    if desired.checks_revocation {
+        let name = &desired.name;
+        queries.extend([revocation::crl_path(name), revocation::copy_path(name)].map(plain));
+        queries.push(FileQuery {
+            path: revocation::list_path(name),
+            content: true,
+        });
+    }
     let written = files(desired, key, &desired.nodes[key], InitialState::Existing);
     queries.extend(written.into_iter().map(|file| FileQuery {
         path: file.path,

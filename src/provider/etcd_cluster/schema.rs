@@ -134,6 +134,12 @@ fn arguments() -> Vec<Attribute> {
              rolling restart. Default: the root of `issuer`.",
         ),
         Attribute::optional(
+            "certificate_revocation",
+            Type::Bool,
+            "Whether members reject [revoked client certificates](../guides/revocation.md). \
+             Changing it triggers a rolling restart. Default: `false`.",
+        ),
+        Attribute::optional(
             "issuer_password",
             Type::String,
             "Provisioner password of a step-ca that this provider does not manage. It is needed \

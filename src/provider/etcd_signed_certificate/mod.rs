@@ -23,9 +23,9 @@ use crate::{
     context::ready,
     lifecycle::{
         computed, diagnostics,
-        outcome::{created, gone},
+        outcome::{created, deleted},
     },
-    pki::{ca_certificate, issuance, root_certificate},
+    pki::{ca_certificate, issuance, revocation, root_certificate},
     provider::Shared,
     remote::{hosts::Hosts, session::new_id},
 };
@@ -112,7 +112,7 @@ impl EtcdSignedCertificate {
             mut request,
         } = order(&state)?;
         let id = text(&state, "id").unwrap_or_else(new_id);
-        request.serial = u64::from_str_radix(&id, 16).unwrap_or_default();
+        request.serial = planner::revocation::serial(&id).unwrap_or_default();
         let failed = |why: &str, hint: &str| {
             let summary = format!("Cannot sign a client certificate for cluster {cluster}");
             let detail = diagnostics::sentence(why) + &diagnostics::hint(hint);
@@ -216,7 +216,11 @@ impl Resource for EtcdSignedCertificate {
         result.unwrap_or_else(|diagnostics| outcome(change.prior, diagnostics))
     }
 
-    async fn delete(&self, _current: Current) -> Outcome {
-        gone(Diagnostics::new())
+    async fn delete(&self, current: Current) -> Outcome {
+        let result = match ready(&self.0.get()) {
+            Ok(context) => revocation::revoke(&context, &current.state).await,
+            Err(diagnostics) => Err(diagnostics),
+        };
+        deleted(current, result)
     }
 }

@@ -8,6 +8,7 @@ use crate::{
         ssh,
     },
     etcd_cluster::handle_type,
+    pki::revocation,
 };
 
 pub(super) fn schema() -> Schema {
@@ -42,6 +43,7 @@ pub(super) fn schema() -> Schema {
             "renew_trigger",
             "Arbitrary string, such as a date. Changing it reissues the certificate.",
         ),
+        revocation::attribute(""),
         computed(
             "certificate",
             "The PEM-encoded certificate, followed by the intermediate certificate that signed it.",

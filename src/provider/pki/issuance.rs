@@ -172,6 +172,8 @@ pub(crate) struct Order<'a> {
     pub(crate) issuer: &'a Issuer,
     /// The consumer for which the CA signs.
     pub(crate) consumer: Consumer,
+    /// The serial number of a revocable certificate, which step-ca does not renew.
+    pub(crate) serial: Option<u64>,
     /// How to reach an external CA.
     pub(crate) foreign: Option<ForeignCa>,
 }
@@ -211,6 +213,8 @@ pub(crate) async fn issue(
         lifetime_seconds: order.lifetime_s,
         consumer: Some(order.consumer),
         foreign: order.foreign,
+        is_short_lived: order.serial.is_some(),
+        serial: order.serial.unwrap_or_default(),
         ..SignRequest::default()
     };
     let name = &order.issuer.name;

@@ -2,4 +2,5 @@
 
 pub(crate) mod ca_certificate;
 pub(crate) mod issuance;
+pub(crate) mod revocation;
 pub(crate) mod root_certificate;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use host::proto::{
     Absent, ControlUnitRequest, Directory, EnsureRequest, File, Item, Link, Outcome, Owned, Reload,
-    TimerHelper, User, control_unit_request::Verb, item,
+    Revocations, TimerHelper, User, control_unit_request::Verb, item,
 };
 use planner::name::NodeKey;
 
@@ -108,6 +108,10 @@ fn item(item: planner::host::item::Item) -> Item {
             identity_path,
             user,
             group: group.to_owned(),
+        }),
+        Planned::Revocations { cluster, serials } => item::Item::Revocations(Revocations {
+            cluster: cluster.to_string(),
+            serials: serials.into_iter().collect(),
         }),
         Planned::Absent(path) => item::Item::Absent(Absent { path }),
         Planned::TimerHelper => item::Item::TimerHelper(TimerHelper {}),

@@ -73,6 +73,12 @@ variable "http_gateway" {
   default     = null
 }
 
+variable "certificate_revocation" {
+  description = "Whether members reject revoked client certificates. If null, they do not."
+  type        = bool
+  default     = null
+}
+
 variable "defragmentation_hour" {
   description = "Hour of the day (UTC) for scheduled defragmentation. If null, none is scheduled."
   type        = number

@@ -97,6 +97,12 @@ pub(super) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallR
             };
             host.write(&trust.anchors_path, roots) | host.write(&trust.identity_path, identity)
         }
+        Item::Revocations(_) => {
+            return failed(
+                Kind::InvalidRequest,
+                "the model has no revocation lists".to_owned(),
+            );
+        }
         Item::Reload(_) => false,
         Item::Absent(absent) => {
             // A certificate and its key are one entry here, and the provider removes both.

@@ -8,6 +8,7 @@ mod files;
 mod gateway;
 mod host;
 mod member;
+mod revocation;
 pub(crate) mod space;
 mod tmpfiles;
 
@@ -203,6 +204,7 @@ fn findings(
     }
     let desired = &*as_it_runs(state.desired, &state.observed, key);
     host::prepared(desired, key, host, &mut found);
+    found.extend(revocation::lists(desired, &state.observed, host));
     found.extend(tmpfiles::rule(desired, host));
     host::programs(desired, host, &mut found);
     certificates::certificates(desired, key, host, &mut found);

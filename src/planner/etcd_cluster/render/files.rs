@@ -9,7 +9,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        render::{certificate::admitted, defragmentation, gateway::GatewayFiles},
+        render::{certificate::admitted, defragmentation, gateway::GatewayFiles, revocation},
         spec::{
             disks::Disks,
             trust::{self, Trust},
@@ -67,6 +67,7 @@ fn files_among(
         files.extend(renewal(desired, key, role));
     }
     files.extend(defragmentation::files(desired, key));
+    files.extend(revocation::files(desired));
     files
 }
 
@@ -211,7 +212,7 @@ fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
 
 type Block = (&'static str, Vec<(&'static str, String)>);
 
-fn tls(desired: &Desired, key: &NodeKey) -> [Block; 2] {
+fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
     let block = |role: Role, allowed: Role| {
         let stem = match desired.trust {
             Trust::Kept => trust::stem(&desired.name, key, role),
@@ -240,13 +241,15 @@ fn tls(desired: &Desired, key: &NodeKey) -> [Block; 2] {
         }
         options
     };
-    [
+    let mut blocks = vec![
         (
             "client-transport-security",
             block(Role::Server, Role::Client),
         ),
         ("peer-transport-security", block(Role::Peer, Role::Peer)),
-    ]
+    ];
+    blocks.extend(revocation::block(desired));
+    blocks
 }
 
 fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {

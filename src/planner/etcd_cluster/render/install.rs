@@ -11,6 +11,7 @@ use crate::{
             defragmentation,
             files::{InitialState, files, files_to_join},
             gateway,
+            revocation::revocation_timer,
             running::as_it_runs,
         },
         spec::trust,
@@ -146,7 +147,8 @@ pub fn units(desired: &Desired, key: &NodeKey) -> Vec<(String, &'static str)> {
         .defragmentation_hour
         .map(|_| (timer, "timers.target"));
     let units = std::iter::once(member).chain(timers);
-    units.chain(configured).collect()
+    let revocation = revocation_timer(desired).map(|timer| (timer, "timers.target"));
+    units.chain(configured).chain(revocation).collect()
 }
 
 /// Timers that must be stopped and disabled.

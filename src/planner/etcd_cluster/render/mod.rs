@@ -6,4 +6,5 @@ pub(crate) mod files;
 pub(crate) mod gateway;
 pub(crate) mod install;
 pub(crate) mod restoration;
+pub(crate) mod revocation;
 pub(crate) mod running;

@@ -44,6 +44,8 @@ pub struct Config {
     pub metrics_address: Option<String>,
     /// Whether members serve the HTTP gateway. Defaults to false.
     pub http_gateway: Option<bool>,
+    /// Whether members reject revoked client certificates. Defaults to false.
+    pub certificate_revocation: Option<bool>,
     /// Hour of the day for scheduled defragmentation, which is disabled if unset.
     pub defragmentation_hour: Option<i64>,
     /// Parent of the members' data directories. Defaults to `/var/lib/etcd`.
@@ -145,6 +147,7 @@ impl Spec {
             metrics_port,
             metrics_address,
             has_gateway: config.http_gateway == Some(true),
+            checks_revocation: config.certificate_revocation == Some(true),
             defragmentation_hour,
             disks,
             options: options?,

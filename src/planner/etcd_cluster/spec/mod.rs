@@ -52,6 +52,8 @@ pub struct Spec {
     pub metrics_address: MetricsAddress,
     /// Whether members serve the HTTP gateway on the client port.
     pub has_gateway: bool,
+    /// Whether members reject revoked client certificates.
+    pub checks_revocation: bool,
     /// Hour of the day (UTC) for scheduled defragmentation, if enabled.
     pub defragmentation_hour: Option<u8>,
     /// The data and write-ahead log directories.

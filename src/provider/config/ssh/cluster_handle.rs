@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use planner::config::node::NodeConfig;
-use tf_plugin::{Attribute, Mode, Object, Type, Value};
+use tf_plugin::{Attribute, Diagnostics, Mode, Object, Type, Value};
 
 use super::{Logins, host_keys};
 use crate::config::{cluster_handle, nodes};
@@ -140,6 +140,20 @@ pub(super) fn nodes(handle: &Value) -> Value {
     } else {
         Value::unknown()
     }
+}
+
+/// The SSH settings of the cluster's hosts, whose pinned host keys are enforced from now on.
+pub(crate) fn member_nodes(
+    logins: &Logins,
+    handle: &Value,
+) -> Result<BTreeMap<String, NodeConfig>, Diagnostics> {
+    let mut diagnostics = Diagnostics::new();
+    let members = nodes::read(&nodes(handle), &mut diagnostics).entries;
+    if diagnostics.has_errors() {
+        return Err(diagnostics);
+    }
+    enforce(logins, handle, &members);
+    Ok(members)
 }
 
 /// The handle to plan for a dependent. One that was stored without `ssh` is kept until the cluster changes otherwise,

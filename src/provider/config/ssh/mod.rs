@@ -20,7 +20,7 @@ use planner::config::node::NodeConfig;
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 pub(crate) use self::{
-    cluster_handle::extend_type as extend_cluster_type,
+    cluster_handle::{extend_type as extend_cluster_type, member_nodes},
     host_keys::apply_stored as apply_stored_host_keys,
     resource::{Role, WithSsh},
     schema::blocks,

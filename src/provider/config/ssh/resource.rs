@@ -273,7 +273,12 @@ impl Resource for WithSsh {
 
     async fn delete(&self, current: Current) -> Outcome {
         let stored = current.state.clone();
-        let mut outcome = self.inner.delete(self.enter(current)).await;
+        let mut current = self.enter(current);
+        if self.role == Role::Dependent {
+            // A revocation connects to the members, with their own settings.
+            current.state.set("cluster", stored.get("cluster").clone());
+        }
+        let mut outcome = self.inner.delete(current).await;
         if !outcome.state.is_null() {
             outcome.state = stored;
         }

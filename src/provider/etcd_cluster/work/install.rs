@@ -19,6 +19,8 @@ impl ClusterWork<'_> {
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         let desired = &*self.for_now(key);
         let mut items = cluster::prepared(desired, key, root);
+        let revoked = &self.revoked | &held(&self.last).revoked();
+        items.extend(cluster::revocation_list(desired, revoked));
         items.extend(cluster::next_disks(self.desired, &held(&self.last), key));
         let mut request = self.request(items);
         request.claims_ports = true;

@@ -77,6 +77,8 @@ struct ClusterWork<'a> {
     locked: &'a Locked<'a>,
     /// Nodes that are new, or on a new host.
     joining: &'a BTreeSet<NodeKey>,
+    /// The certificates that were known to be revoked when the change began.
+    revoked: BTreeSet<u64>,
     run: Run,
     last: Mutex<Observed>,
     notes: Mutex<Notes>,
@@ -102,6 +104,7 @@ impl<'a> ClusterWork<'a> {
             desired,
             locked: job.locked,
             joining: &job.view.joining,
+            revoked: &job.view.known.revoked() | &job.view.observed.revoked(),
             run,
             awaits: Mutex::default(),
             archives: Mutex::default(),

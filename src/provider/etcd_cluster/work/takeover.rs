@@ -76,6 +76,7 @@ impl ClusterWork<'_> {
             .await?;
         self.ask_to_take_over(key, &origin, true).await?;
         let mut items = cluster::prepared(self.desired, key, root);
+        items.extend(cluster::revocation_list(self.desired, self.revoked.clone()));
         items.extend(cluster::borrowed_client(self.desired, key));
         items.extend(cluster::written(self.desired, key, InitialState::Existing));
         let mut request = self.request(items);

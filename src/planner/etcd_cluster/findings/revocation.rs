@@ -1,0 +1,104 @@
+//! Revocation lists that are missing, edited, or behind those of other members.
+
+use formats::revocation::{copy_path, crl_path, list_path, parse};
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        findings::{Finding, Remedy, drifted},
+    },
+    host::permissions::exposed,
+    observation::{facts::HostFacts, observed::Observed},
+};
+
+/// etcd reads its CRL at each handshake, so no repair needs a restart.
+pub(super) fn lists(desired: &Desired, observed: &Observed, host: &HostFacts) -> Vec<Finding> {
+    if !desired.checks_revocation {
+        return Vec::new();
+    }
+    let cluster = &desired.name;
+    let check = |path: String| match host.files.get(&path) {
+        None => Some(format!("{path} is missing")),
+        Some(file) if file.is_edited() => Some(format!("{path} was edited")),
+        Some(file) => exposed(&path, file, 0o644, "root", "root"),
+    };
+    let paths = [list_path(cluster), crl_path(cluster), copy_path(cluster)];
+    let mut sentences: Vec<String> = paths.into_iter().filter_map(check).collect();
+    let list = host.files.get(&list_path(cluster));
+    if let Some(own) = list.and_then(|file| file.content.as_deref()).map(parse)
+        && !own.is_superset(&observed.revoked_on_hosts())
+    {
+        sentences
+            .push("the member accepts certificates that other members have revoked".to_owned());
+    }
+    let finding = |sentence| drifted(sentence, Remedy::Prepare);
+    sentences.into_iter().map(finding).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use formats::revocation::render;
+
+    use super::*;
+    use crate::{
+        etcd_cluster::{
+            fixture::{desired, key, observed},
+            render::files::fingerprint,
+        },
+        fixture::written,
+        observation::facts::{Fact, FileFact},
+    };
+
+    fn enabled() -> Desired {
+        desired(3).with(|next| next.checks_revocation = true)
+    }
+
+    fn with_lists(lists: [&[u64]; 3]) -> Observed {
+        let mut facts = observed(&desired(3));
+        for (fact, serials) in facts.hosts.values_mut().zip(lists) {
+            let Fact::Known(host) = fact else { continue };
+            let text = render(&serials.iter().copied().collect());
+            let file = FileFact {
+                content: Some(text.clone()),
+                mode: 0o644,
+                user: "root".to_owned(),
+                group: "root".to_owned(),
+                ..written(&text)
+            };
+            for path in [list_path, crl_path, copy_path] {
+                host.files.insert(path(&enabled().name), file.clone());
+            }
+        }
+        facts
+    }
+
+    fn count(desired: &Desired, facts: &Observed) -> [usize; 3] {
+        ["1", "2", "3"]
+            .map(|node| lists(desired, facts, facts.host(&key(node)).expect("a host")).len())
+    }
+
+    #[test]
+    fn is_opt_in_and_restarts_members_when_enabled() {
+        let (off, node) = (desired(3), key("1"));
+        assert_eq!(count(&off, &observed(&off)), [0, 0, 0]);
+        assert_eq!(count(&enabled(), &observed(&off)), [3, 3, 3]);
+        let options = |desired: &Desired| fingerprint(desired, &node, &desired.nodes[&node]);
+        assert_ne!(options(&enabled()), options(&off));
+    }
+
+    #[test]
+    fn a_member_that_missed_a_revocation_catches_up() {
+        let facts = with_lists([&[1, 2], &[1], &[1, 2]]);
+        assert_eq!(count(&enabled(), &facts), [0, 1, 0]);
+    }
+
+    #[test]
+    fn the_private_state_outlasts_all_hosts() {
+        let before = with_lists([&[1], &[2], &[]]);
+        let replaced = observed(&desired(3)).remembering(&before);
+        let stored = Observed::load(&replaced.store()).expect("this format");
+        assert_eq!(stored.expect("facts").revoked(), BTreeSet::from([1, 2]));
+    }
+}

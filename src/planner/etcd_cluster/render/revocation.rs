@@ -1,0 +1,72 @@
+//! What a member needs to reject revoked client certificates.
+
+use std::collections::BTreeSet;
+
+use formats::revocation::{OPTION, copy_path, crl_path};
+
+use crate::{
+    etcd_cluster::change::Desired,
+    host::{item::Item, rendered_file::RenderedFile},
+    options::quote,
+};
+
+/// The revocation list with at least these serial numbers. It must precede the configuration file.
+pub fn revocation_list(desired: &Desired, serials: BTreeSet<u64>) -> Option<Item> {
+    desired.checks_revocation.then(|| Item::Revocations {
+        cluster: desired.name.clone(),
+        serials,
+    })
+}
+
+/// The block of the configuration file that names the CRL.
+pub(super) fn block(desired: &Desired) -> Option<(&'static str, Vec<(&'static str, String)>)> {
+    let option = (OPTION.1, quote(&crl_path(&desired.name)));
+    desired.checks_revocation.then(|| (OPTION.0, vec![option]))
+}
+
+/// The timer that restores a deleted CRL, without which etcd rejects every client.
+pub fn revocation_timer(desired: &Desired) -> Option<String> {
+    let timer = format!("{}.timer", stem(desired));
+    desired.checks_revocation.then_some(timer)
+}
+
+fn stem(desired: &Desired) -> String {
+    format!("restore-crl-etcd-{}", desired.name)
+}
+
+/// The timer and its service.
+pub(super) fn files(desired: &Desired) -> Vec<RenderedFile> {
+    let Some(name) = revocation_timer(desired) else {
+        return Vec::new();
+    };
+    let cluster = &desired.name;
+    let (crl, copy) = (crl_path(cluster), copy_path(cluster));
+    let timer = format!(
+        "# Written by terraform-provider-etcd.\n\
+         [Unit]\n\
+         Description=Check that the CRL of etcd cluster {cluster} exists\n\
+         \n\
+         [Timer]\n\
+         OnCalendar=minutely\n\
+         AccuracySec=1s\n\
+         \n\
+         [Install]\n\
+         WantedBy=timers.target\n"
+    );
+    // LogLevelMax keeps each skipped run out of the journal.
+    let service = format!(
+        "# Written by terraform-provider-etcd.\n\
+         [Unit]\n\
+         Description=Restore the CRL of etcd cluster {cluster}\n\
+         ConditionFileNotEmpty=!{crl}\n\
+         \n\
+         [Service]\n\
+         Type=oneshot\n\
+         LogLevelMax=notice\n\
+         ExecStart=install -m 0644 {copy} {crl}\n"
+    );
+    vec![
+        RenderedFile::unit(&format!("{}.service", stem(desired)), service),
+        RenderedFile::unit(&name, timer),
+    ]
+}

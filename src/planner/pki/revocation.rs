@@ -1,0 +1,111 @@
+//! Decides whether a revocation has reached enough members for a destroy to proceed.
+
+use std::collections::BTreeMap;
+
+use formats::{member, quorum::Quorum, revocation::OPTION};
+
+use crate::{name::Name, problem::Problems};
+
+/// What a revocation achieved on a member's host.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Delivery {
+    /// The member rejects the certificate.
+    Enforced,
+    /// The host has the serial number, but its member is not configured to check.
+    Ignored,
+    /// The host does not have this cluster.
+    NoMember,
+    /// The host could not be updated, for this reason.
+    Failed(String),
+}
+
+impl Delivery {
+    /// The result on a host whose list was updated, and whose member has this configuration file.
+    pub fn recorded(configuration: &str) -> Self {
+        let option = format!("{}.{}", OPTION.0, OPTION.1);
+        if member::parse(configuration).contains_key(&option) {
+            Self::Enforced
+        } else {
+            Self::Ignored
+        }
+    }
+}
+
+/// The errors and warnings about the deliveries, by host. A majority must have the revocation, so
+/// that it survives every loss that the cluster survives.
+pub fn judge(cluster: &Name, deliveries: &BTreeMap<String, Delivery>) -> Problems {
+    let place = ["revoke_on_destroy"];
+    let hosts = |wanted: &Delivery| -> Vec<&str> {
+        let found = deliveries.iter().filter(|(_, found)| *found == wanted);
+        found.map(|(host, _)| host.as_str()).collect()
+    };
+    let reason = |(host, delivery): (&String, &Delivery)| match delivery {
+        Delivery::Failed(why) => Some(format!("{host}: {why}")),
+        _ => None,
+    };
+    let failed: Vec<String> = deliveries.iter().filter_map(reason).collect();
+    let (enforced, ignored) = (hosts(&Delivery::Enforced), hosts(&Delivery::Ignored));
+    let instead = "To destroy it without revoking it, apply revoke_on_destroy = false first.";
+    let mut problems = Problems::default();
+    if !ignored.is_empty() {
+        problems.error(
+            &place,
+            format!("Cluster {cluster} does not check for revoked certificates"),
+            format!(
+                "The members on {} still accept the certificate, which stays in the \
+                 state.\nHint: Apply certificate_revocation = true to the cluster, and destroy \
+                 the certificate again. {instead}",
+                ignored.join(", ")
+            ),
+        );
+    } else if failed.is_empty() {
+        // Every host that has the cluster has the revocation.
+    } else if !Quorum::of(enforced.len() + failed.len()).is_met_by(enforced.len()) {
+        problems.error(
+            &place,
+            format!("The revocation did not reach a majority of cluster {cluster}"),
+            format!(
+                "{}. The certificate stays in the state.\nHint: Destroy it again when those \
+                 hosts are reachable. {instead}",
+                failed.join("; ")
+            ),
+        );
+    } else {
+        problems.warning(
+            &place,
+            format!("The revocation did not reach every member of cluster {cluster}"),
+            format!(
+                "{}. Those members accept the certificate until the next apply of the cluster \
+                 that reaches them.",
+                failed.join("; ")
+            ),
+        );
+    }
+    problems
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        Delivery::{Enforced, Ignored, NoMember},
+        *,
+    };
+
+    /// Whether each problem is an error.
+    fn errors(deliveries: [Delivery; 3]) -> Vec<bool> {
+        let hosts = ["a", "b", "c"].map(str::to_owned);
+        let cluster = Name::parse("k8s").expect("a name");
+        let problems = judge(&cluster, &hosts.into_iter().zip(deliveries).collect());
+        problems.0.iter().map(|found| found.is_error).collect()
+    }
+
+    #[test]
+    fn a_destroy_needs_a_majority_that_enforces_the_revocation() {
+        let down = || Delivery::Failed("connection timed out".to_owned());
+        assert_eq!(errors([Enforced, Enforced, Enforced]), [true; 0]);
+        assert_eq!(errors([NoMember, NoMember, NoMember]), [true; 0]);
+        assert_eq!(errors([Enforced, Enforced, down()]), [false]);
+        assert_eq!(errors([Enforced, down(), down()]), [true]);
+        assert_eq!(errors([Enforced, Enforced, Ignored]), [true]);
+    }
+}

@@ -1,0 +1,106 @@
+//! Revokes the certificates of a resource on the hosts of its cluster's members.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use futures::future::join_all;
+use host::proto::{EnsureRequest, FileQuery, ObserveRequest};
+use planner::{
+    etcd_backup_schedule::Cluster,
+    etcd_cluster::names,
+    host::item::Item,
+    name::NodeKey,
+    pki::revocation::{Delivery, judge},
+    revocation,
+};
+use tf_plugin::{Attribute, Diagnostic, Diagnostics, Type, Value};
+
+use crate::{
+    config::{cluster_handle, ssh, values::text},
+    context::Context,
+    lifecycle::diagnostics::{self, HostError},
+    remote::{hosts::Hosts, requests},
+};
+
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+/// `revoke_on_destroy`, whose description ends with `note`.
+pub(crate) fn attribute(note: &str) -> Attribute {
+    let description = format!(
+        "Whether destroying this resource [revokes](../guides/revocation.md) every certificate \
+         that it has issued. The cluster must set `certificate_revocation`. {note}Default: `false`."
+    );
+    Attribute::optional("revoke_on_destroy", Type::Bool, &description)
+}
+
+/// Revokes the certificates of the resource in `state`, if it asks for that. Returns warnings.
+///
+/// # Errors
+/// The revocation is not in effect, so the resource must stay in the state.
+pub(crate) async fn revoke(
+    context: &Arc<Context>,
+    state: &Value,
+) -> Result<Diagnostics, Diagnostics> {
+    if state.get("revoke_on_destroy").as_bool() != Some(true) {
+        return Ok(Diagnostics::new());
+    }
+    let id = text(state, "id").unwrap_or_default();
+    let serial = revocation::serial(&id).ok_or_else(|| {
+        let detail = format!("The ID \"{id}\" in the state is not a serial number.");
+        Diagnostic::error("Cannot revoke the certificate", detail)
+    })?;
+    let (handle, mut invalid) = (state.get("cluster"), Diagnostics::new());
+    let cluster = cluster_handle::identify(handle, &mut invalid).ok_or(invalid)?;
+    let hosts = Hosts::known(context, &ssh::member_nodes(&context.logins, handle)?)?;
+    let (hosts, cluster) = (&hosts, &cluster);
+    let deliveries = hosts.keys().map(|key| async move {
+        let delivery = tokio::time::timeout(TIMEOUT, deliver(hosts, key, cluster, serial)).await;
+        let delivery = match delivery {
+            Ok(Ok(delivery)) => delivery,
+            Ok(Err(error)) => Delivery::Failed(error.line()),
+            Err(_) => Delivery::Failed(format!("no response within {} s", TIMEOUT.as_secs())),
+        };
+        let host = &hosts.target(key).host;
+        (format!("node {key} ({host})"), delivery)
+    });
+    let deliveries: BTreeMap<_, _> = join_all(deliveries).await.into_iter().collect();
+    let found = diagnostics::problems(judge(&cluster.name, &deliveries));
+    if found.has_errors() {
+        Err(found)
+    } else {
+        Ok(found)
+    }
+}
+
+async fn deliver(
+    hosts: &Hosts,
+    key: &NodeKey,
+    cluster: &Cluster,
+    serial: u64,
+) -> Result<Delivery, HostError> {
+    let owner = names::owner(&cluster.name);
+    let request = ObserveRequest {
+        owners: vec![owner.clone()],
+        files: vec![FileQuery {
+            path: names::configuration(&cluster.name, key),
+            content: true,
+        }],
+        ..ObserveRequest::default()
+    };
+    let response = hosts.observe(key, request).await?;
+    if !response.owners.iter().any(|found| found.id == cluster.id) {
+        return Ok(Delivery::NoMember);
+    }
+    let request = EnsureRequest {
+        owner,
+        id: cluster.id.clone(),
+        items: requests::items(vec![Item::Revocations {
+            cluster: cluster.name.clone(),
+            serials: [serial].into(),
+        }]),
+        ..EnsureRequest::default()
+    };
+    requests::ensure(hosts, key, request).await?;
+    let file = response.files.into_iter().next();
+    let configuration = file.and_then(|file| file.content).unwrap_or_default();
+    Ok(Delivery::recorded(&configuration))
+}
