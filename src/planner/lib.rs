@@ -24,4 +24,4 @@ pub mod pki;
 pub mod release;
 pub mod talos_artifact;
 
-pub use formats::{backup, name, problem, revocation, system_user, text, timestamp};
+pub use formats::{backup, name, problem, quorum, revocation, system_user, text, timestamp};

@@ -9,6 +9,7 @@ use host::proto::{
 use planner::{
     name::NodeKey,
     observation::facts::{Fact, JournalFact},
+    quorum::Quorum,
 };
 
 use crate::{
@@ -139,7 +140,7 @@ pub(crate) async fn lock_reached<'a>(
 
 impl Locked<'_> {
     fn is_enough(&self, count: usize) -> bool {
-        count * 2 > self.nodes
+        Quorum::of(self.nodes).is_met_by(count)
     }
 
     async fn take(&self, key: &NodeKey, wait_ms: u32) -> Result<(), HostError> {
