@@ -68,6 +68,7 @@ pub use spec::disks::{Disks, Paths};
 pub use spec::metrics::MetricsAddress;
 pub use spec::restore::{Restore, Restored};
 pub use spec::trust::{Trust, roots as kept_roots, server_name, stem as kept_stem};
+pub use state::configuration_file::other_trusted_roots;
 pub use state::healthy_peer::{healthy_peer, healthy_peer_or_self};
 pub use state::interrupted_join::{added, notes_before};
 pub use state::manifest::Manifest;

@@ -73,7 +73,7 @@ fn steady(host: &HostFacts) -> HostFacts {
         certificate.renewal_error.clear();
         certificate.renewal_fails_since_ms = 0;
     }
-    if let Some(etcd) = &mut host.etcd {
+    for etcd in host.etcd.iter_mut().chain(&mut host.etcd_in_rotation) {
         etcd.leader_id = etcd.leader_id.min(1);
         etcd.database_size_bytes = 0;
         etcd.database_used_bytes = 0;

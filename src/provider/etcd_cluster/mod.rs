@@ -106,6 +106,10 @@ impl Kind for EtcdCluster {
     ) -> (Facts, Vec<HostError>) {
         let (mut facts, failures) =
             observe::all(&target.hosts, &target.desired, limit, stage == Stage::Read).await;
+        if stage == Stage::Read {
+            facts = observe::add_members_in_rotation(&target.hosts, &target.desired, facts, limit)
+                .await;
+        }
         ca_firewalls::add(&target.ca, &mut facts).await;
         (facts, failures)
     }

@@ -2,12 +2,14 @@
 
 use std::{net::SocketAddr, time::Duration};
 
+use futures::future::join_all;
 use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, ObserveRequest};
 use planner::{
     config::address,
     etcd_cluster::{
         Desired, GatewayFiles, InitialState, Observed, Reach, Role, Trust, added, admitted,
-        defragmentation_units, files, kept_stem, names, peer_ports, revocation_timer, without_data,
+        defragmentation_units, files, kept_stem, names, other_trusted_roots, peer_ports,
+        revocation_timer, without_data,
     },
     host::disk_space,
     name::NodeKey,
@@ -91,6 +93,43 @@ async fn of_nodes(
     }
     super::takeover::add_originals(hosts, &mut observed, limit).await;
     (observed.hosts, troubles)
+}
+
+/// Queries members again that an unfinished CA rotation has moved to other roots. The plan that resumes the rotation needs
+/// their member list.
+pub(super) async fn add_members_in_rotation(
+    hosts: &Hosts,
+    desired: &Desired,
+    facts: Facts,
+    limit: Duration,
+) -> Facts {
+    let mut observed = Observed::of(facts);
+    let queries = desired.nodes.keys().filter_map(|key| {
+        let query = EtcdQuery {
+            ca_path: other_trusted_roots(desired, &observed, key)?.to_owned(),
+            ..member(desired, key)
+        };
+        let request = ObserveRequest {
+            etcd: vec![query],
+            ..ObserveRequest::default()
+        };
+        Some(async move {
+            (
+                key,
+                tokio::time::timeout(limit, hosts.observe(key, request)).await,
+            )
+        })
+    });
+    let queries: Vec<_> = queries.collect();
+    for (key, response) in join_all(queries).await {
+        if let (Ok(Ok(response)), Some(Fact::Known(host))) = (response, observed.hosts.get_mut(key))
+        {
+            host.etcd_in_rotation = from_response(response, "")
+                .etcd
+                .filter(|etcd| etcd.reachable);
+        }
+    }
+    observed.hosts
 }
 
 /// How the helper on a node's host reaches its member.

@@ -4,9 +4,11 @@ use semver::Version;
 use super::*;
 use crate::{
     etcd_cluster::{
-        fixture::{bare, desired, host_mut, key, lose_data, observed, silence, stop},
+        fixture::{bare, desired, host_mut, id, key, lose_data, observed, silence, stop},
         phases::transitions::change_version::at_version,
         spec::restore::Restore,
+        state::configuration_file::other_trusted_roots,
+        step::Removal,
     },
     lifecycle::on_hosts::OnHosts as _,
     name::Name,
@@ -135,4 +137,29 @@ fn a_resumed_rotation_announces_the_restarts_of_members_that_the_refresh_cannot_
     restarted.sort();
     assert_eq!(restarted, [(&key("2"), Some(0)), (&key("3"), Some(0))]);
     assert_eq!(forecast.blocked, []);
+}
+
+#[test]
+fn a_resumed_rotation_announces_the_replacement_of_a_member_that_lost_its_data() {
+    let before = desired(3);
+    let after = before.with(|next| next.issuer.name = Name::parse("next").expect("a name"));
+    let mut facts = observed(&after);
+    lose_data(&after, &mut facts, "3");
+    for node in ["1", "2"] {
+        let response = host_mut(&mut facts, node).etcd.clone();
+        silence(&mut facts, node);
+        assert_eq!(
+            other_trusted_roots(&before, &facts, &key(node)),
+            Some("/etc/etcd/ssl/next-root_ca.crt")
+        );
+        assert_eq!(other_trusted_roots(&after, &facts, &key(node)), None);
+        host_mut(&mut facts, node).etcd_in_rotation = response;
+    }
+    let removal = Step::RemoveMember {
+        node: key("3"),
+        member_id: id(&key("3")),
+        why: Removal::Lost,
+    };
+    let forecast = forecast(&before, after, facts);
+    assert!(forecast.steps.contains(&removal), "{:?}", forecast.lines);
 }

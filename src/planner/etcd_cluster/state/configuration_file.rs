@@ -1,7 +1,7 @@
 //! Reads options from a member's configuration file as it is on the host.
 
 use crate::{
-    etcd_cluster::change::Desired,
+    etcd_cluster::{change::Desired, names, spec::trust::Trust},
     name::NodeKey,
     observation::{facts::MemberFact, observed::Observed},
 };
@@ -15,6 +15,20 @@ pub(crate) fn is_written(
 ) -> bool {
     let url = written(desired, observed, key, "initial-advertise-peer-urls");
     url.is_some_and(|url| member.peer_urls.iter().any(|listed| listed == url))
+}
+
+/// The roots that an unresponsive member is configured to trust, if an apply has written others than `desired` has. That
+/// is the state in an unfinished CA rotation.
+pub fn other_trusted_roots<'a>(
+    desired: &Desired,
+    observed: &'a Observed,
+    key: &NodeKey,
+) -> Option<&'a str> {
+    let path = names::configuration(&desired.name, key);
+    let is_intact = !observed.host(key)?.files.get(&path)?.is_edited();
+    let roots = written(desired, observed, key, "  trusted-ca-file")?;
+    let is_hidden = desired.trust == Trust::Issuer && observed.member(key).is_none();
+    (is_intact && is_hidden && roots != desired.checking_path()).then_some(roots)
 }
 
 /// An option in the configuration file of a node, without its quotes.
