@@ -4,6 +4,7 @@ use std::error::Error;
 
 use lab::{
     Home, HostSpec, Release,
+    home::Lock,
     vm::{Image, Vm},
 };
 use tests::{Outcome, Site};
@@ -22,11 +23,14 @@ pub(super) struct Scene {
     ca: String,
     /// The cluster's nodes.
     members: Vec<String>,
+    /// Emulation needs a whole core, so one scenario runs at a time.
+    _turn: Lock,
 }
 
 impl Scene {
     /// A one-member cluster on the machine, with its CA on the first of the containers. Nothing is applied yet.
     pub(super) fn new(name: &str, image: Image, containers: usize) -> Result<Self, Box<dyn Error>> {
+        let turn = Home::open()?.lock("vm-scenario")?;
         let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); containers])?;
         let vm = Vm::up(&Home::open()?, &site.lab, image)?;
         let scene = Self {
@@ -38,6 +42,7 @@ impl Scene {
             )],
             vm,
             site,
+            _turn: turn,
         };
         scene.configure("", "")?;
         scene.site.init()?;
