@@ -176,6 +176,19 @@ pub(super) fn check_roots(values: &Value) -> Diagnostics {
     .into()
 }
 
+/// Refuses names that the cluster's name constraints would reject (ADR 21).
+pub(super) fn check_sans(values: &Value) -> Diagnostics {
+    let has_gateway = values.get("cluster").get("http_gateway").as_bool() == Some(true);
+    if !has_gateway || texts(values, "sans").is_empty() {
+        return Diagnostics::new();
+    }
+    let detail = "Members with the HTTP gateway reject a certificate that has additional names. Remove sans. \
+         If this certificate is in use, apply that before you set http_gateway on the cluster.";
+    Diagnostic::error("sans cannot be used with http_gateway", detail)
+        .at(Path::attribute("sans"))
+        .into()
+}
+
 /// The flags that connect a kube-apiserver to the cluster.
 pub(super) fn apiserver_flags(state: &Value) -> Value {
     let members = state.get("cluster").get("members").as_map();

@@ -59,7 +59,9 @@ impl Kind for EtcdClientCertificate {
     }
 
     fn check(values: &Value, _archives: &Archives) -> Diagnostics {
-        config::check_roots(values)
+        let mut diagnostics = config::check_roots(values);
+        diagnostics.extend(config::check_sans(values));
+        diagnostics
     }
 
     fn set_derived(state: &mut Value, _desired: &Desired) {

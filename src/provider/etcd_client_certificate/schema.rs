@@ -90,7 +90,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
             "sans",
             Type::list(Type::String),
             "Additional DNS names and IP addresses (subject alternative names) for the \
-             certificate. The cluster does not require any.",
+             certificate. The cluster does not require any, and permits none if it has `http_gateway`.",
         ),
         text(
             "certificate_lifetime",

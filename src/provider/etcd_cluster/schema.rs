@@ -59,6 +59,7 @@ pub(crate) fn cluster() -> Type {
         ("id", Type::String),
         ("client_name", Type::String),
         ("admin_user", Type::String),
+        ("http_gateway", Type::Bool),
         ("client_port", Type::Number),
         ("peer_port", Type::Number),
         ("members", Type::map(member())),
@@ -392,6 +393,10 @@ fn computed() -> Vec<Attribute> {
             (
                 "admin_user",
                 "The `admin_user` of this resource, unless `take_over` is set.",
+            ),
+            (
+                "http_gateway",
+                "`true` if the HTTP gateway is enabled, otherwise null.",
             ),
             ("client_port", "Port on which the members serve clients."),
             ("peer_port", "Port on which the members serve their peers."),

@@ -70,6 +70,15 @@ pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
             "admin_user",
             Value::optional_string(desired.admin_user.as_ref().filter(|_| desired.is_root())),
         ),
+        // Null instead of false, so that the handle of an existing cluster does not change.
+        (
+            "http_gateway",
+            if desired.has_gateway {
+                Value::Bool(true)
+            } else {
+                Value::Null
+            },
+        ),
         ("client_port", Value::integer(desired.client_port)),
         ("peer_port", Value::integer(desired.peer_port)),
         ("members", members.clone()),

@@ -175,9 +175,16 @@ resource "etcd_client_certificate" "http" {
 fn a_request_without_a_token_has_no_user_in_any_version() -> Outcome {
     let site = Site::new("tokens", vec![HostSpec::new(Release::Bookworm)])?;
     let (host, plain) = (&site.hosts()[0], "/etc/http/plain");
-    site.write("main.tf", &(single(&site, "main", "") + NAMELESS))?;
+    let enabled = single(&site, "main", "") + NAMELESS;
+    site.write("main.tf", &enabled.replace(ENABLED, ""))?;
     site.init()?;
     site.apply()?.expect_ok();
+    host.root_text(&["cp", "-r", "/etc/http", "/root/named"])?;
+    site.write("main.tf", &enabled)?;
+    let plan = site.plan()?;
+    assert_eq!(plan.code, 1, "{plan}");
+    plan.expect_says("sans cannot be used with http_gateway");
+    let certificates = NAMELESS.replace("each.value", "null");
     // Whichever of the member's own certificates the gateway presented, it would be an administrator.
     for user in [
         "root",
@@ -192,7 +199,7 @@ fn a_request_without_a_token_has_no_user_in_any_version() -> Outcome {
 
     for version in ["3.5.35", "3.6.16", "3.7.3"] {
         let lines = format!("version = \"{version}\"");
-        site.write("main.tf", &(single(&site, "main", &lines) + NAMELESS))?;
+        site.write("main.tf", &(single(&site, "main", &lines) + &certificates))?;
         site.apply()?.expect_ok();
         // etcd ignores the common name of the gateway's certificate only if the request has this header.
         expect(
@@ -210,7 +217,11 @@ fn a_request_without_a_token_has_no_user_in_any_version() -> Outcome {
             &read(host, &format!("{MEMBER}-client"), &header)?,
             "CommonName",
         );
-        for stem in ["/etc/http/dns", "/etc/http/ip", &format!("{MEMBER}-server")] {
+        for stem in [
+            "/root/named/dns",
+            "/root/named/ip",
+            &format!("{MEMBER}-server"),
+        ] {
             expect_rejected(host, stem)?;
         }
     }

@@ -10,6 +10,7 @@ use crate::config::{cluster_handle, nodes};
 
 const SSH: &str = "ssh";
 const ADMIN_USER: &str = "admin_user";
+const HTTP_GATEWAY: &str = "http_gateway";
 const PINNED: &str = "pinned_host_key";
 
 /// Members of an entry that are also members of a node.
@@ -37,7 +38,8 @@ const DESCRIPTIONS: [(&str, &str); 7] = [
     ),
 ];
 
-/// Adds `ssh` to the type of a `cluster` attribute. It and `admin_user` are optional in inputs, which may come from an older state.
+/// Adds `ssh` to the type of a `cluster` attribute. It, `admin_user` and `http_gateway` are optional in inputs, which
+/// may come from an older state.
 pub(crate) fn extend_type(attribute: &mut Attribute) {
     let Type::Object(handle) = &mut attribute.ty else {
         return;
@@ -61,7 +63,9 @@ pub(crate) fn extend_type(attribute: &mut Attribute) {
     if attribute.mode == Mode::Computed {
         *attribute = attribute.clone().with_nested(&DESCRIPTIONS);
     } else {
-        handle.optional.extend([ADMIN_USER, SSH].map(str::to_owned));
+        handle
+            .optional
+            .extend([ADMIN_USER, HTTP_GATEWAY, SSH].map(str::to_owned));
     }
 }
 
