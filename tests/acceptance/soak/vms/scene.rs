@@ -15,6 +15,13 @@ const RECIPIENT: &str = "age1scru3530lzzfq42vuqp5h7urrrnvu0pc6zd0yhxqcthp8k0sxcj
 
 pub(super) const BACKUPS: &str = "/var/backups/etcd";
 
+/// The defaults are too short for emulation on a busy machine.
+pub(super) const TIMEOUTS: &str = r#"timeouts {
+    create = "40m"
+    update = "40m"
+    read   = "10m"
+  }"#;
+
 pub(super) struct Scene {
     /// Node "1" of the cluster. It is dropped before the lab.
     pub(super) vm: Vm,
@@ -70,23 +77,21 @@ impl Scene {
         let nodes = nodes.map(|(key, node)| format!(r#""{key}" = {node}"#));
         let nodes = nodes.collect::<Vec<_>>().join(", ");
         let (head, ca) = (self.site.head(), &self.ca);
+        let head = head.replace("ssh {\n", "ssh {\n    connect_timeout = \"2m\"\n");
         let text = format!(
             r#"{head}
 resource "etcd_step_ca" "main" {{
   name        = "main"
   nodes       = {{ "1" = {ca} }}
   active_node = "1"
+  {TIMEOUTS}
 }}
 resource "etcd_cluster" "demo" {{
   name   = "demo"
   issuer = etcd_step_ca.main.issuer
   nodes  = {{ {nodes} }}
   {arguments}
-  timeouts {{
-    create = "40m"
-    update = "40m"
-    read   = "10m"
-  }}
+  {TIMEOUTS}
 }}
 {resources}
 "#
@@ -123,6 +128,7 @@ pub(super) fn schedule() -> String {
   schedule   = "24h"
   directory  = "{BACKUPS}"
   recipients = ["{RECIPIENT}"]
+  {TIMEOUTS}
 }}
 "#
     )

@@ -1,11 +1,13 @@
 //! A host with Debian's `SELinux` policy, enforcing from boot.
 
+use std::net::IpAddr;
+
 use lab::vm::Image;
 use tests::Outcome;
 
 use super::{
     client::Client,
-    scene::{Scene, restore, schedule},
+    scene::{Scene, TIMEOUTS, restore, schedule},
 };
 use crate::backups::TAKE;
 
@@ -33,19 +35,24 @@ for role in peer server client; do
 done
 ";
 
-const CERTIFICATE: &str = r#"resource "etcd_client_certificate" "app" {
+fn client_certificate(host: IpAddr) -> String {
+    format!(
+        r#"resource "etcd_client_certificate" "app" {{
   name    = "app"
   cluster = etcd_cluster.demo.cluster
-  nodes   = { "1" = { host = "HOST" } }
+  nodes   = {{ "1" = {{ host = "{host}" }} }}
+  {TIMEOUTS}
+}}
+"#
+    )
 }
-"#;
 
 #[test]
 fn everything_is_labelled_and_runs_under_enforcing_selinux() -> Outcome {
     let mut scene = Scene::new("selinux", Image::Selinux, 1)?.with_ca_on_vm()?;
     let mode = scene.vm.shell("touch /root/marker; getenforce")?;
     assert_eq!(mode, "Enforcing");
-    let resources = schedule() + &CERTIFICATE.replace("HOST", &scene.vm.address().to_string());
+    let resources = schedule() + &client_certificate(scene.vm.address());
     scene.configure("", &resources)?;
     scene.converge()?;
     let mut client = Client::new(&scene.vm)?;
