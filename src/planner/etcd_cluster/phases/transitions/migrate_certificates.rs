@@ -11,6 +11,7 @@ use crate::{
             change_version,
             stage::{Halt, Progress, Stage, Task, Transition},
         },
+        render::install::prepared,
         spec::trust::{self, Trust},
     },
     host::item::Item,
@@ -42,7 +43,7 @@ fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
     let obsolete = desired
         .nodes
         .keys()
-        .map(|key| (key.clone(), kept_before(desired, key)));
+        .map(|key| (key.clone(), clean_up(desired, key)));
     stages.push(Stage::Perform(Task::CleanUp(obsolete.collect())));
     Ok(stages)
 }
@@ -75,12 +76,16 @@ pub(crate) fn stages_to_issuer(desired: &Desired, observed: &Observed) -> Vec<De
     }
 }
 
-/// The files that a host no longer needs after the migration.
-fn kept_before(desired: &Desired, key: &NodeKey) -> Vec<Item> {
+/// Points the links to the CA's root, and removes the files that a host no longer needs after the migration.
+fn clean_up(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     let pairs = [Role::Peer, Role::Server].into_iter().flat_map(|role| {
         let stem = trust::stem(&desired.name, key, role);
         [format!("{stem}.crt"), format!("{stem}.key")]
     });
     let paths = pairs.chain([trust::roots_path(&desired.name)]);
-    paths.map(Item::Absent).collect()
+    // Links do not need the text of the root.
+    let mut items = prepared(desired, key, "");
+    items.retain(|item| matches!(item, Item::Link { .. }));
+    items.extend(paths.map(Item::Absent));
+    items
 }
