@@ -1,10 +1,10 @@
 //! `examples/new-vms` on hosts that Debian's cloud-init configures during the apply.
 
-use std::{fs, path::Path};
+use std::{fs, io, path::Path};
 
 use lab::{Home, HostSpec, Release};
 use serde_json::json;
-use tests::{Outcome, Run, Site, cluster::until};
+use tests::{Desk, Outcome, Run, Site, cluster::until};
 
 use crate::ssh::{RECIPIENT, shell, until_waiting};
 
@@ -32,22 +32,37 @@ runcmd:
   - test -e /var/lib/etcd-node/ledger.json || touch /root/undisturbed
 ";
 
+const PROXMOX: &str = "    proxmox = {\n      source = \"bpg/proxmox\"\n    }\n";
+
+fn example(file: &str) -> io::Result<String> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/new-vms");
+    fs::read_to_string(directory.join(file))
+}
+
+#[test]
+fn the_example_is_valid_with_the_proxmox_provider() -> Outcome {
+    let home = Home::open()?;
+    lab::upstream::ensure(&home)?;
+    let desk = Desk::new(home)?;
+    for file in ["main.tf", "vms.tf"] {
+        desk.write(file, &example(file)?)?;
+    }
+    desk.init()?;
+    desk.run(&["validate", "-no-color"])?.expect_ok();
+    desk.run(&["fmt", "-check", "-diff", "-no-color"])?
+        .expect_ok();
+    Ok(())
+}
+
 #[test]
 fn creates_vms_and_a_cluster_with_backups_in_one_apply() -> Outcome {
-    lab::upstream::ensure(&Home::open()?)?;
     let spec = HostSpec::new(Release::Bookworm).with_packages(&["cloud-init"]);
     let mut site = Site::new("new-vms", vec![spec; 3])?;
     let mirror = site.archives().to_owned();
     site.environment.push(("ETCD_DOWNLOAD_MIRROR", mirror));
-    site.example("new-vms")?;
-    let real = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/new-vms/vms.tf");
-    site.write("vms.tf", &fs::read_to_string(real)?)?;
-    site.init()?;
-    site.run(&["validate", "-no-color"])?.expect_ok();
-    site.run(&["fmt", "-check", "-diff", "-no-color"])?
-        .expect_ok();
-
+    site.write("main.tf", &example("main.tf")?.replace(PROXMOX, ""))?;
     site.write("vms.tf", VMS)?;
+    site.init()?;
     let hosts = site.hosts();
     let address = |index: usize| hosts[index].address().to_string();
     site.set(&json!({
