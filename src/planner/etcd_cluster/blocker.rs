@@ -63,12 +63,15 @@ pub enum Blocker {
     PeerPortRejected { diagnosis: String },
     #[error(
         "{node} cannot reach the CA {ca}, so it could not renew its certificates: {why}. Allow it \
-         to connect to that port, and apply again"
+         to connect to that port, and apply again{}",
+        sentences_after(.firewalls.as_deref())
     )]
     CaUnreachable {
         node: Location,
         ca: Name,
         why: String,
+        /// How to open the port in the firewalls of the CA's hosts.
+        firewalls: Option<String>,
     },
 
     #[error("{node} cannot be taken over: {why}")]
@@ -222,4 +225,11 @@ pub enum Unsafe {
         "a member reports corrupt data, and no other member may be disrupted until that is resolved"
     )]
     Corrupt,
+}
+
+/// Optional sentences to append to a blocker, which has no final full stop.
+fn sentences_after(sentences: Option<&str>) -> String {
+    sentences.map_or_else(String::new, |text| {
+        format!(". {}", text.trim_end_matches('.'))
+    })
 }

@@ -143,9 +143,13 @@ resource "etcd_backup_schedule" "demo" {{
 "#
         ),
     )?;
+    let blocked = site.apply()?;
+    blocked.expect_says("cannot reach the CA main");
+    follow_hint(&blocked, rhel, "firewalld")?;
     site.apply()?.expect_ok();
     assert_eq!(site.state("etcd_backup_schedule.demo")?["status"], "ready");
 
+    shell(rhel, "firewall-cmd --zone=internal --remove-port=9000/tcp")?;
     let plan = site.plan()?;
     plan.expect_says("cannot reach the CA main");
     follow_hint(&plan, rhel, "firewalld")?;

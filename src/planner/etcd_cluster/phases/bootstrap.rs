@@ -6,7 +6,10 @@ use crate::{
         change::Desired,
         findings::Remedy,
         phases::draft::{Draft, Flow},
-        state::{cluster::ClusterState, root_certificate::without_ca},
+        state::{
+            cluster::ClusterState,
+            root_certificate::{ca_firewall_advice, without_ca},
+        },
         step::Step,
     },
     name::NodeKey,
@@ -23,6 +26,7 @@ pub(crate) fn require_ca(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow
         node: Location::of(desired, key),
         ca: desired.issuer.name.clone(),
         why: why.to_owned(),
+        firewalls: ca_firewall_advice(desired, &state.observed, key),
     };
     plan.stop_if(
         without_ca(desired, &state.observed)

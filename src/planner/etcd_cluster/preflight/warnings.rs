@@ -13,11 +13,11 @@ use crate::{
             permission,
             quota::{is_nearly_full, mebibytes},
             resolution,
-            root_certificate::without_ca,
+            root_certificate::{ca_firewall_advice, without_ca},
             status::{raised, raiser},
         },
     },
-    host::{drop_in, firewall},
+    host::drop_in,
     observation::observed::Observed,
     pki::renewal::check_interval_minutes,
     problem::Problems,
@@ -156,15 +156,8 @@ fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mu
         .iter()
         .map(|(key, _)| desired.called(key))
         .collect();
-    let advice = match observed.host(first).map(|host| &host.ca_firewalls) {
-        Some(firewalls) if !firewalls.is_empty() => {
-            let hosts = firewalls
-                .iter()
-                .map(|(host, found)| (host.as_str(), Some(found)));
-            format!(" {}", firewall::advice(hosts, desired.issuer.port))
-        }
-        _ => String::new(),
-    };
+    let advice = ca_firewall_advice(desired, observed, first);
+    let advice = advice.map_or_else(String::new, |advice| format!(" {advice}"));
     problems.warning(
         &["issuer"],
         format!(

@@ -3,6 +3,7 @@
 use crate::{
     config::node::Node,
     etcd_cluster::{change::Desired, names},
+    host::firewall,
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
     problem::Problems,
@@ -73,6 +74,19 @@ pub(crate) fn without_ca<'a>(
     let why = |key| Some((key, observed.host(key)?.ca_error.as_str()));
     let tried = desired.nodes.keys().filter_map(why);
     tried.filter(|(_, why)| !why.is_empty()).collect()
+}
+
+/// How to open the CA's port to the host of `key`; `None` if no firewall was detected on the CA's hosts.
+pub(crate) fn ca_firewall_advice(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+) -> Option<String> {
+    let firewalls = &observed.host(key)?.ca_firewalls;
+    let hosts = firewalls
+        .iter()
+        .map(|(host, found)| (host.as_str(), Some(found)));
+    (!firewalls.is_empty()).then(|| firewall::advice(hosts, desired.issuer.port))
 }
 
 /// The summary and detail to report if the CA has, or would be recreated with, a root that the members do not trust.

@@ -32,7 +32,7 @@ pub(super) use rollout::run;
 
 use crate::{
     common::{self, control, held},
-    etcd_cluster::observe,
+    etcd_cluster::{ca_firewalls, observe},
     lifecycle::{
         diagnostics::HostError,
         executor::{Ensure, Next, Retry, Work},
@@ -188,8 +188,9 @@ impl Work for ClusterWork<'_> {
         self.locked.keep().await?;
         self.settled().await?;
         let is_creation = self.run.announced.is_none();
-        let (facts, mut troubles) =
+        let (mut facts, mut troubles) =
             observe::all(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation).await;
+        ca_firewalls::add(self.ca, &mut facts).await;
         let observed = Observed::of(facts);
         let is_seen = observed.hosts.values().any(|fact| fact.known().is_some());
         if (self.run.needs_every_host(&observed) || !is_seen) && !troubles.is_empty() {
