@@ -27,7 +27,7 @@ use planner::{
 use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
 
 pub(crate) use abandoned::{has_left, is_abandoned, take_away};
-pub(crate) use schema::cluster as handle_type;
+pub(crate) use schema::cluster_argument as handle_type;
 
 use crate::{
     config::issuer_handle,

@@ -52,8 +52,18 @@ fn client_certificate() -> Type {
     ])
 }
 
-/// The type of the `cluster` output, which other resources take as an argument.
-pub(crate) fn cluster() -> Type {
+/// The type of the `cluster` argument of other resources. The value may come from an older state, so the members that
+/// later releases added are optional.
+pub(crate) fn cluster_argument() -> Type {
+    let mut ty = cluster();
+    if let Type::Object(handle) = &mut ty {
+        handle.optional = ["admin_user", "http_gateway"].map(str::to_owned).to_vec();
+    }
+    ty
+}
+
+/// The type of the `cluster` output.
+fn cluster() -> Type {
     Type::object([
         ("name", Type::String),
         ("id", Type::String),

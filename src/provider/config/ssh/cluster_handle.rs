@@ -9,8 +9,6 @@ use super::{Logins, host_keys};
 use crate::config::{cluster_handle, nodes};
 
 const SSH: &str = "ssh";
-const ADMIN_USER: &str = "admin_user";
-const HTTP_GATEWAY: &str = "http_gateway";
 const PINNED: &str = "pinned_host_key";
 
 /// Members of an entry that are also members of a node.
@@ -38,8 +36,7 @@ const DESCRIPTIONS: [(&str, &str); 7] = [
     ),
 ];
 
-/// Adds `ssh` to the type of a `cluster` attribute. It, `admin_user` and `http_gateway` are optional in inputs, which
-/// may come from an older state.
+/// Adds `ssh` to the type of a `cluster` attribute. It is optional in inputs, which may come from an older state.
 pub(crate) fn extend_type(attribute: &mut Attribute) {
     let Type::Object(handle) = &mut attribute.ty else {
         return;
@@ -63,9 +60,7 @@ pub(crate) fn extend_type(attribute: &mut Attribute) {
     if attribute.mode == Mode::Computed {
         *attribute = attribute.clone().with_nested(&DESCRIPTIONS);
     } else {
-        handle
-            .optional
-            .extend([ADMIN_USER, HTTP_GATEWAY, SSH].map(str::to_owned));
+        handle.optional.push(SSH.to_owned());
     }
 }
 
