@@ -145,8 +145,11 @@ async fn every_cli_accepts_the_plans_and_results() -> Outcome {
             let without = ["plan", "-detailed-exitcode", "-refresh=false"];
             site.expect(0, &site.run(&without).await?);
         }
-        let refresh = ["plan", "-detailed-exitcode", "-refresh-only"];
-        site.expect(0, &site.run(&refresh).await?);
+        // With `-detailed-exitcode`, Terraform 1.15.5 exits with code 2 if there is any data source, even a built-in one.
+        let refresh = ["plan", "-refresh-only"];
+        let refreshed = site.run(&refresh).await?;
+        site.expect(0, &refreshed);
+        assert!(refreshed.1.contains("No changes."), "{}", refreshed.1);
         for file in ["terraform.tfstate", "things/all"] {
             let text = fs::read_to_string(site.path(file))?;
             assert!(!text.contains("planted"), "{file}: {text}");
@@ -158,7 +161,13 @@ async fn every_cli_accepts_the_plans_and_results() -> Outcome {
             site.path("things/all"),
             thing.replace("\"ops\"", "\"root\""),
         )?;
-        site.expect(2, &site.run(&refresh).await?);
+        let refreshed = site.run(&refresh).await?;
+        site.expect(0, &refreshed);
+        assert!(
+            refreshed.1.contains("sample_thing.all has changed"),
+            "{}",
+            refreshed.1
+        );
         site.expect(2, &site.run(&["plan", "-detailed-exitcode"]).await?);
         let repaired = site.run(&["apply", "-auto-approve"]).await?;
         assert!(
