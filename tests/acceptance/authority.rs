@@ -155,7 +155,7 @@ resource "etcd_cluster" "demo" {{
             site.hosts()[0].address()
         );
         let port = |verb: &str| third.root_text(&["sh", "-ec", &format!("ip rule {verb} {rule}")]);
-        let says = format!("3 ({}) cannot reach the CA main", third.address());
+        let says = format!("node 3 ({}) cannot reach the CA main", third.address());
         port("add")?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 0, "no apply opens a port: {plan}");

@@ -475,7 +475,7 @@ fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
     // With the example's postcondition, the plan reports it.
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("etcd cluster demo: 2 of 3 members healthy; 3 (");
+    plan.expect_says("etcd cluster demo: 2 of 3 members healthy; node 3 (");
     let with = std::fs::read_to_string(site.directory().join("main.tf"))?;
     let without = with.replace("self.status == \"ready\"", "self.status != \"\"");
     site.write("main.tf", &without)?;
@@ -506,7 +506,7 @@ fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     let apply = site.apply()?;
-    apply.expect_says("members healthy; 3 (");
+    apply.expect_says("members healthy; node 3 (");
     let timer =
         site.hosts()[1].root_text(&["systemctl", "is-active", "step-renew-demo-peer.timer"])?;
     assert_eq!(timer, "active");

@@ -74,7 +74,7 @@ mod soak {
         site.write("main.tf", &site.with("forget_unreachable  = true")?)?;
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
-        apply.expect_says("etcd cluster demo: 2 of 3 members healthy; 3 (");
+        apply.expect_says("etcd cluster demo: 2 of 3 members healthy; node 3 (");
         let state = site.state(CLUSTER)?;
         assert_eq!(state["forget_unreachable"], true);
         assert_eq!(state["deletion_protection"], false);

@@ -45,7 +45,7 @@ fn slow_services_are_not_drift_but_a_hung_member_is() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     assert!(started.elapsed() < Duration::from_mins(1), "{plan}");
-    plan.expect_says(&format!("{unit} does not answer"));
+    plan.expect_says(&format!("{unit} is not responding"));
     plan.expect_says(&format!("run `systemctl restart {unit}.service`"));
 
     site.write("main.tf", &site.with("restart_trigger = \"1\"")?)?;

@@ -190,16 +190,15 @@ pub(crate) fn sentences(items: &[impl ToString]) -> Vec<String> {
 pub enum Unsafe {
     /// The other members are not a quorum.
     #[error(
-        "{healthy} of the other {others} members are known to be healthy, and {needed} must be, or \
-         the cluster loses quorum while {node} is down ({reasons})"
+        "the cluster would lose quorum without {node}: it needs {needed} healthy members and would \
+         have {healthy} ({reasons})"
     )]
     NoQuorum {
         /// The member that would be disrupted.
         node: String,
         /// The number of other members that are healthy.
         healthy: usize,
-        /// The number of other members.
-        others: usize,
+
         /// The quorum size.
         needed: usize,
         /// Why the remaining members are not healthy.

@@ -132,7 +132,7 @@ fn unit_failure(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Fi
     let unit = names::unit(&desired.name, key);
     let reason = &host.units.get(&unit)?.reason;
     (!reason.is_empty()).then(|| {
-        let sentence = format!("node {}: {unit} logged: {reason}", desired.called(key));
+        let sentence = format!("{}: {unit} logged: {reason}", desired.called(key));
         let journal = format!("journalctl -u {unit} -n 50 --no-pager");
         warning(sentence, Some(inspect(desired, key, journal)))
     })
@@ -142,7 +142,7 @@ fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Findi
     let fsync_ms = host.etcd.as_ref()?.disk_ms;
     (fsync_ms >= SLOW_FSYNC_MS).then(|| {
         let sentence = format!(
-            "node {}: WAL fsync takes up to {fsync_ms} ms; etcd recommends less than 10 ms",
+            "{}: WAL fsync takes up to {fsync_ms} ms; etcd recommends less than 10 ms",
             desired.called(key)
         );
         warning(sentence, Some(inspect(desired, key, "iostat -x 5 2")))
@@ -152,7 +152,7 @@ fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Findi
 fn unreachable_ca(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Finding> {
     (!host.ca_error.is_empty()).then(|| {
         let sentence = format!(
-            "node {} cannot renew its certificates: {}",
+            "{} cannot renew its certificates: {}",
             desired.called(key),
             host.ca_error
         );
@@ -241,7 +241,7 @@ mod tests {
               Some(Inspect { host: "10.0.1.11", command: "iostat -x 5 2" })
             warning: node 1 (10.0.1.11) cannot renew its certificates: connection refused
               Some(OpenCaPort(9000))
-            warning: the clock skew between the hosts is 1 min; 1 (10.0.1.11) is ahead
+            warning: the clock skew between the hosts is 1 min; node 1 (10.0.1.11) is ahead
               Some(Inspect { host: "10.0.1.11", command: "timedatectl timesync-status" })"#]].assert_eq(&findings);
     }
 
@@ -255,12 +255,12 @@ mod tests {
         expect![[r#"
             critical: quorum is lost and the cluster rejects writes: 0 of 3 members healthy
               Some(RecoverQuorum)
-            warning: 3 (10.0.1.13) is unreachable: connection timed out
-              Some(CheckSsh("10.0.1.13"))
             warning: node 1 (10.0.1.11): unit etcd-k8s-1.service is stopped
               Some(PlanAndApply)
             warning: node 2 (10.0.1.12): unit etcd-k8s-2.service is stopped
-              Some(PlanAndApply)"#]]
+              Some(PlanAndApply)
+            warning: node 3 (10.0.1.13) is unreachable: connection timed out
+              Some(CheckSsh("10.0.1.13"))"#]]
         .assert_eq(&findings);
     }
 

@@ -107,11 +107,12 @@ impl Desired {
         copy
     }
 
-    /// Formats a node for messages, with its key and host.
+    /// A node's name in messages: `node 1 (10.0.1.10)`.
     pub fn called(&self, key: &NodeKey) -> String {
-        self.nodes
-            .get(key)
-            .map_or_else(|| key.to_string(), |node| format!("{key} ({})", node.host))
+        self.nodes.get(key).map_or_else(
+            || format!("node {key}"),
+            |node| format!("node {key} ({})", node.host),
+        )
     }
 
     /// Whether adopted members move to this provider's units now.

@@ -87,8 +87,8 @@ pub(super) fn running(
     }
     if !state.is_healthy(key) && !refuses && !is_overridden && can_attribute_failure(state) {
         let answers = match state.observed.member(key) {
-            Some(_) => "sees no quorum",
-            None => "does not answer",
+            Some(_) => "has no quorum",
+            None => "is not responding",
         };
         let member = names::member(&desired.name, key);
         let why =

@@ -154,11 +154,11 @@ fn finds_the_root_of_another_ca_of_the_same_name() {
     let drift = sentences(&desired, &facts);
     expect![[r#"
         node 1 (10.0.1.11): /etc/etcd/ssl/main-root_ca.crt has fingerprint ffffffffffffffff, but the root of CA main is 4813494d137e1631
-        node 1 (10.0.1.11): etcd-k8s-1 does not answer
+        node 1 (10.0.1.11): etcd-k8s-1 is not responding
         node 2 (10.0.1.12): /etc/etcd/ssl/main-root_ca.crt has fingerprint ffffffffffffffff, but the root of CA main is 4813494d137e1631
-        node 2 (10.0.1.12): etcd-k8s-2 does not answer
+        node 2 (10.0.1.12): etcd-k8s-2 is not responding
         node 3 (10.0.1.13): /etc/etcd/ssl/main-root_ca.crt has fingerprint ffffffffffffffff, but the root of CA main is 4813494d137e1631
-        node 3 (10.0.1.13): etcd-k8s-3 does not answer"#]].assert_eq(&drift.join("\n"));
+        node 3 (10.0.1.13): etcd-k8s-3 is not responding"#]].assert_eq(&drift.join("\n"));
     expect![[r#"
         prepare the host of node 1
         prepare the host of node 2
@@ -564,7 +564,7 @@ fn finds_units() {
 fn finds_members_that_do_not_participate() {
     check(
         |observed| silence(observed, "2"),
-        &expect!["node 2 (10.0.1.12): etcd-k8s-2 does not answer"],
+        &expect!["node 2 (10.0.1.12): etcd-k8s-2 is not responding"],
     );
     let absent = |observed: &mut Observed| {
         stop(observed, "2");
@@ -611,9 +611,9 @@ fn without_quorum_reports_members_only_if_enough_hosts_were_observed() {
     check(
         all,
         &expect![[r#"
-            node 1 (10.0.1.11): etcd-k8s-1 sees no quorum
-            node 2 (10.0.1.12): etcd-k8s-2 does not answer
-            node 3 (10.0.1.13): etcd-k8s-3 does not answer"#]],
+            node 1 (10.0.1.11): etcd-k8s-1 has no quorum
+            node 2 (10.0.1.12): etcd-k8s-2 is not responding
+            node 3 (10.0.1.13): etcd-k8s-3 is not responding"#]],
     );
     let enough = |observed: &mut Observed| {
         silence(observed, "2");
@@ -623,8 +623,8 @@ fn without_quorum_reports_members_only_if_enough_hosts_were_observed() {
     check(
         enough,
         &expect![[r#"
-            node 1 (10.0.1.11): etcd-k8s-1 sees no quorum
-            node 2 (10.0.1.12): etcd-k8s-2 does not answer"#]],
+            node 1 (10.0.1.11): etcd-k8s-1 has no quorum
+            node 2 (10.0.1.12): etcd-k8s-2 is not responding"#]],
     );
 }
 

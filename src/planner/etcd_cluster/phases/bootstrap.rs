@@ -66,7 +66,7 @@ pub(crate) fn announce_creation(desired: &Desired) -> Vec<String> {
     let hosts: Vec<String> = desired
         .nodes
         .keys()
-        .map(|key| format!("node {}", desired.called(key)))
+        .map(|key| desired.called(key))
         .collect();
     let mut steps = vec![
         format!("install etcd {} on {}", desired.version, hosts.join(", ")),

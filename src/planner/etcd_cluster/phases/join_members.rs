@@ -281,7 +281,7 @@ fn obstacle(state: &ClusterState<'_>) -> Option<String> {
     };
     let other = state.nodes().find(is_joining)?;
     Some(format!(
-        "node {} is a learner on a host that was not observed, and etcd allows only one learner at a time",
+        "{} is a learner on a host that was not observed, and etcd allows only one learner at a time",
         state.desired.called(other)
     ))
 }

@@ -235,7 +235,7 @@ mod tests {
         assert!(
             blocked[0]
                 .to_string()
-                .starts_with("node 3 (10.0.1.13) cannot be removed: 1 of the other 2"),
+                .starts_with("node 3 (10.0.1.13) cannot be removed: the cluster would lose quorum"),
             "{blocked:?}"
         );
         // When shrinking to one member, the other leaving member must be healthy, or quorum is briefly lost.

@@ -132,7 +132,7 @@ mod tests {
         lose(&mut facts, "3");
         assert_eq!(
             not_applied(&before, &configured, &facts),
-            ["3 (10.0.1.13) could not be observed, so its changes are still pending"]
+            ["node 3 (10.0.1.13) could not be observed, so its changes are still pending"]
         );
         assert_eq!(not_applied(&before, &before, &facts), Vec::<String>::new());
         configured.certificate_lifetime_s += 3600;

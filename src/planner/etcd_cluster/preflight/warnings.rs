@@ -282,7 +282,7 @@ mod tests {
         check(
             alarm,
             &expect![[r#"
-                Cluster k8s: 2 (10.0.1.12) raised the alarm NOSPACE
+                Cluster k8s: node 2 (10.0.1.12) raised the alarm NOSPACE
                 The database has reached its quota, and the cluster rejects all writes except deletions.
                 Hint: Apply. The apply compacts the history if necessary, defragments the members and disarms the alarm. If the alarm remains, raise quota_backend_bytes or delete keys, and apply again."#]],
         );
@@ -335,7 +335,7 @@ mod tests {
         check(
             closed,
             &expect![[r#"
-                Cluster k8s: 2 (10.0.1.12), 3 (10.0.1.13) cannot reach the CA main
+                Cluster k8s: node 2 (10.0.1.12), node 3 (10.0.1.13) cannot reach the CA main
                 Certificates on these hosts cannot be renewed automatically: https://10.0.1.10:9000: connection refused.
                 Hint: Check that step-ca is running and that its port is open to these hosts."#]],
         );

@@ -26,7 +26,7 @@ pub(crate) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
         let conflicts = observed.port_conflicts(key).iter();
         conflicts.map(move |conflict| {
             format!(
-                "node {}: {}",
+                "{}: {}",
                 desired.called(key),
                 describe(desired, key, conflict)
             )
@@ -113,7 +113,7 @@ mod tests {
         host_mut(&mut facts, "2").port_conflicts = conflict(Some("10.0.1.12:2379"));
         assert_eq!(
             desired.status(&facts),
-            "2 of 3 members healthy; 2 (10.0.1.12): etcd.service listens on 10.0.1.12:2379 in place of \
+            "2 of 3 members healthy; node 2 (10.0.1.12): etcd.service listens on 10.0.1.12:2379 in place of \
              etcd-k8s-2.service and is not a member of this cluster"
         );
         assert_eq!(Cluster::new(&desired, &facts, &[]).health, Health::Critical);

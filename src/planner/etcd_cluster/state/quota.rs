@@ -25,7 +25,7 @@ pub(crate) fn check_quota(
             &["quota_backend_bytes"],
             "Database exceeds the new quota",
             format!(
-                "The database of node {} is {}, and the quota would be {}, so etcd would refuse all writes. Nothing was \
+                "The database of {} is {}, and the quota would be {}, so etcd would refuse all writes. Nothing was \
                  changed.\nHint: Compact and defragment the database first, or set a larger quota.",
                 after.called(key),
                 mebibytes(size),

@@ -46,7 +46,7 @@ impl Desired {
             let hosts: Vec<&str> = failing.map(|(_, other)| other.host.as_str()).collect();
             (!hosts.is_empty()).then(|| {
                 format!(
-                    "{}, the advertised name of node {}, does not resolve on {}",
+                    "{}, the advertised name of {}, does not resolve on {}",
                     node.advertise,
                     self.called(key),
                     hosts.join(", ")

@@ -102,7 +102,7 @@ fn check_quorum_without(
     }
     if voters == 2 && rest.is_empty() {
         return Err(Unsafe::Pair {
-            node: format!("node {}", state.desired.called(node)),
+            node: state.desired.called(node),
         });
     }
     let mut reasons: Vec<String> = rest
@@ -123,9 +123,8 @@ fn check_quorum_without(
     reasons
         .extend(voting.map(|member| format!("{} is not a node of this cluster", called(member))));
     Err(Unsafe::NoQuorum {
-        node: format!("node {}", state.desired.called(node)),
+        node: state.desired.called(node),
         healthy: counted.len() + recovering_only.len(),
-        others: voters - 1,
         needed: state.quorum().size(),
         reasons: reasons.join("; "),
     })
@@ -195,7 +194,6 @@ pub(crate) fn may_leave(state: &ClusterState<'_>, key: &NodeKey, id: u64) -> Res
         return Err(Unsafe::NoQuorum {
             node: format!("node {key}"),
             healthy: healthy.len(),
-            others: left,
             needed: Quorum::of(left).size(),
             reasons: status(state.desired, &state.observed),
         });

@@ -36,7 +36,7 @@ pub(crate) fn status(desired: &Desired, observed: &Observed) -> String {
         .chain(
             membership::unknown_members(desired, observed)
                 .into_iter()
-                .map(|member| format!("{} is no node", membership::called(member))),
+                .map(|member| format!("{} is not in nodes", membership::called(member))),
         )
         .collect();
     if reasons.is_empty() {
@@ -56,7 +56,7 @@ fn alarms(desired: &Desired, observed: &Observed) -> Vec<String> {
         .into_iter()
         .map(|(id, kind)| {
             let who = raiser(desired, observed, id);
-            format!("{who} raises the alarm {kind}")
+            format!("{who} raised the alarm {kind}")
         })
         .collect()
 }
@@ -87,20 +87,20 @@ pub(crate) fn why_not_healthy(desired: &Desired, observed: &Observed, key: &Node
         );
     }
     match observed.hosts.get(key) {
-        None => format!("{called} was not looked at"),
+        None => format!("{called} was not observed"),
         Some(Fact::Unknown(why)) => format!("{called} is unreachable: {why}"),
         Some(Fact::Known(host)) => match &host.etcd {
             Some(etcd) if etcd.is_learner => format!("{called} is a learner"),
             Some(etcd) if etcd.reachable && etcd.leader_id == 0 => {
                 format!("{called} has no leader")
             }
-            Some(etcd) if etcd.reachable => format!("{called} sees no quorum"),
+            Some(etcd) if etcd.reachable => format!("{called} has no quorum"),
             Some(etcd) if !etcd.denied.is_empty() => {
                 format!("{called} does not report its state ({})", etcd.denied)
             }
             Some(_) | None => {
                 let unit = host.units.get(&names::unit(&desired.name, key));
-                format!("{called} does not answer{}", drop_in::because(unit))
+                format!("{called} is not responding{}", drop_in::because(unit))
             }
         },
     }
@@ -123,8 +123,8 @@ mod tests {
         etcd_mut(&mut facts, "3").linearizable = false;
         assert_eq!(
             status(&desired, &facts),
-            "0 of 3 members healthy; 1 (10.0.1.11) is unreachable; \
-             2 (10.0.1.12) does not answer; 3 (10.0.1.13) sees no quorum"
+            "0 of 3 members healthy; node 1 (10.0.1.11) is unreachable; \
+             node 2 (10.0.1.12) is not responding; node 3 (10.0.1.13) has no quorum"
         );
         let mut facts = observed(&desired);
         without_quorum(&mut facts);
@@ -132,8 +132,8 @@ mod tests {
         facts.hosts.remove(&key("3"));
         assert_eq!(
             status(&desired, &facts),
-            "0 of 3 members healthy; 1 (10.0.1.11) has no leader; 2 (10.0.1.12) is a learner; \
-             3 (10.0.1.13) was not looked at"
+            "0 of 3 members healthy; node 1 (10.0.1.11) has no leader; node 2 (10.0.1.12) is a learner; \
+             node 3 (10.0.1.13) was not observed"
         );
     }
 
@@ -148,7 +148,7 @@ mod tests {
         assert_eq!(
             status(&desired, &facts),
             format!(
-                "0 of 1 members healthy; 1 (10.0.1.11) does not answer ({drop_in} changes its unit)"
+                "0 of 1 members healthy; node 1 (10.0.1.11) is not responding ({drop_in} changes its unit)"
             )
         );
     }
@@ -163,7 +163,7 @@ mod tests {
         }
         assert_eq!(
             status(&desired, &facts),
-            "3 of 3 members healthy; 2 (10.0.1.12) raises the alarm NOSPACE"
+            "3 of 3 members healthy; node 2 (10.0.1.12) raised the alarm NOSPACE"
         );
         let mut facts = observed(&desired);
         relist(&mut facts, |members| {
@@ -174,7 +174,7 @@ mod tests {
         });
         assert_eq!(
             status(&desired, &facts),
-            "3 of 3 members healthy; member abc (https://10.0.1.99:2380) is no node"
+            "3 of 3 members healthy; member abc (https://10.0.1.99:2380) is not in nodes"
         );
     }
 }

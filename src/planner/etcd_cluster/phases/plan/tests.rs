@@ -284,8 +284,8 @@ fn a_restart_waits_for_a_quorum() {
         tuned,
         |observed| lose(observed, "3"),
         &expect![[r#"
-            blocked: node 2 (10.0.1.12) needs a restart, but 1 of the other 2 members are known to be healthy, and 2 must be, or the cluster loses quorum while node 2 (10.0.1.12) is down (3 (10.0.1.13) is unreachable: connection timed out)
-            blocked: node 1 (10.0.1.11) needs a restart, but 1 of the other 2 members are known to be healthy, and 2 must be, or the cluster loses quorum while node 1 (10.0.1.11) is down (3 (10.0.1.13) is unreachable: connection timed out)
+            blocked: node 2 (10.0.1.12) needs a restart, but the cluster would lose quorum without node 2 (10.0.1.12): it needs 2 healthy members and would have 1 (node 3 (10.0.1.13) is unreachable: connection timed out)
+            blocked: node 1 (10.0.1.11) needs a restart, but the cluster would lose quorum without node 1 (10.0.1.11): it needs 2 healthy members and would have 1 (node 3 (10.0.1.13) is unreachable: connection timed out)
         "#]],
     );
     check_of(

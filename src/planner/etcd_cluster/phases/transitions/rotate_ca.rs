@@ -113,7 +113,7 @@ fn rotate(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
     let skip = |key| {
         let called = desired.called(key);
         Stage::Note(format!(
-            "skip node {called}, which is unreachable: it gets certificates from {issuer} when it is back"
+            "skip {called}, which is unreachable: it gets certificates from {issuer} when it is back"
         ))
     };
     let mut stages: Vec<Stage> = unreachable_nodes(desired, observed).map(skip).collect();
@@ -200,7 +200,7 @@ fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<R
     })?;
     Some(Refusal {
         why: format!(
-            "the member on node {} is serving, but its host is unreachable from this machine: the \
+            "the member on {} is serving, but its host is unreachable from this machine: the \
              other members would reject it",
             desired.called(key)
         ),

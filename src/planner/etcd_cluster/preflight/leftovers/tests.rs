@@ -66,7 +66,7 @@ fn keeps_leftovers_if_any_host_recorded_quorum() {
         "{reported}"
     );
     assert!(
-        reported.contains("3 (10.0.1.13) recorded that the cluster had quorum"),
+        reported.contains("node 3 (10.0.1.13) recorded that the cluster had quorum"),
         "{reported}"
     );
     assert!(
@@ -85,7 +85,7 @@ fn keeps_leftovers_if_any_member_has_a_leader() {
     };
     let reported = reported(&with_ports(), &left(&[]), &leader, true);
     assert!(
-        reported.contains("the member on 1 (10.0.1.11) has a leader"),
+        reported.contains("the member on node 1 (10.0.1.11) has a leader"),
         "{reported}"
     );
 }
@@ -101,7 +101,7 @@ fn warns_before_removing_leftovers_that_never_had_quorum() {
         "{reported}"
     );
     assert!(
-        reported.contains("1 (10.0.1.11), 2 (10.0.1.12), 3 (10.0.1.13)"),
+        reported.contains("node 1 (10.0.1.11), node 2 (10.0.1.12), node 3 (10.0.1.13)"),
         "{reported}"
     );
 }

@@ -139,7 +139,7 @@ fn adding_a_member_fails_at_plan_while_too_many_are_down() {
     };
     assert_eq!(
         grow(3, "3.5.35", &|observed| lose(observed, "3")),
-        ["error: Cluster k8s: too many members are down to add 4 (10.0.1.14)"]
+        ["error: Cluster k8s: too many members are down to add node 4 (10.0.1.14)"]
     );
     assert_eq!(grow(1, "3.5.35", &|_| {}), [""; 0]);
     assert_eq!(grow(3, "3.5.35", &|observed| stop(observed, "3")), [""; 0]);

@@ -152,7 +152,7 @@ fn refuses_a_token_whose_keys_etcd_cannot_read() {
     assert_eq!(
         check(&facts),
         [
-            "error extra_options.auth-token: etcd cannot read /etc/jwt.pem on 2 (10.0.1.12), 3 (10.0.1.13)"
+            "error extra_options.auth-token: etcd cannot read /etc/jwt.pem on node 2 (10.0.1.12), node 3 (10.0.1.13)"
         ]
     );
     lose(&mut facts, "2");

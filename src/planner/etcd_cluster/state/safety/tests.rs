@@ -184,7 +184,7 @@ fn names_unhealthy_members_and_the_reason() {
         may_disrupt(&ClusterState::new(&desired, &observed), &key("1")).expect_err("no quorum");
     assert_eq!(
         reason.to_string(),
-        "1 of the other 2 members are known to be healthy, and 2 must be, or the cluster loses \
-         quorum while node 1 (10.0.1.11) is down (3 (10.0.1.13) is unreachable: connection timed out)"
+        "the cluster would lose quorum without node 1 (10.0.1.11): it needs 2 healthy members \
+         and would have 1 (node 3 (10.0.1.13) is unreachable: connection timed out)"
     );
 }
