@@ -84,5 +84,5 @@ pub(crate) use findings::drift::{DriftKind, drift_entries};
 pub(crate) use formats::role::is_reserved;
 pub(crate) use render::certificate::split_sans;
 pub(crate) use state::membership::{called as called_member, unknown_members};
-pub(crate) use state::status::{raised, raiser, why_not_healthy};
+pub(crate) use state::status::{Unavailable, raised, raiser, unavailable, why_not_healthy};
 pub(crate) use takeover::warn as warn_of_kept_certificates;

@@ -4,14 +4,13 @@ use super::{
     health::{Cause, Health, Problem},
     units::{count, size},
 };
-use formats::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{
-        Desired, DriftKind, called_member, drift_entries, raised, raiser, unknown_members,
-        warn_of_kept_certificates, why_not_healthy,
+        Desired, DriftKind, Unavailable, called_member, drift_entries, raised, raiser, unavailable,
+        unknown_members, warn_of_kept_certificates, why_not_healthy,
     },
-    observation::{facts::EtcdFact, observed::Observed},
+    observation::observed::Observed,
     problem::Problems,
 };
 
@@ -84,37 +83,24 @@ fn nodes(desired: &Desired, observed: &Observed) -> Vec<Problem> {
 
 /// With no healthy member, the cluster has either lost quorum or cannot be observed.
 fn unavailability(desired: &Desired, observed: &Observed) -> Option<Problem> {
-    let keys = || desired.nodes.keys();
-    if keys().any(|key| observed.is_healthy(key)) {
-        return None;
-    }
-    let is_denied = |etcd: &EtcdFact| !etcd.reachable && !etcd.denied.is_empty();
-    if keys()
-        .filter_map(|key| observed.host(key)?.etcd.as_ref())
-        .any(is_denied)
-    {
-        let sentence = "the members deny access to their health status";
-        return Some(Problem::new(Health::Unknown, Cause::Resource, sentence));
-    }
     let total = desired.nodes.len();
-    let unreachable = keys().filter(|key| observed.host(key).is_none()).count();
-    if Quorum::of(total).is_met_by(unreachable) && keys().all(|key| observed.member(key).is_none())
-    {
-        let sentence = format!(
-            "{unreachable} of {} could not be reached",
-            count(total, "host")
-        );
-        return Some(Problem::new(
-            Health::Unknown,
-            Cause::HostsUnreachable,
-            sentence,
-        ));
-    }
-    let sentence = format!(
-        "quorum is lost and the cluster rejects writes: 0 of {} healthy",
-        count(total, "member")
-    );
-    Some(Problem::new(Health::Critical, Cause::QuorumLost, sentence))
+    Some(match unavailable(desired, observed)? {
+        Unavailable::Denied => {
+            let sentence = "the members deny access to their health status";
+            Problem::new(Health::Unknown, Cause::Resource, sentence)
+        }
+        Unavailable::HostsUnreachable(hosts) => {
+            let sentence = format!("{hosts} of {} could not be reached", count(total, "host"));
+            Problem::new(Health::Unknown, Cause::HostsUnreachable, sentence)
+        }
+        Unavailable::QuorumLost => {
+            let sentence = format!(
+                "quorum is lost and the cluster rejects writes: 0 of {} healthy",
+                count(total, "member")
+            );
+            Problem::new(Health::Critical, Cause::QuorumLost, sentence)
+        }
+    })
 }
 
 fn alarms(desired: &Desired, observed: &Observed) -> Vec<Problem> {

@@ -1,6 +1,6 @@
 //! Warnings about conditions that need an operator's attention.
 
-use formats::role::Role;
+use formats::{quorum::Quorum, role::Role};
 
 use crate::{
     etcd_cluster::{
@@ -14,11 +14,12 @@ use crate::{
             quota::{is_nearly_full, mebibytes},
             resolution,
             root_certificate::{ca_firewall_advice, without_ca},
-            status::{raised, raiser},
+            status::{Unavailable, raised, raiser, unavailable, why_not_healthy},
         },
     },
     host::drop_in,
-    observation::observed::Observed,
+    name::NodeKey,
+    observation::{facts::UnitFact, observed::Observed},
     pki::renewal::check_interval_minutes,
     problem::Problems,
 };
@@ -26,6 +27,7 @@ use crate::{
 /// Collects all of these warnings.
 pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let what = format!("Cluster {}", desired.name);
+    lost_quorum(desired, observed, &what, problems);
     alarms(desired, observed, &what, problems);
     permission::warn(desired, observed, problems);
     loopback::warn(desired, observed, problems);
@@ -145,6 +147,39 @@ fn hung(desired: &Desired, observed: &Observed, what: &str, problems: &mut Probl
     }
 }
 
+/// Warns that the cluster is down. A cluster whose creation is unfinished has had no quorum to lose.
+fn lost_quorum(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
+    if !observed.bootstrapped() || unavailable(desired, observed) != Some(Unavailable::QuorumLost) {
+        return;
+    }
+    // Members that run but cannot be queried, for example for lack of a client certificate, prove nothing.
+    let keys = || desired.nodes.keys();
+    let may_run = |key: &&NodeKey| {
+        let unit = observed
+            .host(key)
+            .and_then(|host| host.units.get(&names::unit(&desired.name, key)));
+        observed.origin(key).is_some() || unit.is_none_or(UnitFact::is_up)
+    };
+    if keys().all(|key| observed.member(key).is_none())
+        && Quorum::of(desired.nodes.len()).is_met_by(keys().filter(may_run).count())
+    {
+        return;
+    }
+    let reasons: Vec<String> = keys()
+        .map(|key| why_not_healthy(desired, observed, key))
+        .collect();
+    problems.warning(
+        &[],
+        format!("{what} has lost quorum"),
+        format!(
+            "The cluster rejects writes and linearizable reads: {}.\nHint: An apply starts \
+             stopped members on the hosts that it can reach. If most members are permanently \
+             lost, see \"Quorum is lost\" in the guide \"Disaster recovery\".",
+            reasons.join("; ")
+        ),
+    );
+}
+
 /// Warns about hosts that cannot reach the CA. This is not drift: an apply cannot open a port, and
 /// it can still issue certificates for these hosts through the provider.
 fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
@@ -207,9 +242,10 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::fixture::{
-            desired, etcd_mut, host_mut, lose, observed, silence, unit_mut, warned,
+            desired, etcd_mut, host_mut, lose, observed, silence, stop, unit_mut, warned,
+            without_quorum,
         },
-        observation::facts::{MemberFact, UnitFact},
+        observation::facts::MemberFact,
     };
 
     fn check(change: impl Fn(&mut Observed), expected: &Expect) {
@@ -303,6 +339,34 @@ mod tests {
                 It counts toward quorum. The provider does not remove members that it did not add.
                 Hint: If you do not need it, run `etcdctl member remove abc`."#]],
         );
+    }
+
+    #[test]
+    fn warns_about_a_lost_quorum_but_not_about_an_unknown_one() {
+        let lost = |observed: &mut Observed| {
+            stop(observed, "2");
+            without_quorum(observed);
+            lose(observed, "3");
+        };
+        check(
+            lost,
+            &expect![[r#"
+                Cluster k8s has lost quorum
+                The cluster rejects writes and linearizable reads: node 1 (10.0.1.11) has no leader; node 2 (10.0.1.12) is not responding; node 3 (10.0.1.13) is unreachable: connection timed out.
+                Hint: An apply starts stopped members on the hosts that it can reach. If most members are permanently lost, see "Quorum is lost" in the guide "Disaster recovery"."#]],
+        );
+        let unknown = |observed: &mut Observed| {
+            stop(observed, "1");
+            lose(observed, "2");
+            lose(observed, "3");
+        };
+        check(unknown, &expect![""]);
+        let cannot_be_queried = |observed: &mut Observed| {
+            for node in ["1", "2", "3"] {
+                silence(observed, node);
+            }
+        };
+        check(cannot_be_queried, &expect![""]);
     }
 
     #[test]

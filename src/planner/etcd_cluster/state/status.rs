@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use formats::quorum::Quorum;
+
 use crate::{
     etcd_cluster::{
         change::Desired,
@@ -10,7 +12,10 @@ use crate::{
     },
     host::drop_in,
     name::NodeKey,
-    observation::{facts::Fact, observed::Observed},
+    observation::{
+        facts::{EtcdFact, Fact},
+        observed::Observed,
+    },
 };
 
 /// `ready`, or how many members are healthy and what is wrong.
@@ -48,6 +53,37 @@ pub(crate) fn status(desired: &Desired, observed: &Observed) -> String {
         desired.nodes.len(),
         reasons.join("; ")
     )
+}
+
+/// Why no member is known to be healthy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Unavailable {
+    /// etcd's authentication hides the members' health.
+    Denied,
+    /// This many hosts are unreachable, and their members may have quorum.
+    HostsUnreachable(usize),
+    QuorumLost,
+}
+
+/// `None` if any member is healthy, which proves a quorum.
+pub(crate) fn unavailable(desired: &Desired, observed: &Observed) -> Option<Unavailable> {
+    let keys = || desired.nodes.keys();
+    if keys().any(|key| observed.is_healthy(key)) {
+        return None;
+    }
+    let is_denied = |etcd: &EtcdFact| !etcd.reachable && !etcd.denied.is_empty();
+    let mut members = keys().filter_map(|key| observed.host(key)?.etcd.as_ref());
+    if members.any(is_denied) {
+        return Some(Unavailable::Denied);
+    }
+    let unreachable = keys().filter(|key| observed.host(key).is_none()).count();
+    let may_have_quorum = Quorum::of(desired.nodes.len()).is_met_by(unreachable)
+        && keys().all(|key| observed.member(key).is_none());
+    Some(if may_have_quorum {
+        Unavailable::HostsUnreachable(unreachable)
+    } else {
+        Unavailable::QuorumLost
+    })
 }
 
 /// Describes the active alarms.
