@@ -10,6 +10,7 @@ use crate::{
         phases::{
             draft::Ca,
             plan::{plan_with, stages},
+            remove_members::growth,
             transitions::{
                 rotate_ca::may_hide_members,
                 stage::{Halt, Next, Progress, Task},
@@ -36,11 +37,19 @@ pub(crate) struct Forecast {
     pub(crate) blocked: Vec<Blocker>,
     /// Why the desired version cannot be reached.
     pub(crate) no_version_path: Option<Refusal>,
+    /// The summary of a scale-up and its new nodes, until the first of them joins.
+    scale_up: Option<(String, Vec<NodeKey>)>,
 }
 
 impl Forecast {
     pub(crate) fn of(view: &View<Desired>) -> Self {
         let (mut forecast, mut stages) = (Self::default(), stages(&view.desired));
+        forecast.scale_up = view.before.as_ref().and_then(|before| {
+            let keys = view.desired.nodes.keys();
+            let new = keys.filter(|key| !before.nodes.contains_key(*key));
+            let summary = growth(before, &view.desired, &view.observed)?;
+            Some((summary, new.cloned().collect()))
+        });
         // The last configuration that the cluster was brought to, and the facts expected then.
         let mut reached: Option<(Desired, Observed)> = None;
         loop {
@@ -146,6 +155,17 @@ impl Forecast {
             blocked: Vec::new(),
         };
         self.lines.extend(plan.sentences());
+        if let Some((summary, new)) = &self.scale_up
+            && let Some(first_join) = plan
+                .steps
+                .iter()
+                .position(|step| matches!(step, Step::AddLearner { node } if new.contains(node)))
+        {
+            // The lines end with one for each step.
+            let position = self.lines.len() - (plan.steps.len() - first_join);
+            self.lines.insert(position, summary.clone());
+            self.scale_up = None;
+        }
         self.steps.extend(plan.steps);
     }
 }

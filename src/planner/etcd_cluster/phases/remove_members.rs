@@ -428,8 +428,10 @@ mod tests {
             before: Some(desired(1)),
             ..View::of(desired(3), observed(&desired(1)))
         };
+        let steps = Desired::outlook(&view).steps;
+        let first_join = steps.iter().position(|step| step.ends_with("as a learner"));
         assert_eq!(
-            Desired::outlook(&view).steps[0],
+            steps[first_join.expect("a join") - 1],
             "grow to 3 voters, one at a time; failures tolerated: 0 of 1, then 0 of 2, then 1 of 3"
         );
     }

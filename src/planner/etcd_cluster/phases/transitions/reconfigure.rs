@@ -4,7 +4,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         phases::{
-            remove_members::{growth, with_former_health},
+            remove_members::with_former_health,
             transitions::{
                 change_version,
                 renew_certificates::{VERIFICATION_STEP, renewing},
@@ -25,10 +25,7 @@ pub(crate) const TRANSITION: Transition = Transition {
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
     let desired = &target(progress.view, desired, progress.observed);
-    let before = progress.view.before.as_ref();
-    let growth = before.and_then(|before| growth(before, desired, progress.observed));
-    let mut stages: Vec<Stage> = growth.into_iter().map(Stage::Note).collect();
-    stages.push(Stage::decide(change_version::stages, desired));
+    let mut stages = vec![Stage::decide(change_version::stages, desired)];
     if !desired.change.replaced.is_empty() {
         stages.push(Stage::Note(VERIFICATION_STEP.to_owned()));
         stages.push(Stage::Perform(Task::VerifyCertificates(Box::new(

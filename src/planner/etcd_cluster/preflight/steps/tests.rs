@@ -90,6 +90,24 @@ fn membership_changes_count_an_unreachable_member() {
 }
 
 #[test]
+fn a_scale_up_is_announced_after_the_repairs_that_precede_it() {
+    let view = view(&desired(3), desired(5), |observed| stop(observed, "2"));
+    let steps = crate::etcd_cluster::preview::outlook(&view).steps;
+    let position = |start: &str| {
+        let found = steps.iter().position(|step| step.starts_with(start));
+        found.unwrap_or_else(|| panic!("no step \"{start}\" in {steps:#?}"))
+    };
+    assert!(
+        position("start node 2") < position("grow to 5"),
+        "{steps:#?}"
+    );
+    assert_eq!(
+        position("grow to 5") + 1,
+        position("add node 4 as a learner")
+    );
+}
+
+#[test]
 fn an_apply_runs_with_more_tolerance_than_announced_but_not_with_less() {
     let next = |announced: usize, fault: &dyn Fn(&mut Observed)| {
         // The files are written, so the restart of 2 is the next step.
