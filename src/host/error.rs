@@ -167,6 +167,8 @@ pub enum Error {
 fn quoted(output: &str) -> String {
     if output.is_empty() {
         String::new()
+    } else if crate::lines(output).len() > 1 {
+        format!("; it printed:{}", crate::indented(output))
     } else {
         format!("; it printed: {output}")
     }

@@ -56,4 +56,4 @@ pub use proto::Failure;
 pub use proxy_command::expand_tokens;
 pub use refusal::Refusal;
 pub use secret::Secret;
-pub use text::{indented, shown};
+pub use text::{indented, lines, shown};

@@ -70,8 +70,13 @@ pub fn shown(text: &str) -> String {
     plain(text).unwrap_or_else(|| text.to_owned())
 }
 
-/// Stands for a line break in text from a host, so that no host can print a line that passes for a diagnostic.
+/// Replaces a line break in text from a host, so that no host can print a line that passes for a diagnostic.
 const LINE_SEPARATOR: &str = " / ";
+
+/// The lines of a text from a host, whose line breaks were replaced when it was received.
+pub fn lines(text: &str) -> Vec<&str> {
+    text.split(LINE_SEPARATOR).collect()
+}
 
 /// Formats a log excerpt from a host with each entry on its own indented line, starting with a line break.
 pub fn indented(excerpt: &str) -> String {
@@ -118,6 +123,7 @@ mod tests {
     #[test]
     fn log_entries_are_indented_on_their_own_lines() {
         let received = shown("wal: bad crc\nError: forged");
+        assert_eq!(lines(&received), ["wal: bad crc", "Error: forged"]);
         assert_eq!(indented(&received), "\n  wal: bad crc\n  Error: forged");
     }
 

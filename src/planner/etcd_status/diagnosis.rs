@@ -62,9 +62,8 @@ pub fn diagnose(desired: &Desired, observed: &Observed, dependents: &[Dependent]
             problem,
         })
         .collect();
-    findings.extend(
-        hosts(desired, observed).filter_map(|(key, host)| unit_failure(desired, key, host)),
-    );
+    findings
+        .extend(hosts(desired, observed).flat_map(|(key, host)| unit_failure(desired, key, host)));
     let keys: Vec<&NodeKey> = desired.nodes.keys().collect();
     let blocked = cut_off(desired, observed, &keys);
     if !blocked.is_empty() {
@@ -128,14 +127,18 @@ fn hosts<'a>(
     keys.filter_map(|key| Some((key, observed.host(key)?)))
 }
 
-fn unit_failure(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Finding> {
+/// One finding for each relevant journal line of a failed member. The last one has the action.
+fn unit_failure(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Finding> {
     let unit = names::unit(&desired.name, key);
-    let reason = &host.units.get(&unit)?.reason;
-    (!reason.is_empty()).then(|| {
-        let sentence = format!("{}: {unit} logged: {reason}", desired.called(key));
+    let log = host.units.get(&unit).map_or("", |unit| &unit.reason);
+    let node = desired.called(key);
+    let finding = |line| warning(format!("{node}: {unit} logged: {line}"), None);
+    let mut findings: Vec<Finding> = log.lines().map(finding).collect();
+    if let Some(last) = findings.last_mut() {
         let journal = format!("journalctl -u {unit} -n 50 --no-pager");
-        warning(sentence, Some(inspect(desired, key, journal)))
-    })
+        last.action = Some(inspect(desired, key, journal));
+    }
+    findings
 }
 
 fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Finding> {
@@ -222,7 +225,8 @@ mod tests {
     fn each_finding_has_its_action() {
         let findings = diagnosed(|observed| {
             stop(observed, "2");
-            unit_mut(observed, "2").reason = "wal: max entry size limit exceeded".to_owned();
+            unit_mut(observed, "2").reason =
+                "failed to read WAL\nwal: max entry size limit exceeded".to_owned();
             etcd_mut(observed, "1").disk_ms = 64;
             let first = host_mut(observed, "1");
             first.now_ms += 90_000;
@@ -233,6 +237,8 @@ mod tests {
         expect![[r#"
             warning: node 2 (10.0.1.12): unit etcd-k8s-2.service is stopped
               Some(PlanAndApply)
+            warning: node 2 (10.0.1.12): etcd-k8s-2.service logged: failed to read WAL
+              None
             warning: node 2 (10.0.1.12): etcd-k8s-2.service logged: wal: max entry size limit exceeded
               Some(Inspect { host: "10.0.1.12", command: "journalctl -u etcd-k8s-2.service -n 50 --no-pager" })
             warning: 10.0.1.13:2380 cannot be reached from 10.0.1.11 (timed out): open TCP port 2380 between all hosts of the cluster. No host firewall was detected on 10.0.1.13, so check the security group or network firewall.

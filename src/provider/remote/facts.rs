@@ -194,8 +194,8 @@ fn unit(fact: proto::UnitFact) -> (String, UnitFact) {
         exec_start: fact.exec_start,
         user: fact.user,
         runs_as: fact.runs_as,
-        reason: fact.reason,
-        setup_error: fact.setup_error,
+        reason: host::lines(&fact.reason).join("\n"),
+        setup_error: host::lines(&fact.setup_error).join("; "),
         is_elapsed: fact.sub_state == "elapsed",
     };
     (fact.name, unit)
