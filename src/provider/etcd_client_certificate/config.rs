@@ -9,10 +9,10 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use super::schema;
 use crate::{
-    common::{record, text, texts},
     config::{
         cluster_handle,
         nodes::{self, Nodes},
+        values::{record, text, texts},
     },
     lifecycle::diagnostics,
     on_hosts::Read,

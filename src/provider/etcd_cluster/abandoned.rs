@@ -9,10 +9,9 @@ use tf_plugin::{Diagnostics, Value, json};
 
 use super::{EtcdCluster, certify, observe, schema};
 use crate::{
-    common,
     config::timeouts,
     context::Context,
-    lifecycle::import,
+    lifecycle::{deletion, import},
     on_hosts::Target,
     remote::{hosts::Hosts, session},
 };
@@ -66,7 +65,7 @@ pub(crate) async fn take_away(
         return None;
     }
     let limit = timeouts::limit(&state, "delete");
-    let mut diagnostics = common::remove(hosts, &state, &owner, limit, "").await;
+    let mut diagnostics = deletion::remove(hosts, &state, &owner, limit, "").await;
     locked.release().await;
     if !diagnostics.has_errors() {
         diagnostics.extend(certify::forget(ca, desired).await);

@@ -15,7 +15,7 @@ use crate::{
         bucket, local_directory,
         snapshot::{self, Store},
     },
-    common::now_ms,
+    clock::now_ms,
     config::{attributes::AWS_CREDENTIALS, cluster_handle, timeouts},
     lifecycle::diagnostics::{self, ToDiagnostic},
     on_hosts::Target,

@@ -8,8 +8,10 @@ use planner::{
 use tf_plugin::{Diagnostics, Path, Value};
 
 use crate::{
-    common::{integer, record, text, texts},
-    config::nodes,
+    config::{
+        nodes,
+        values::{integer, record, text, texts},
+    },
     lifecycle::diagnostics,
     on_hosts::Read,
     pki::ca_certificate,

@@ -7,8 +7,8 @@ use planner::{
 use tf_plugin::{Diagnostics, Value};
 
 use crate::{
-    common,
     config::{issuer_handle, nodes},
+    lifecycle::computed,
 };
 
 /// Sets the attributes that follow from the configuration. The fingerprint is unknown until the
@@ -49,5 +49,5 @@ pub(super) fn set_observed(state: &mut Value, desired: &Desired, observed: &Obse
         };
         set_derived(state, &desired);
     }
-    common::set_sentences(state, &desired.drift(observed), &desired.status(observed));
+    computed::set_sentences(state, &desired.drift(observed), &desired.status(observed));
 }

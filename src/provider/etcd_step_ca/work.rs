@@ -20,17 +20,18 @@ use tokio::time::{Instant, timeout};
 
 use super::{observe, origin};
 use crate::{
-    common::{self, control, ensure, ensured, held},
     download::Program,
     lifecycle::{
         diagnostics::HostError,
         executor::{Ensure, Limits, Next, Retry, Work},
     },
+    mutex::held,
     on_hosts::{self, Job, Ran},
     remote::{
         binaries,
         facts::{self, Facts},
         hosts::Hosts,
+        requests::{self, control, ensure, ensured},
         session::{self, Locked},
     },
 };
@@ -242,7 +243,7 @@ impl CaWork<'_> {
     async fn write(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let mut request = self.request(None);
         let unit = planner_ca::unit_file(self.desired);
-        request.items = common::items(vec![Item::File(unit), Item::Reload]);
+        request.items = requests::items(vec![Item::File(unit), Item::Reload]);
         ensure(self.hosts, key, request).await
     }
 
@@ -282,7 +283,7 @@ impl CaWork<'_> {
                 limit.as_secs(),
                 fact.error
             ),
-            hint: common::journal(&self.unit(), &self.hosts.target(key).host),
+            hint: requests::journal(&self.unit(), &self.hosts.target(key).host),
         })
     }
 }
@@ -316,7 +317,7 @@ impl Work for CaWork<'_> {
             Step::WriteFiles { node } => self.write(node).await,
             Step::WriteSudoRules { node } => {
                 let mut request = self.request(None);
-                request.items = common::items(planner_ca::sudo::items(self.desired));
+                request.items = requests::items(planner_ca::sudo::items(self.desired));
                 ensure(self.hosts, node, request).await
             }
             Step::EnableUnit { node } => {
@@ -350,7 +351,10 @@ impl Work for CaWork<'_> {
         else {
             return None;
         };
-        Some(common::journal(&self.unit(), &self.hosts.target(node).host))
+        Some(requests::journal(
+            &self.unit(),
+            &self.hosts.target(node).host,
+        ))
     }
 
     fn retry(&self, error: &HostError) -> Retry {

@@ -31,15 +31,16 @@ use tokio::{sync::OnceCell, time::Instant};
 pub(super) use rollout::run;
 
 use crate::{
-    common::{self, control, held},
     etcd_cluster::{ca_firewalls, observe},
     lifecycle::{
         diagnostics::HostError,
         executor::{Ensure, Next, Retry, Work},
     },
+    mutex::held,
     on_hosts::Job,
     remote::{
         hosts::Hosts,
+        requests::{self, control},
         session::{self, Locked},
     },
 };
@@ -138,13 +139,13 @@ impl<'a> ClusterWork<'a> {
         EnsureRequest {
             owner: self.owner(),
             id: self.desired.id.clone(),
-            items: common::items(items),
+            items: requests::items(items),
             ..EnsureRequest::default()
         }
     }
 
     async fn ensure(&self, key: &NodeKey, items: Vec<Item>) -> Result<Ensure, HostError> {
-        common::ensure(self.hosts, key, self.request(items)).await
+        requests::ensure(self.hosts, key, self.request(items)).await
     }
 
     /// Writes items together with a journal note, which is written first.
@@ -156,7 +157,7 @@ impl<'a> ClusterWork<'a> {
     ) -> Result<Ensure, HostError> {
         let manifest = held(&self.notes).manifest(self.desired, key, note);
         request.manifest = Some(manifest.to_json());
-        let done = common::ensure(self.hosts, key, request).await?;
+        let done = requests::ensure(self.hosts, key, request).await?;
         held(&self.notes).wrote(key, &manifest);
         Ok(done)
     }
@@ -247,7 +248,7 @@ impl Work for ClusterWork<'_> {
 
     fn log_hint(&self, step: &Step) -> Option<String> {
         let key = step.member()?;
-        Some(common::journal(
+        Some(requests::journal(
             &names::unit(&self.desired.name, key),
             &self.hosts.target(key).host,
         ))

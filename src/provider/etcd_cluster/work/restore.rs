@@ -12,9 +12,9 @@ use planner::{
 
 use super::{ClusterWork, held};
 use crate::{
-    common::control,
     etcd_cluster::restore::{self, Backup},
     lifecycle::{diagnostics::HostError, executor::Ensure},
+    remote::requests::control,
 };
 
 impl ClusterWork<'_> {

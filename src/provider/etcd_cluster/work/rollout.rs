@@ -10,12 +10,12 @@ use tokio::time::Instant;
 
 use super::{ClusterWork, OBSERVE_TIMEOUT, roots, signing};
 use crate::{
-    common::held,
     etcd_cluster::observe,
     lifecycle::{
         diagnostics::{HostError, chain},
         executor::{self, Limits},
     },
+    mutex::held,
     on_hosts::{self, Job, Ran},
 };
 

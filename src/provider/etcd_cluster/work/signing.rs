@@ -9,11 +9,10 @@ use planner::{
 
 use super::{ClusterWork, held};
 use crate::{
-    common,
     etcd_cluster::certify::order,
     lifecycle::{diagnostics::HostError, executor::Ensure},
     pki::issuance::{self, Order, issue},
-    remote::hosts::Hosts,
+    remote::{hosts::Hosts, requests},
 };
 
 /// Verifies that members serve the certificates in their files. etcd reloads the files at each handshake.
@@ -45,7 +44,7 @@ pub(super) async fn verify_served(
                     "{} does not serve its new certificate at {port}",
                     desired.called(key)
                 ),
-                hint: common::journal(&unit, &hosts.target(key).host),
+                hint: requests::journal(&unit, &hosts.target(key).host),
             });
         }
     }
