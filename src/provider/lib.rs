@@ -7,7 +7,6 @@
 mod backup;
 mod clock;
 pub mod command;
-mod common;
 mod config;
 mod context;
 mod download;
