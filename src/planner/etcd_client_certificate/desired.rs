@@ -165,17 +165,7 @@ impl Desired {
         let is_revocable = read_revocable(config, &issuer, problems);
         let key_mode = read_mode(config.key_mode.as_deref(), problems);
         let common_name = common_name::read(config.common_name.as_deref(), &cluster.name, problems);
-        node::check_sans(&["sans"], &config.sans, problems);
-        for san in config.sans.iter().filter(|san| is_reserved(san)) {
-            problems.error(
-                &["sans"],
-                "Reserved name in sans",
-                format!(
-                    "{san} would let this host impersonate a member, a CA, or a client of another \
-                     cluster."
-                ),
-            );
-        }
+        check_sans(config, problems);
         let lifetime_s = read_lifetime(config.certificate_lifetime.as_deref(), problems);
         check_paths(config, problems);
         if let Some(unit) = &config.reload_unit {
@@ -218,6 +208,20 @@ impl Desired {
             ("certificate_file", &self.certificate_file),
             ("key_file", &self.key_file),
         ]
+    }
+}
+
+fn check_sans(config: &Config, problems: &mut Problems) {
+    node::check_sans(&["sans"], &config.sans, problems);
+    for san in config.sans.iter().filter(|san| is_reserved(san)) {
+        problems.error(
+            &["sans"],
+            "Reserved name in sans",
+            format!(
+                "{san} would let this host impersonate a member, a CA, or a client of another \
+                     cluster."
+            ),
+        );
     }
 }
 
