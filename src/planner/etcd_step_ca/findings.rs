@@ -68,17 +68,12 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         return Vec::new();
     };
     let node = || key.clone();
-    let directory = names::directory(desired.instance.as_ref());
     let files = files(desired, host);
     let source = copies::source(desired, observed);
     // Keys are generated only on the active node, and only if no node has any.
     let is_copy = source.unwrap_or(&desired.active) != key;
     if !is_copy {
-        if files == Files::Lost {
-            // Holders of certificates from the old root would not trust a new one.
-            return vec![Finding::Lost(format!("the CA in {directory} is missing"))];
-        }
-        let lost = lost(desired, host);
+        let lost = missing_keys(desired, host, files);
         if !lost.is_empty() {
             return lost;
         }
@@ -90,16 +85,17 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         .as_ref()
         .is_none_or(|manifest| manifest.started_with != desired.configuration_hash());
     // `ca.json` contains the provisioner's public key.
-    let lacks_provisioner_key =
-        files == Files::Intact && host.ca.as_ref().is_some_and(|ca| ca.lacks_provisioner_key);
-    let lacks_name = files == Files::Intact && host.ca.as_ref().is_some_and(|ca| ca.lacks_name);
-    let runs_as_root = runs_as_root(desired, host);
+    let is_incomplete = files == Files::Intact
+        && host
+            .ca
+            .as_ref()
+            .is_some_and(|ca| ca.lacks_provisioner_key || ca.lacks_name);
+
     let intermediate = intermediate(desired, key, host, files).filter(|_| !is_copy);
     let reconfigured = changed
         || files == Files::Edited
-        || lacks_provisioner_key
-        || lacks_name
-        || runs_as_root
+        || is_incomplete
+        || runs_as_root(desired, host)
         || intermediate.is_some()
         || fault.is_some();
     let mut found = Vec::new();
@@ -120,50 +116,20 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     } else {
         Step::Initialise { node: node() }
     };
-    let configuration = names::configuration(desired.instance.as_ref());
-    match files {
-        // There is nothing to configure yet.
-        _ if is_copy && source.is_none() => {}
-        Files::NotCreated | Files::Lost if is_copy => found.push(pending(configure.clone())),
-        Files::NotCreated => found.push(drift(
-            format!("the CA in {directory} has not been created"),
-            configure.clone(),
-        )),
-        Files::Unconfigured => {
-            found.push(drift(
-                format!("{configuration} is missing"),
-                configure.clone(),
-            ));
+    // A copy without a source has nothing to configure yet.
+    if !is_copy || source.is_some() {
+        let sentence = configuration_fault(desired, host, files, is_copy);
+        let is_pending = match files {
+            Files::NotCreated | Files::Lost => is_copy,
+            _ => reconfigured,
+        };
+        match sentence {
+            Some(sentence) => found.push(drift(sentence, configure.clone())),
+            None if is_pending => found.push(pending(configure.clone())),
+            None => {}
         }
-        Files::Edited => found.push(drift(
-            format!("{configuration} was edited"),
-            configure.clone(),
-        )),
-        Files::Intact if lacks_provisioner_key && !is_copy => found.push(drift(
-            format!("{directory}/secrets/provisioner_key is missing"),
-            configure.clone(),
-        )),
-        Files::Intact if lacks_name => found.push(drift(
-            format!(
-                "step-ca's certificate lacks the name {}, so members on its host could \
-                 impersonate it",
-                reserved_ca_name(desired.name.as_str())
-            ),
-            configure.clone(),
-        )),
-        Files::Intact if reconfigured => found.push(pending(configure.clone())),
-        Files::Intact | Files::Lost => {}
     }
-    let exposed = host.ca.iter().flat_map(|ca| &ca.exposed);
-    found.extend(exposed.map(|path| {
-        let sentence = format!("{path} has the wrong owner or an unsafe mode");
-        drift(sentence, configure.clone())
-    }));
-    // While step-ca still runs as root, one sentence covers all files that only root can read.
-    let closed = host.ca.iter().filter(|_| !runs_as_root);
-    let closed = closed.flat_map(|ca| ca.closed.iter().filter(|path| !ca.exposed.contains(path)));
-    found
-        .extend(closed.map(|path| drift(format!("step-ca cannot read {path}"), configure.clone())));
+    permissions(desired, host, &configure, &mut found);
     unit_file(desired, key, host, &mut found);
     sudo_rules(desired, key, host, &mut found);
     let has_keys = !is_copy || source.is_some();
@@ -175,6 +141,58 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         found.push(pending(Step::ClaimCreation { node: node() }));
     }
     found
+}
+
+/// What the node that holds the original keys has lost. No step can repair it.
+fn missing_keys(desired: &Desired, host: &HostFacts, files: Files) -> Vec<Finding> {
+    if files != Files::Lost {
+        return lost(desired, host);
+    }
+    // Holders of certificates from the old root would not trust a new one.
+    let directory = names::directory(desired.instance.as_ref());
+    vec![Finding::Lost(format!("the CA in {directory} is missing"))]
+}
+
+/// The drift in the CA's configuration, if any.
+fn configuration_fault(
+    desired: &Desired,
+    host: &HostFacts,
+    files: Files,
+    is_copy: bool,
+) -> Option<String> {
+    let directory = names::directory(desired.instance.as_ref());
+    let configuration = names::configuration(desired.instance.as_ref());
+    let ca = host.ca.as_ref();
+    match files {
+        Files::NotCreated if !is_copy => {
+            Some(format!("the CA in {directory} has not been created"))
+        }
+        Files::Unconfigured => Some(format!("{configuration} is missing")),
+        Files::Edited => Some(format!("{configuration} was edited")),
+        Files::Intact if !is_copy && ca.is_some_and(|ca| ca.lacks_provisioner_key) => {
+            Some(format!("{directory}/secrets/provisioner_key is missing"))
+        }
+        Files::Intact if ca.is_some_and(|ca| ca.lacks_name) => Some(format!(
+            "step-ca's certificate lacks the name {}, so members on its host could impersonate it",
+            reserved_ca_name(desired.name.as_str())
+        )),
+        Files::Intact | Files::NotCreated | Files::Lost => None,
+    }
+}
+
+/// Files that other users can access, or that step-ca cannot.
+fn permissions(desired: &Desired, host: &HostFacts, configure: &Step, found: &mut Vec<Finding>) {
+    let runs_as_root = runs_as_root(desired, host);
+    let exposed = host.ca.iter().flat_map(|ca| &ca.exposed);
+    found.extend(exposed.map(|path| {
+        let sentence = format!("{path} has the wrong owner or an unsafe mode");
+        drift(sentence, configure.clone())
+    }));
+    // While step-ca still runs as root, one sentence covers all files that only root can read.
+    let closed = host.ca.iter().filter(|_| !runs_as_root);
+    let closed = closed.flat_map(|ca| ca.closed.iter().filter(|path| !ca.exposed.contains(path)));
+    found
+        .extend(closed.map(|path| drift(format!("step-ca cannot read {path}"), configure.clone())));
 }
 
 /// Compares a node's role, active or standby, with the configuration.
