@@ -26,33 +26,8 @@ impl Options {
         }
     }
 
-    /// Reports each unusable value at its key in `extra_options`.
-    pub(crate) fn check_use(&self, problems: &mut Problems) {
-        let mut refuse = |name: &str, summary: &str, detail: String| {
-            problems.error(&["extra_options", name], summary, detail);
-        };
-        for (name, literal) in self.chosen() {
-            let Some(option) = find(name).filter(|option| option.source == Source::Extra) else {
-                continue;
-            };
-            if let Some(limit) = option.value.exceeded(literal) {
-                let detail = format!(
-                    "{literal} is not allowed: the value must be {limit}. {}",
-                    option.about
-                );
-                refuse(name, "Value out of range", detail);
-            }
-        }
-        if self.get("enable-grpc-gateway") == "true" {
-            refuse(
-                "enable-grpc-gateway",
-                "The gRPC gateway requires http_gateway",
-                "With this option alone, the gateway fails the certificate check that isolates \
-                 clusters, and so does every request through it. Remove the option and set \
-                 http_gateway = true."
-                    .to_owned(),
-            );
-        }
+    /// Refuses TLS versions and cipher suites with which members cannot start or clients cannot connect.
+    fn check_tls(&self, refuse: &mut impl FnMut(&str, &str, String)) {
         let suites = self.get("cipher-suites");
         let needs_tls_1_3 = self.get("tls-min-version").contains("TLS1.3");
         let is_old = self.get("tls-max-version").contains("TLS1.2");
@@ -97,6 +72,36 @@ impl Options {
                 );
             }
         }
+    }
+
+    /// Reports each unusable value at its key in `extra_options`.
+    pub(crate) fn check_use(&self, problems: &mut Problems) {
+        let mut refuse = |name: &str, summary: &str, detail: String| {
+            problems.error(&["extra_options", name], summary, detail);
+        };
+        for (name, literal) in self.chosen() {
+            let Some(option) = find(name).filter(|option| option.source == Source::Extra) else {
+                continue;
+            };
+            if let Some(limit) = option.value.exceeded(literal) {
+                let detail = format!(
+                    "{literal} is not allowed: the value must be {limit}. {}",
+                    option.about
+                );
+                refuse(name, "Value out of range", detail);
+            }
+        }
+        if self.get("enable-grpc-gateway") == "true" {
+            refuse(
+                "enable-grpc-gateway",
+                "The gRPC gateway requires http_gateway",
+                "With this option alone, the gateway fails the certificate check that isolates \
+                 clusters, and so does every request through it. Remove the option and set \
+                 http_gateway = true."
+                    .to_owned(),
+            );
+        }
+        self.check_tls(&mut refuse);
         let token = self.token();
         if let Some(why) = Token::parse(&token).and_then(|token| token.startup_error()) {
             let detail = format!("{why}.");
