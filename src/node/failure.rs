@@ -81,7 +81,7 @@ impl Failed {
     /// An unmanaged path is in the way.
     pub(crate) fn unmanaged(path: &str) -> Self {
         Self::new(
-            Kind::Foreign,
+            Kind::Unmanaged,
             path,
             format!("{path} already exists and is not managed by this provider"),
         )

@@ -41,7 +41,7 @@ pub mod failure {
         /// The request violates this interface, which is a bug in the caller.
         InvalidRequest = 1,
         /// An unmanaged file, link, unit, user or directory is in the way.
-        Foreign = 2,
+        Unmanaged = 2,
         /// Another owner in the ledger claims the port, the name or the path.
         Conflict = 3,
         /// An unmanaged process is listening on the port.
@@ -68,7 +68,7 @@ pub mod failure {
         /// The ledger, journal or another file was written by a newer version; `output` names it.
         NewerFormat = 16,
         /// A command that the helper ran failed; `output` has its last lines.
-        ProgramFailed = 17,
+        CommandFailed = 17,
         Deadline = 18,
         /// No usable container engine: it is not installed, not running, or access is denied.
         EngineUnavailable = 19,
@@ -97,7 +97,7 @@ pub mod failure {
             match self {
                 Self::Internal => "INTERNAL",
                 Self::InvalidRequest => "INVALID_REQUEST",
-                Self::Foreign => "FOREIGN",
+                Self::Unmanaged => "UNMANAGED",
                 Self::Conflict => "CONFLICT",
                 Self::PortTaken => "PORT_TAKEN",
                 Self::Locked => "LOCKED",
@@ -112,7 +112,7 @@ pub mod failure {
                 Self::Etcd => "ETCD",
                 Self::NotYet => "NOT_YET",
                 Self::NewerFormat => "NEWER_FORMAT",
-                Self::ProgramFailed => "PROGRAM_FAILED",
+                Self::CommandFailed => "COMMAND_FAILED",
                 Self::Deadline => "DEADLINE",
                 Self::EngineUnavailable => "ENGINE_UNAVAILABLE",
                 Self::PullFailed => "PULL_FAILED",
@@ -129,7 +129,7 @@ pub mod failure {
             match value {
                 "INTERNAL" => Some(Self::Internal),
                 "INVALID_REQUEST" => Some(Self::InvalidRequest),
-                "FOREIGN" => Some(Self::Foreign),
+                "UNMANAGED" => Some(Self::Unmanaged),
                 "CONFLICT" => Some(Self::Conflict),
                 "PORT_TAKEN" => Some(Self::PortTaken),
                 "LOCKED" => Some(Self::Locked),
@@ -144,7 +144,7 @@ pub mod failure {
                 "ETCD" => Some(Self::Etcd),
                 "NOT_YET" => Some(Self::NotYet),
                 "NEWER_FORMAT" => Some(Self::NewerFormat),
-                "PROGRAM_FAILED" => Some(Self::ProgramFailed),
+                "COMMAND_FAILED" => Some(Self::CommandFailed),
                 "DEADLINE" => Some(Self::Deadline),
                 "ENGINE_UNAVAILABLE" => Some(Self::EngineUnavailable),
                 "PULL_FAILED" => Some(Self::PullFailed),

@@ -26,7 +26,7 @@ pub(super) fn store_failure(error: store::Error) -> Failed {
     let kind = if error.is_transient() {
         Kind::NotYet
     } else {
-        Kind::ProgramFailed
+        Kind::CommandFailed
     };
     Failed::new(kind, "backup", error.to_string()).hint(error.hint())
 }

@@ -314,7 +314,7 @@ impl RestoreTest<'_> {
                 "the restore did not raise the revision: it is {}",
                 fact.revision
             );
-            return Err(Failed::new(Kind::ProgramFailed, "rehearsal", message));
+            return Err(Failed::new(Kind::CommandFailed, "rehearsal", message));
         }
         Ok(found)
     }
@@ -381,7 +381,7 @@ impl RestoreTest<'_> {
         let fact = loop {
             if let Ok(Some(status)) = member.try_wait() {
                 let message = format!("etcd exited on the restored data: {status}");
-                return Err(Failed::new(Kind::ProgramFailed, "rehearsal", message));
+                return Err(Failed::new(Kind::CommandFailed, "rehearsal", message));
             }
             let fact = observe::member(self.root, &query).await;
             if fact.linearizable {

@@ -32,7 +32,7 @@ pub(super) fn track(
             desired.path
         );
         let hint = "Replace it with a bind mount of its target, and add the mount to /etc/fstab.";
-        return Err(Failed::new(Kind::Foreign, &desired.path, message).hint(hint));
+        return Err(Failed::new(Kind::Unmanaged, &desired.path, message).hint(hint));
     }
     if found.as_ref().is_some_and(|found| !found.is_dir()) {
         return Err(Failed::unmanaged(&desired.path));

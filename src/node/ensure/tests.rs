@@ -211,29 +211,32 @@ fn never_changes_unmanaged_paths() {
     host.write(CONF, "theirs");
     host.write("/srv/full/file", "theirs");
     host.write("/opt/bin/etcdctl", "theirs");
-    assert_eq!(kind(put(&host, A, vec![file(CONF, "ours")])), Kind::Foreign);
+    assert_eq!(
+        kind(put(&host, A, vec![file(CONF, "ours")])),
+        Kind::Unmanaged
+    );
     assert_eq!(
         kind(put(&host, A, vec![file(CONF, "theirs")])),
-        Kind::Foreign,
+        Kind::Unmanaged,
         "even with identical content"
     );
     assert_eq!(
         kind(put(&host, A, vec![shared_file(CONF, "ours")])),
-        Kind::Foreign
+        Kind::Unmanaged
     );
     assert_eq!(
         kind(put(&host, A, vec![directory("/srv/full", false, false)])),
-        Kind::Foreign
+        Kind::Unmanaged
     );
     assert_eq!(
         kind(put(&host, A, vec![directory(CONF, false, false)])),
-        Kind::Foreign
+        Kind::Unmanaged
     );
     assert_eq!(
         kind(put(&host, A, vec![link("/opt/bin/etcdctl", "/x", false)])),
-        Kind::Foreign
+        Kind::Unmanaged
     );
-    assert_eq!(kind(put(&host, A, vec![absent(CONF)])), Kind::Foreign);
+    assert_eq!(kind(put(&host, A, vec![absent(CONF)])), Kind::Unmanaged);
     let skipped = put(&host, A, vec![link("/opt/bin/etcdctl", "/x", true)]).expect("left alone");
     assert_eq!(skipped, [Outcome::NotNeeded]);
     assert_eq!(host.read("/opt/bin/etcdctl"), "theirs");
@@ -270,7 +273,7 @@ fn adopts_a_link_with_the_desired_target() {
     };
     point_to("/lib/systemd/system/a.service");
     let entered = || put(&host, A, vec![link(WANTS, UNIT, false)]);
-    assert_eq!(kind(entered()), Kind::Foreign);
+    assert_eq!(kind(entered()), Kind::Unmanaged);
     // `systemctl enable` creates such a link, and it remains when an operator deletes the unit
     // file.
     point_to(UNIT);
@@ -284,7 +287,7 @@ fn one_invalid_item_prevents_all_changes() {
     let host = TestHost::new();
     host.write("/etc/etcd/b.yaml", "theirs");
     let items = vec![file(CONF, "ours"), file("/etc/etcd/b.yaml", "ours")];
-    assert_eq!(kind(put(&host, A, items)), Kind::Foreign);
+    assert_eq!(kind(put(&host, A, items)), Kind::Unmanaged);
     assert!(!host.exists(CONF) && !host.exists("/var/lib/etcd-node/ledger.json"));
 }
 
@@ -389,7 +392,7 @@ fn removes_a_file_that_is_no_longer_desired() {
         [Outcome::NotNeeded]
     );
     host.write(CONF, "theirs now");
-    assert_eq!(kind(put(&host, A, vec![absent(CONF)])), Kind::Foreign);
+    assert_eq!(kind(put(&host, A, vec![absent(CONF)])), Kind::Unmanaged);
 }
 
 #[test]

@@ -172,7 +172,7 @@ pub(crate) fn set_data_aside(root: &Root, request: &SetDataAsideRequest) -> Resu
         .and_then(|entry| entry.items.get(path));
     let Some(item) = item.filter(|item| item.kind == ItemKind::Data) else {
         return Err(Failed::new(
-            Kind::Foreign,
+            Kind::Unmanaged,
             path,
             format!("{path} is not a managed data directory of {owner}"),
         ));

@@ -217,7 +217,7 @@ pub(crate) fn restore(
             "{} is not a managed data directory of {}",
             request.path, request.owner
         );
-        return Err(Failed::new(Kind::Foreign, &request.path, message));
+        return Err(Failed::new(Kind::Unmanaged, &request.path, message));
     }
     let fact = unit::facts(std::slice::from_ref(&request.unit))?.remove(0);
     if unit::is_up(&fact) {

@@ -336,7 +336,7 @@ impl Engine {
                 self.name
             )),
             Exit::Engine => failed(
-                Kind::ProgramFailed,
+                Kind::CommandFailed,
                 format!("{self} could not start a container from {image}"),
             )
             .hint(format!(
@@ -401,7 +401,7 @@ impl Engine {
             Ok(false) => Ok(()),
             _ => Err(removed.err().unwrap_or_else(|| {
                 Failed::new(
-                    Kind::ProgramFailed,
+                    Kind::CommandFailed,
                     name,
                     format!("{self} could not remove the container {name}"),
                 )
@@ -452,7 +452,7 @@ fn environment() -> Vec<(String, String)> {
 /// Whether the error says that `name`, rather than something else, does not exist.
 fn is_not_found(failed: &Failed, name: &str) -> bool {
     let name = name.to_lowercase();
-    failed.0.kind() == Kind::ProgramFailed
+    failed.0.kind() == Kind::CommandFailed
         && failed.0.output.iter().any(|line| {
             let line = line.to_lowercase();
             line.contains(&name)

@@ -211,7 +211,7 @@ async fn each_failure_is_classified_and_cleaned_up() {
     builder(&host, "(exit 127)\n");
     build_err(&host, request(), Kind::BuildFailed).await;
     builder(&host, "(exit 125)\n");
-    build_err(&host, request(), Kind::ProgramFailed).await;
+    build_err(&host, request(), Kind::CommandFailed).await;
 
     builder(&host, ": >\"$OUT/metal-amd64.iso\"\n: >\"$OUT/cmdline\"\n");
     let failure = build_err(&host, request(), Kind::OutputMissing).await;

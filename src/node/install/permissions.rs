@@ -86,7 +86,7 @@ fn unusable_link(path: &str) -> Failed {
     let message = format!(
         "{path} is a symbolic link that root does not own, or that does not point to a directory"
     );
-    Failed::new(Kind::Foreign, path, message).hint(format!(
+    Failed::new(Kind::Unmanaged, path, message).hint(format!(
         "Check its target, run `chown -h root {path}`, and apply again."
     ))
 }

@@ -199,7 +199,7 @@ fn never_overwrites_an_unmanaged_directory() {
     host.write("/opt/etcd/3.5.35/etcd", "theirs");
     let archive = release();
     let failed = send(&host, &header(&archive, "etcd_cluster/a"), &archive).expect_err("foreign");
-    assert_eq!(failed.0.kind(), Kind::Foreign);
+    assert_eq!(failed.0.kind(), Kind::Unmanaged);
     assert_eq!(host.read("/opt/etcd/3.5.35/etcd"), "theirs");
 }
 

@@ -311,7 +311,7 @@ mod tests {
         let host = TestHost::new();
         host.write(KEY, "not ours");
         let failed = request(host.root(), &key_request(&host), "test").expect_err("foreign");
-        assert_eq!(failed.0.kind(), crate::proto::failure::Kind::Foreign);
+        assert_eq!(failed.0.kind(), crate::proto::failure::Kind::Unmanaged);
         assert_eq!(host.read(KEY), "not ours");
         let other = CreateCertificateRequestRequest {
             id: "2".to_owned(),

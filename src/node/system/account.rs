@@ -119,7 +119,7 @@ fn check_dedicated(root: &Root, desired: &User, found: &Account) -> Result<(), F
     }
     let group = group_name(root, found.gid);
     let message = format!("the existing user {name} has the primary group {group}, not {expected}");
-    Err(Failed::new(Kind::Foreign, name, message).hint(format!(
+    Err(Failed::new(Kind::Unmanaged, name, message).hint(format!(
         "Other processes that run as {name} could read keys and data. Choose a dedicated user, \
          or, if {name} is one, run `usermod --gid {expected} {name}`."
     )))
@@ -294,7 +294,7 @@ mod tests {
             "postgres:x:5:5::/:/bin/sh\nkeeper:x:6:997::/:/bin/sh\n",
         );
         let refused = track("postgres").expect_err("an unrelated user");
-        assert_eq!(refused.0.kind(), Kind::Foreign);
+        assert_eq!(refused.0.kind(), Kind::Unmanaged);
         track("keeper").expect("made for etcd by hand");
         let needed = |key: &str| {
             let shared = &ledger.shared[key];

@@ -57,7 +57,7 @@ fn spawn(
     limit: Duration,
     ids: Option<Ids>,
 ) -> Result<String, Failed> {
-    let failed = |message: String| Failed::new(Kind::ProgramFailed, program, message);
+    let failed = |message: String| Failed::new(Kind::CommandFailed, program, message);
     let work = async {
         let mut command = Command::new(program);
         if let Some(ids) = ids {
@@ -135,7 +135,7 @@ mod tests {
         let output = on_a_thread(|| run("sh", &["-c", "echo $TZ $HOME"]));
         assert_eq!(output.expect("a success"), "UTC\n");
         let failed = on_a_thread(|| run("sh", &["-c", "echo why >&2; exit 3"])).expect_err("3");
-        assert_eq!(failed.0.kind(), Kind::ProgramFailed);
+        assert_eq!(failed.0.kind(), Kind::CommandFailed);
         assert_eq!(failed.0.output, ["why"]);
     }
 

@@ -69,7 +69,7 @@ pub(crate) fn check_owner(ledger: &Ledger, owner: &str, unit: &str) -> Result<()
             Err(Failed::conflict(unit, "several other owners"))
         }
         None => Err(Failed::new(
-            Kind::Foreign,
+            Kind::Unmanaged,
             unit,
             format!("{unit} is not a managed unit of {owner}"),
         )),
