@@ -43,7 +43,7 @@ impl Config {
         issuer: &Issuer,
         problems: &mut Problems,
     ) -> Option<Desired> {
-        if issuer.is_foreign() {
+        if issuer.is_external() {
             problems.error(
                 &["cluster"],
                 "The cluster's CA is not managed by this provider",

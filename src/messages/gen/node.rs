@@ -1597,7 +1597,7 @@ pub struct SignRequest {
     pub consumer: ::core::option::Option<Consumer>,
     /// Use this external CA instead of a CA on this host. It has no consumer register.
     #[prost(message, optional, tag = "9")]
-    pub foreign: ::core::option::Option<ForeignCa>,
+    pub external_ca: ::core::option::Option<ExternalCa>,
     /// Issue a non-renewable client certificate. The register is not changed, because plans request
     /// these too.
     #[prost(bool, tag = "10")]
@@ -1612,7 +1612,7 @@ pub struct SignRequest {
 /// An external step-ca that the provider does not manage.
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ForeignCa {
+pub struct ExternalCa {
     #[prost(string, repeated, tag = "1")]
     pub urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// SHA-256 of its root in DER, hex.

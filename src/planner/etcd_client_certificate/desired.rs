@@ -155,7 +155,7 @@ impl Desired {
                 problems.error(&[attribute], format!("Invalid {attribute}"), detail);
             }
         }
-        if issuer.is_foreign() && config.common_name.as_deref() == Some("") {
+        if issuer.is_external() && config.common_name.as_deref() == Some("") {
             problems.error(
                 &["common_name"],
                 "An external step-ca requires a common name",
@@ -228,7 +228,7 @@ fn check_sans(config: &Config, problems: &mut Problems) {
 fn read_revocable(config: &Config, issuer: &Issuer, problems: &mut Problems) -> bool {
     let is_revocable = config.revoke_on_destroy == Some(true);
     let why = "step-ca would renew a stolen copy under a serial number that cannot be revoked.";
-    if is_revocable && issuer.is_foreign() {
+    if is_revocable && issuer.is_external() {
         let summary = "revoke_on_destroy requires an etcd_step_ca";
         problems.error(
             &["revoke_on_destroy"],

@@ -31,7 +31,7 @@ pub fn root_path(ca: &Name) -> String {
 
 impl Issuer {
     /// Whether the CA is external, that is, not managed by this provider.
-    pub fn is_foreign(&self) -> bool {
+    pub fn is_external(&self) -> bool {
         self.directory.is_empty()
     }
 

@@ -144,7 +144,7 @@ fn config(
 
 /// Checks that a creation has the password that an external CA needs.
 pub(super) fn check_password(desired: &Desired, config: &Value) -> Diagnostics {
-    if !desired.issuer.is_foreign() || !config.get("issuer_password").is_null() {
+    if !desired.issuer.is_external() || !config.get("issuer_password").is_null() {
         return Diagnostics::new();
     }
     let detail = "The cluster uses an external step-ca. Set issuer_password to the password of its provisioner.";

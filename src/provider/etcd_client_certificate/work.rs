@@ -69,7 +69,7 @@ pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensur
             ..Consumer::default()
         },
         serial: planner::revocation::serial(&desired.id).filter(|_| desired.is_revocable),
-        foreign: issuance::foreign(
+        external_ca: issuance::external_ca(
             &desired.issuer,
             job.config.get("cluster").get("issuer"),
             job.config,

@@ -28,7 +28,7 @@ pub(super) async fn registered(
     desired: &Desired,
 ) -> Result<Option<Registered>, String> {
     // An unmanaged CA has no register. The certificate scope distinguishes clusters with the same name.
-    if desired.issuer.is_foreign() && !desired.issuer.urls.is_empty() {
+    if desired.issuer.is_external() && !desired.issuer.urls.is_empty() {
         return Ok(None);
     }
     let name = &desired.issuer.name;
@@ -92,7 +92,7 @@ pub(super) fn order<'a>(
         issuer: &desired.issuer,
         consumer: consumer(desired),
         serial: None,
-        foreign: None,
+        external_ca: None,
     }
 }
 

@@ -137,7 +137,7 @@ impl Kind for EtcdCluster {
     }
 
     fn failed_creation_hint(desired: &Desired) -> String {
-        if desired.issuer.is_foreign() {
+        if desired.issuer.is_external() {
             return format!(
                 "What was created stays on the hosts, and the next apply continues from there. To abandon the \
                  cluster, run on each host\n  {}",

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use host::proto::{
-    CaQuery, Consumer, CreateCertificateRequestRequest, FileQuery, ForeignCa,
+    CaQuery, Consumer, CreateCertificateRequestRequest, ExternalCa, FileQuery,
     InstallCertificateRequest, ObserveRequest, SignRequest, SignResponse,
 };
 use planner::{
@@ -77,7 +77,7 @@ async fn external_root(hosts: &Hosts, issuer: &Issuer) -> Result<String, HostErr
 /// Fetches the issuer's root certificate and verifies its fingerprint. `hosts` are the consumer's
 /// hosts.
 pub(crate) async fn root(hosts: &Hosts, ca: &Hosts, issuer: &Issuer) -> Result<String, HostError> {
-    if issuer.is_foreign() {
+    if issuer.is_external() {
         return external_root(hosts, issuer).await;
     }
     let expected = issuer.fingerprint.clone().unwrap_or_default();
@@ -135,12 +135,12 @@ pub(crate) fn of_ca(ca: &Hosts, key: &NodeKey, name: &Name, error: HostError) ->
 
 /// How to reach an external CA; `None` for a managed one. `handle` is the `issuer` object, and
 /// `config` has the write-only password.
-pub(crate) fn foreign(
+pub(crate) fn external_ca(
     issuer: &Issuer,
     handle: &Value,
     config: &Value,
-) -> Result<Option<ForeignCa>, HostError> {
-    if !issuer.is_foreign() {
+) -> Result<Option<ExternalCa>, HostError> {
+    if !issuer.is_external() {
         return Ok(None);
     }
     let password = text(config, "issuer_password").ok_or_else(|| HostError::Refused {
@@ -150,7 +150,7 @@ pub(crate) fn foreign(
         ),
         hint: "set issuer_password, and apply again.".to_owned(),
     })?;
-    Ok(Some(ForeignCa {
+    Ok(Some(ExternalCa {
         urls: issuer.urls.clone(),
         root_fingerprint: issuer.fingerprint.clone().unwrap_or_default(),
         provisioner: text(handle, "provisioner").unwrap_or_default(),
@@ -175,7 +175,7 @@ pub(crate) struct Order<'a> {
     /// The serial number of a revocable certificate, which step-ca does not renew.
     pub(crate) serial: Option<u64>,
     /// How to reach an external CA.
-    pub(crate) foreign: Option<ForeignCa>,
+    pub(crate) external_ca: Option<ExternalCa>,
 }
 
 /// Generates the key if it is missing, has the CA sign the certificate, and installs it.
@@ -212,13 +212,13 @@ pub(crate) async fn issue(
         ip_addresses: expected.ip_addresses,
         lifetime_seconds: order.lifetime_s,
         consumer: Some(order.consumer),
-        foreign: order.foreign,
+        external_ca: order.external_ca,
         is_short_lived: order.serial.is_some(),
         serial: order.serial.unwrap_or_default(),
         ..SignRequest::default()
     };
     let name = &order.issuer.name;
-    let signed = if request.foreign.is_some() {
+    let signed = if request.external_ca.is_some() {
         let signed = hosts.call(key, "Sign", |mut client| async move {
             client.sign(request).await
         });

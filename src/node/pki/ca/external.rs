@@ -16,7 +16,7 @@ use super::{
 use crate::{
     failure::{Failed, chain},
     pki::x509,
-    proto::{ForeignCa, SignRequest, SignResponse, failure::Kind},
+    proto::{ExternalCa, SignRequest, SignResponse, failure::Kind},
     secret::Secret,
 };
 
@@ -79,7 +79,7 @@ pub(crate) async fn root(urls: &[String], fingerprint: &str) -> Result<String, F
 }
 
 /// Validates a CSR and has the external CA sign it.
-pub(super) async fn sign(request: &SignRequest, ca: &ForeignCa) -> Result<SignResponse, Failed> {
+pub(super) async fn sign(request: &SignRequest, ca: &ExternalCa) -> Result<SignResponse, Failed> {
     let der = csr::check(request)?;
     let (url, root_pem) = find(&ca.urls, &ca.root_fingerprint).await?;
     let client = client(&root_pem, None, None)?;
@@ -118,7 +118,7 @@ pub(super) async fn sign(request: &SignRequest, ca: &ForeignCa) -> Result<SignRe
 }
 
 /// Downloads the provisioner's encrypted key, which is public, and decrypts it with the password.
-async fn signer(client: &Client, url: &str, ca: &ForeignCa) -> Result<Signer, Failed> {
+async fn signer(client: &Client, url: &str, ca: &ExternalCa) -> Result<Signer, Failed> {
     let name = &ca.provisioner;
     let refused = |why: String| {
         let message = format!("the provisioner {name} of the CA at {url} cannot be used: {why}");
@@ -232,9 +232,9 @@ mod tests {
                 let _ = stream.write_all(answer.as_bytes());
             }
         });
-        let ca = ForeignCa {
+        let ca = ExternalCa {
             provisioner: name.to_owned(),
-            ..ForeignCa::default()
+            ..ExternalCa::default()
         };
         let client = client("", None, None).expect("a client");
         let failed = signer(&client, &url, &ca).await.err();

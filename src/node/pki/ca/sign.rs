@@ -51,8 +51,8 @@ pub(super) fn provisioner_key(place: &Path) -> Result<KeyPair, Failed> {
 }
 
 pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignResponse, Failed> {
-    if let Some(foreign) = &request.foreign {
-        return external::sign(&request, foreign).await;
+    if let Some(external_ca) = &request.external_ca {
+        return external::sign(&request, external_ca).await;
     }
     if request.is_short_lived {
         if !request.ignores_requested_names {

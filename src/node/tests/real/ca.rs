@@ -118,7 +118,7 @@ pub(crate) async fn request(harness: &mut Harness) -> SignRequest {
         ip_addresses: addresses,
         lifetime_seconds: 24 * 3600,
         consumer: Some(consumer("k8s", CLUSTER_ID)),
-        foreign: None,
+        external_ca: None,
         is_short_lived: false,
         ..SignRequest::default()
     }

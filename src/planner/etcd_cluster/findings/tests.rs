@@ -399,11 +399,11 @@ fn finds_certificates() {
             "node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0000 and owner etcd, expected 0400 and etcd"
         ],
     );
-    let foreign = |fact: &mut crate::observation::facts::CertificateFact| {
+    let external_ca = |fact: &mut crate::observation::facts::CertificateFact| {
         "CN=x is not signed by CN=main Root CA".clone_into(&mut fact.chain_error);
     };
     check(
-        certificate(foreign),
+        certificate(external_ca),
         &expect!["node 2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt was not issued by main"],
     );
     check(

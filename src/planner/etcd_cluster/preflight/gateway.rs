@@ -24,7 +24,7 @@ pub(crate) fn warn(before: Option<&Desired>, desired: &Desired, problems: &mut P
         _ => {}
     }
     let admits_unnamed = |desired: &Desired| {
-        desired.has_gateway && (desired.issuer.is_foreign() || desired.trusted_roots.is_set())
+        desired.has_gateway && (desired.issuer.is_external() || desired.trusted_roots.is_set())
     };
     if admits_unnamed(desired) && !before.is_some_and(admits_unnamed) {
         warn(

@@ -141,13 +141,13 @@ mod tests {
         };
         assert_eq!(places(unstarted), [""; 0]);
         // Another cluster with the same name is reported by a different check.
-        let foreign = |desired: &mut Desired, observed: &mut Observed| {
+        let external_ca = |desired: &mut Desired, observed: &mut Observed| {
             newer(desired);
             for node in ["1", "2", "3"] {
                 let owner = host_mut(observed, node).owner.as_mut().expect("an owner");
                 owner.manifest = owner.manifest.replace(&desired.id, "another");
             }
         };
-        assert_eq!(places(foreign), [""; 0]);
+        assert_eq!(places(external_ca), [""; 0]);
     }
 }

@@ -320,12 +320,12 @@ fn never_regenerates_lost_keys() {
             blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],
     );
     // Another creation's journal does not make it a new CA.
-    let foreign = |host: &mut HostFacts| {
+    let external_ca = |host: &mut HostFacts| {
         lose_keys(host);
         begin(host, "another");
     };
     check(
-        foreign,
+        external_ca,
         &expect![[r#"
             drift: node 1 (10.0.1.10): the CA in /etc/step-ca is missing
             blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],

@@ -62,7 +62,7 @@ impl ClusterWork<'_> {
         let sources = sources.unwrap_or_default();
         let desired = self.for_now(key);
         let order = Order {
-            foreign: issuance::foreign(
+            external_ca: issuance::external_ca(
                 &self.desired.issuer,
                 self.config.get("issuer"),
                 self.config,
