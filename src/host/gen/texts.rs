@@ -89,7 +89,7 @@ impl Sent for proto::FileFact {
         self.link_target.make_printable();
         self.recorded_sha256.make_printable();
         self.owner.make_printable();
-        self.stranger.make_printable();
+        self.misowned_path.make_printable();
     }
 }
 impl Sent for proto::UnitFact {

@@ -204,7 +204,7 @@ pub struct ObserveRequest {
     /// List all etcd processes on the host, managed or not, and the scheduled etcd jobs of other
     /// tools.
     #[prost(bool, tag = "15")]
-    pub strangers: bool,
+    pub all_processes: bool,
     /// Number of audit log lines to return, at most 100.
     #[prost(uint32, tag = "16")]
     pub log_lines: u32,
@@ -579,10 +579,10 @@ pub struct FileFact {
     pub populated: bool,
     /// Whether the helper created it, as opposed to adopting an existing one.
     #[prost(bool, tag = "14")]
-    pub made: bool,
+    pub is_created: bool,
     /// For a managed data directory, the first path in it that is not owned by the directory's user.
     #[prost(string, tag = "15")]
-    pub stranger: ::prost::alloc::string::String,
+    pub misowned_path: ::prost::alloc::string::String,
 }
 /// Nested message and enum types in `FileFact`.
 pub mod file_fact {
@@ -1183,7 +1183,7 @@ pub struct Link {
     pub target: ::prost::alloc::string::String,
     /// Skip the link if the path exists and is unmanaged (for example /opt/bin/etcdctl).
     #[prost(bool, tag = "3")]
-    pub unless_foreign: bool,
+    pub skip_if_unmanaged: bool,
     #[prost(bool, tag = "4")]
     pub shared: bool,
 }

@@ -27,7 +27,7 @@ pub(crate) fn track(
         ));
     }
     match ledger.ownership(&desired.path, owner) {
-        Ownership::Other(_) | Ownership::Unknown if desired.unless_foreign && existing => {
+        Ownership::Other(_) | Ownership::Unknown if desired.skip_if_unmanaged && existing => {
             return Ok(false);
         }
         Ownership::Other(other) => return Err(Failed::conflict(&desired.path, other)),
@@ -76,7 +76,7 @@ fn points_to_newer(root: &Root, desired: &Link) -> bool {
     let Ok(existing) = fs::read_link(root.at(&desired.path)) else {
         return false;
     };
-    desired.unless_foreign
+    desired.skip_if_unmanaged
         && version(&existing) > version(Path::new(&desired.target))
         && root.at(&existing.to_string_lossy()).exists()
 }

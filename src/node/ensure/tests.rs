@@ -56,12 +56,12 @@ pub(crate) fn directory(path: &str, shared: bool, data: bool) -> Item {
     }
 }
 
-fn link(path: &str, target: &str, unless_foreign: bool) -> Item {
+fn link(path: &str, target: &str, skip_if_unmanaged: bool) -> Item {
     Item {
         item: Some(Desired::Link(Link {
             path: path.to_owned(),
             target: target.to_owned(),
-            unless_foreign,
+            skip_if_unmanaged,
             shared: false,
         })),
     }

@@ -257,7 +257,7 @@ impl Tree {
     }
 
     /// The relative path of the first descendant that the directory's user does not own.
-    pub(crate) fn first_foreign_path(&self) -> Option<PathBuf> {
+    pub(crate) fn first_misowned_path(&self) -> Option<PathBuf> {
         let own = self.directory.metadata().ok()?.uid();
         let mut found = None;
         // Unreadable entries are skipped.
@@ -480,7 +480,7 @@ mod tests {
         fs::write(data.join("twice"), "x").expect("written");
         fs::hard_link(data.join("twice"), wal.join("twice")).expect("linked");
         let tree = Tree::open(&data).expect("a directory");
-        assert_eq!(tree.first_foreign_path(), None);
+        assert_eq!(tree.first_misowned_path(), None);
         let own = fs::symlink_metadata(&data).expect("there");
         let ids = |uid| Ids {
             uid,
@@ -491,7 +491,7 @@ mod tests {
         assert!(tree.change_owner(ids(12345)).expect("given"));
         assert_eq!(owner(&wal.join("0.wal")), 12345);
         assert_eq!(owner(&wal.join("twice")), own.uid());
-        assert_eq!(tree.first_foreign_path(), Some(PathBuf::from("member")));
+        assert_eq!(tree.first_misowned_path(), Some(PathBuf::from("member")));
     }
 
     #[test]

@@ -273,7 +273,7 @@ fn the_etcdctl_link_points_to_the_newest_version() {
                 links: vec![Link {
                     path: "/opt/bin/etcdctl".to_owned(),
                     target: format!("/opt/etcd/{version}/etcdctl"),
-                    unless_foreign: true,
+                    skip_if_unmanaged: true,
                     shared: true,
                 }],
             }],

@@ -27,7 +27,7 @@ pub(super) fn fact(
         path: query.path.clone(),
         owner: owner.to_owned(),
         recorded_sha256: recorded.to_owned(),
-        made: ledger.is_created(&query.path),
+        is_created: ledger.is_created(&query.path),
         ..FileFact::default()
     };
     let Ok(found) = fs::symlink_metadata(&path) else {
@@ -72,9 +72,9 @@ pub(super) fn fact(
         fact.populated = ensure::is_populated(&path);
         if ledger.is_data(&query.path) {
             fact.populated = Tree::open(&path).is_ok_and(|data| data.holds_data());
-            fact.stranger = Tree::open(&path)
+            fact.misowned_path = Tree::open(&path)
                 .ok()
-                .and_then(|tree| tree.first_foreign_path())
+                .and_then(|tree| tree.first_misowned_path())
                 .map(|below| format!("{}/{}", query.path, below.display()))
                 .unwrap_or_default();
         }

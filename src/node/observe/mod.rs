@@ -121,7 +121,7 @@ fn local_facts(
     ledger: &Ledger,
 ) -> Result<ObserveResponse, Failed> {
     let is_requested = |name: &String| request.whole_ledger || request.owners.contains(name);
-    let others = if request.strangers {
+    let others = if request.all_processes {
         processes::all(root, ledger)?
     } else {
         ObserveResponse::default()

@@ -95,7 +95,7 @@ fn directory(mode: u32, user: &str) -> FileFact {
         group: user.to_owned(),
         owner: "etcd_cluster/k8s".to_owned(),
         populated: true,
-        made: true,
+        is_created: true,
         ..FileFact::default()
     }
 }

@@ -38,7 +38,7 @@ pub(crate) fn exposed(
 /// The drift of a root-owned directory that services traverse. A pre-existing directory keeps its group and mode, as
 /// long as every service can traverse it and only root can replace its contents.
 pub(crate) fn shut(path: &str, fact: &FileFact, mode: u32) -> Option<String> {
-    if fact.made {
+    if fact.is_created {
         return exposed(path, fact, mode, "root", "root");
     }
     let is_open_to_group = fact.mode & 0o020 != 0 && fact.group != "root";
@@ -138,7 +138,7 @@ mod tests {
                 mode,
                 user: user.to_owned(),
                 group: group.to_owned(),
-                made: is_ours,
+                is_created: is_ours,
                 ..FileFact::default()
             };
             shut("/etc/etcd", &fact, PUBLIC)

@@ -211,12 +211,12 @@ pub struct FileFact {
     /// Whether it is a directory with entries.
     pub populated: bool,
     /// Whether the provider created it. `false` in facts from older versions.
-    #[serde(default)]
-    pub made: bool,
+    #[serde(default, rename = "made")]
+    pub is_created: bool,
     /// The first path in a data directory that has a different owner than the directory. Empty if
     /// there is none, and in facts from older versions.
-    #[serde(default)]
-    pub stranger: String,
+    #[serde(default, rename = "stranger")]
+    pub misowned_path: String,
     /// Target of a link.
     pub link_target: String,
 }
@@ -524,8 +524,8 @@ pub struct JournalFact {
     /// The user and machine that started it.
     pub by: String,
     /// Whether it has finished, although the resource is not yet known to be in a state.
-    #[serde(default)]
-    pub is_made: bool,
+    #[serde(default, rename = "is_made")]
+    pub is_finished: bool,
     /// When the entry was written, by the host's clock; 0 if an older version wrote it.
     #[serde(default)]
     pub since_ms: i64,

@@ -329,7 +329,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         etcd: std::iter::once(member(desired, key))
             .chain(beside(desired, key))
             .collect(),
-        strangers: desired.trust == Trust::Kept,
+        all_processes: desired.trust == Trust::Kept,
         ports: desired.ports().into_iter().map(u32::from).collect(),
         users: vec![desired.user.clone()],
         owners: vec![names::owner(&desired.name)],

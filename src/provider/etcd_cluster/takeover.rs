@@ -82,7 +82,7 @@ async fn add_processes(hosts: &Hosts, view: &mut View) {
         .filter(|key| view.observed.origin(key).is_some());
     let queries = pending.map(|key| async move {
         let request = ObserveRequest {
-            strangers: true,
+            all_processes: true,
             ..ObserveRequest::default()
         };
         (

@@ -132,7 +132,7 @@ impl Inventory {
     async fn inspect(&mut self, access: &HostAccess, hosts: &[NodeConfig]) {
         let request = ObserveRequest {
             whole_ledger: true,
-            strangers: true,
+            all_processes: true,
             ..ObserveRequest::default()
         };
         let ledgers = access.observe_all(hosts.iter(), &request).await;

@@ -44,10 +44,10 @@ pub(crate) struct Installation<'a> {
 impl Installation<'_> {
     /// Convenience links to a binary in /opt/bin, for operators and units.
     fn links(&self, name: &str) -> Vec<Link> {
-        let link = |path: String, unless_foreign| Link {
+        let link = |path: String, skip_if_unmanaged| Link {
             path,
             target: format!("{}/{name}", self.program.directory(self.version)),
-            unless_foreign,
+            skip_if_unmanaged,
             shared: true,
         };
         let plain = || format!("/opt/bin/{name}");

@@ -77,7 +77,7 @@ pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts
                 id: entry.id,
                 fingerprint: entry.fingerprint,
                 by: entry.by,
-                is_made: entry.phase == session::MADE,
+                is_finished: entry.phase == session::FINISHED,
                 since_ms: entry.started_ms,
             }),
         timer_helper: Some(!response.timer_helper_version.is_empty()),
@@ -176,8 +176,8 @@ fn file(fact: proto::FileFact) -> Option<(String, FileFact)> {
         recorded_sha256: fact.recorded_sha256,
         owner: fact.owner,
         populated: fact.populated,
-        made: fact.made,
-        stranger: fact.stranger,
+        is_created: fact.is_created,
+        misowned_path: fact.misowned_path,
         link_target: fact.link_target,
     };
     Some((fact.path, file))

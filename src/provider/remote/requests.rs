@@ -80,7 +80,7 @@ fn item(item: planner::host::item::Item) -> Item {
         } => item::Item::Link(Link {
             path,
             target,
-            unless_foreign: is_courtesy,
+            skip_if_unmanaged: is_courtesy,
             shared: is_courtesy,
         }),
         Planned::Owned {

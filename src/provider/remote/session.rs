@@ -25,7 +25,7 @@ const LOCK_WAIT_MS: u32 = 20_000;
 const CREATING: &str = "creating";
 
 /// The journal phase of a finished creation, until a refresh sees the resource in a state.
-pub(crate) const MADE: &str = "made";
+pub(crate) const FINISHED: &str = "made";
 
 /// A new uid: 16 hexadecimal digits.
 pub(crate) fn new_id() -> String {
@@ -61,7 +61,7 @@ pub(crate) fn drop_finished(
                     && is_everywhere(&entry.id)
             };
             let entry = host.journal.take();
-            host.journal = entry.filter(|entry| !entry.is_made || may_be_lost(entry));
+            host.journal = entry.filter(|entry| !entry.is_finished || may_be_lost(entry));
         }
     }
 }
@@ -213,7 +213,7 @@ pub(crate) async fn begin(
 /// Records that a creation has finished. From then on only a run of the same origin may resume it, and only
 /// until a refresh sees it in a state.
 pub(crate) async fn hand_back(hosts: &Hosts, owner: &str, id: &str, fingerprint: &str) {
-    for written in write(hosts, owner, id, fingerprint, MADE).await {
+    for written in write(hosts, owner, id, fingerprint, FINISHED).await {
         if let Err(error) = written {
             tracing::warn!(error = %error, "closing a journal entry failed");
         }
@@ -379,12 +379,12 @@ mod tests {
 
     #[test]
     fn a_finished_creation_is_resumed_only_from_its_origin() {
-        let made = || {
+        let finished = || {
             let Fact::Known(mut host) = host(Some("1"), Some("1")) else {
                 unreachable!("a host that was seen")
             };
             let journal = host.journal.as_mut().expect("an entry");
-            journal.is_made = true;
+            journal.is_finished = true;
             journal.since_ms = host.now_ms - 60_000;
             Fact::Known(host)
         };
@@ -394,25 +394,28 @@ mod tests {
             drop_finished(&mut facts, origin, "w", &nothing);
             id(&facts).map(str::to_owned)
         };
-        assert_eq!(found("ops", [made(), made(), made()]).as_deref(), Some("1"));
-        assert_eq!(found("another", [made(), made(), made()]), None);
-        let mut other = facts([made(), made(), made()]);
+        assert_eq!(
+            found("ops", [finished(), finished(), finished()]).as_deref(),
+            Some("1")
+        );
+        assert_eq!(found("another", [finished(), finished(), finished()]), None);
+        let mut other = facts([finished(), finished(), finished()]);
         drop_finished(&mut other, "ops", "another", &nothing);
         assert_eq!(id(&other), None);
         // It is in a state, or the user would have noticed a lost result long ago.
         let in_state = InState::default();
         let object = Value::object([("id", Value::string("1"))]);
         in_state.note("etcd_cluster/k8s".to_owned(), &object);
-        let mut known = facts([made(), made(), made()]);
+        let mut known = facts([finished(), finished(), finished()]);
         drop_finished(&mut known, "ops", "w", &in_state);
         assert_eq!(id(&known), None);
         // Deleted while one host was down, so that host still has its entry.
         assert_eq!(
-            found("ops", [host(None, None), host(None, None), made()]),
+            found("ops", [host(None, None), host(None, None), finished()]),
             None
         );
         let late = || {
-            let Fact::Known(mut host) = made() else {
+            let Fact::Known(mut host) = finished() else {
                 unreachable!("a host that was seen")
             };
             host.now_ms += LOST_MS;
@@ -422,7 +425,7 @@ mod tests {
         // One host missed the update that marks the creation as finished.
         let in_progress = || host(Some("1"), Some("1"));
         assert_eq!(
-            found("another", [in_progress(), made(), in_progress()]),
+            found("another", [in_progress(), finished(), in_progress()]),
             None
         );
         assert_eq!(

@@ -139,7 +139,7 @@ impl World {
                 })
                 .collect(),
             processes: request
-                .strangers
+                .all_processes
                 .then(|| self.etcd_process(key))
                 .flatten()
                 .into_iter()
@@ -147,7 +147,7 @@ impl World {
             jobs: host
                 .jobs
                 .iter()
-                .filter(|_| request.strangers)
+                .filter(|_| request.all_processes)
                 .cloned()
                 .collect(),
             ..ObserveResponse::default()
@@ -210,7 +210,7 @@ impl World {
             group: names::GROUP.to_owned(),
             owner: owner.clone(),
             populated,
-            made: true,
+            is_created: true,
             ..FileFact::default()
         };
         let [data, wal] = &host.data_paths;
@@ -250,7 +250,7 @@ impl World {
             content,
             recorded_sha256: recorded.cloned().unwrap_or_default(),
             owner: recorded.map(|_| owner).unwrap_or_default(),
-            made: recorded.is_some(),
+            is_created: recorded.is_some(),
             ..FileFact::default()
         }
     }

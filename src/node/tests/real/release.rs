@@ -98,7 +98,7 @@ impl Archive {
                 links: vec![Link {
                     path: format!("/opt/bin/{name}"),
                     target: format!("{directory}/{name}"),
-                    unless_foreign: true,
+                    skip_if_unmanaged: true,
                     shared: true,
                 }],
             })

@@ -19,7 +19,7 @@ pub fn may_hold_data(desired: &Desired, observed: &Observed, notes: &Notes) -> b
 /// reached quorum.
 pub fn is_abandoned(desired: &Desired, observed: &Observed) -> bool {
     let is_observed = observed.hosts.values().all(|fact| fact.known().is_some());
-    let journal = unfinished(&observed.hosts).filter(|journal| !journal.is_made);
+    let journal = unfinished(&observed.hosts).filter(|journal| !journal.is_finished);
     is_observed
         && journal.is_some_and(|journal| journal.id == desired.id)
         && !observed.bootstrapped()

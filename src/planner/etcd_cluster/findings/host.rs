@@ -38,10 +38,10 @@ pub(super) fn prepared(
                 format!("data directory {data} is missing"),
                 Remedy::Prepare,
             )),
-            Some(fact) if !fact.stranger.is_empty() => found.push(drifted(
+            Some(fact) if !fact.misowned_path.is_empty() => found.push(drifted(
                 format!(
                     "{} is not owned by {}, so the member cannot write to it",
-                    fact.stranger, desired.user
+                    fact.misowned_path, desired.user
                 ),
                 Remedy::Prepare,
             )),

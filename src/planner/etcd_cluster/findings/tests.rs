@@ -208,9 +208,9 @@ fn finds_inaccessible_binaries_and_directories() {
         }
         // An administrator's directory that members can still traverse.
         let issuers = file_mut(observed, "2", "/etc/etcd/issuers");
-        (issuers.made, issuers.mode) = (false, 0o775);
+        (issuers.is_created, issuers.mode) = (false, 0o775);
         let opt = file_mut(observed, "2", "/opt");
-        (opt.made, opt.mode) = (false, 0o700);
+        (opt.is_created, opt.mode) = (false, 0o700);
     };
     check(
         shut,
