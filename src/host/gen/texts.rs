@@ -246,7 +246,7 @@ impl Sent for proto::InstallHeader {
         self.id.make_printable();
         self.directory.make_printable();
         self.archive_sha256.make_printable();
-        self.programs.make_printable();
+        self.binaries.make_printable();
         self.download_url.make_printable();
         self.peer.make_printable();
         self.share_on.make_printable();
@@ -263,7 +263,7 @@ impl Sent for proto::ShareHelperResponse {
         self.shared.make_printable();
     }
 }
-impl Sent for proto::InstallProgram {
+impl Sent for proto::InstallBinary {
     fn make_printable(&mut self) {
         self.member.make_printable();
         self.name.make_printable();
@@ -272,12 +272,12 @@ impl Sent for proto::InstallProgram {
 }
 impl Sent for proto::InstallResponse {
     fn make_printable(&mut self) {
-        self.programs.make_printable();
+        self.binaries.make_printable();
         self.transfer_error.make_printable();
         self.shared.make_printable();
     }
 }
-impl Sent for proto::InstalledProgram {
+impl Sent for proto::InstalledBinary {
     fn make_printable(&mut self) {
         self.path.make_printable();
         self.sha256.make_printable();
@@ -439,7 +439,7 @@ impl Sent for proto::StageHeader {
         self.user.make_printable();
         self.group.make_printable();
         self.data_path.make_printable();
-        self.program.make_printable();
+        self.binary.make_printable();
     }
 }
 impl Sent for proto::StageSnapshotResponse {

@@ -97,9 +97,9 @@ async fn an_archive_arrives_whole() {
         .await
         .expect("it is taken");
     let expected = hex::encode(digest::digest(&digest::SHA256, &archive));
-    assert_eq!(answer.programs[0].sha256, expected);
+    assert_eq!(answer.binaries[0].sha256, expected);
     assert_eq!(
-        answer.programs[0].path, "/opt/x in 21",
+        answer.binaries[0].path, "/opt/x in 21",
         "the header and pieces of 256 KiB"
     );
 }

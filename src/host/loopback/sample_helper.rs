@@ -13,7 +13,7 @@ use std::{
 
 use aws_lc_rs::digest;
 use host::proto::{
-    Failure, Host, InstallRequest, InstallResponse, InstalledProgram, LockRequest, LockResponse,
+    Failure, Host, InstallRequest, InstallResponse, InstalledBinary, LockRequest, LockResponse,
     ObserveRequest, ObserveResponse, ShareHelperRequest, ShareHelperResponse, SharedArchive,
     UnlockRequest, UnlockResponse, failure::Kind, install_request::Part,
 };
@@ -131,13 +131,13 @@ async fn answer(request: http::Request<Body>) -> http::Response<Body> {
                     }
                 }
                 let header = header.ok_or_else(|| Status::invalid_argument("no header"))?;
-                let program = InstalledProgram {
+                let binary = InstalledBinary {
                     path: format!("{} in {messages}", header.directory),
                     sha256: hex::encode(hash.finish()),
                 };
                 Ok(Response::new(InstallResponse {
                     outcome: 1,
-                    programs: vec![program],
+                    binaries: vec![binary],
                     ..InstallResponse::default()
                 }))
             });

@@ -1240,7 +1240,7 @@ pub struct InstallHeader {
     pub archive_sha256: ::prost::alloc::string::String,
     /// The archive members to install, by path in the archive, with their file names in `directory`.
     #[prost(message, repeated, tag = "5")]
-    pub programs: ::prost::alloc::vec::Vec<InstallProgram>,
+    pub binaries: ::prost::alloc::vec::Vec<InstallBinary>,
     /// No archive follows. If the release is not installed yet, nothing changes and the response lists
     /// no binaries.
     #[prost(bool, tag = "6")]
@@ -1281,7 +1281,7 @@ pub struct ShareHelperResponse {
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct InstallProgram {
+pub struct InstallBinary {
     #[prost(string, tag = "1")]
     pub member: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
@@ -1296,8 +1296,8 @@ pub struct InstallResponse {
     #[prost(enumeration = "Outcome", tag = "1")]
     pub outcome: i32,
     #[prost(message, repeated, tag = "2")]
-    pub programs: ::prost::alloc::vec::Vec<InstalledProgram>,
-    /// Why `download_url` or `peer` failed, in which case `programs` is empty; or why `share_on` failed.
+    pub binaries: ::prost::alloc::vec::Vec<InstalledBinary>,
+    /// Why `download_url` or `peer` failed, in which case `binaries` is empty; or why `share_on` failed.
     #[prost(string, tag = "3")]
     pub transfer_error: ::prost::alloc::string::String,
     /// The offer that `share_on` requested.
@@ -1306,7 +1306,7 @@ pub struct InstallResponse {
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct InstalledProgram {
+pub struct InstalledBinary {
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
@@ -2024,7 +2024,7 @@ pub mod change_rbac_request {
 pub struct FindV2ContentRequest {
     /// The path of etcdutl 3.5.32 or a later 3.5, and the user and group to run it as.
     #[prost(string, tag = "1")]
-    pub program: ::prost::alloc::string::String,
+    pub binary: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub user: ::prost::alloc::string::String,
     #[prost(string, tag = "3")]
@@ -2234,7 +2234,7 @@ pub struct StageHeader {
     pub data_path: ::prost::alloc::string::String,
     /// The etcdutl that verifies the snapshot, as `user`. If empty, this check is skipped.
     #[prost(string, tag = "8")]
-    pub program: ::prost::alloc::string::String,
+    pub binary: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2260,7 +2260,7 @@ pub struct RestoreDataRequest {
     pub snapshot: ::prost::alloc::string::String,
     /// The etcdutl of the version that will run on the data.
     #[prost(string, tag = "5")]
-    pub program: ::prost::alloc::string::String,
+    pub binary: ::prost::alloc::string::String,
     #[prost(string, tag = "6")]
     pub user: ::prost::alloc::string::String,
     #[prost(string, tag = "7")]

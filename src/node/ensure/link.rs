@@ -65,8 +65,8 @@ fn has_target(root: &Root, desired: &Link) -> bool {
 }
 
 /// The version of a binary, taken from its directory: `/opt/etcd/3.5.35/etcdctl`.
-pub(crate) fn version(program: &Path) -> Option<Version> {
-    let directory = program.parent()?.file_name()?;
+pub(crate) fn version(binary: &Path) -> Option<Version> {
+    let directory = binary.parent()?.file_name()?;
     Version::parse(directory.to_str()?).ok()
 }
 

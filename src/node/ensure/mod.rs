@@ -31,7 +31,7 @@ pub(crate) use directory::{
 };
 pub(crate) use file::{DesiredFile, Sharing};
 pub(crate) use label::Written;
-pub(crate) use link::{create as create_link, track as track_link, version as program_version};
+pub(crate) use link::{create as create_link, track as track_link, version as binary_version};
 pub(crate) use timer_helper::{CURRENT, version as timer_helper_version};
 
 pub(crate) fn ensure(

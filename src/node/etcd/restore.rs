@@ -78,7 +78,7 @@ pub(crate) fn stage(
         .and_then(|()| file.sync_all())
         .map_err(|error| failed(&error));
     let checked = checked.and_then(|()| check(root, header, content));
-    let checked = checked.and_then(|()| storage_version(&header.program, ids, &part));
+    let checked = checked.and_then(|()| storage_version(&header.binary, ids, &part));
     if checked.is_err() {
         let _ = fs::remove_file(&part);
     }
@@ -258,7 +258,7 @@ fn run_restore(
     clear()?;
     let [bump, compact] = revision_flags(request.revision_bump);
     let restored = as_user(&[
-        &request.program,
+        &request.binary,
         "snapshot",
         "restore",
         &request.snapshot,

@@ -29,7 +29,7 @@ pub(crate) fn find(
         "--wal-dir",
         &request.wal_path,
     ];
-    let Err(failed) = command::run_as(ids, &request.program, &words, TIMEOUT) else {
+    let Err(failed) = command::run_as(ids, &request.binary, &words, TIMEOUT) else {
         return Ok(FindV2ContentResponse::default());
     };
     let found = failed

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use crate::{
     failure::Failed,
     files::digest::Hasher,
-    proto::{InstallHeader, InstallProgram, failure::Kind},
+    proto::{InstallBinary, InstallHeader, failure::Kind},
 };
 
 /// Sends the chunks of an upload. Closing the channel ends the upload.
@@ -80,7 +80,7 @@ pub(super) fn unpack(header: &InstallHeader, chunks: Chunks, to: &Path) -> Resul
         rest: Bytes::new(),
         hasher: Hasher::new(),
     };
-    let result = extract(&header.programs, &mut incoming, to);
+    let result = extract(&header.binaries, &mut incoming, to);
     if let Err(error) = &result
         && !is_invalid_archive(error)
     {
@@ -105,16 +105,16 @@ pub(super) fn unpack(header: &InstallHeader, chunks: Chunks, to: &Path) -> Resul
         )
     })?;
     match header
-        .programs
+        .binaries
         .iter()
         .zip(found)
         .find(|(_, found)| *found == Match::None)
     {
         None => Ok(()),
-        Some((program, _)) => Err(Failed::new(
+        Some((binary, _)) => Err(Failed::new(
             Kind::NotFound,
-            &program.member,
-            format!("the archive does not contain {}", program.member),
+            &binary.member,
+            format!("the archive does not contain {}", binary.member),
         )),
     }
 }
@@ -141,11 +141,11 @@ enum Match {
 }
 
 fn extract(
-    programs: &[InstallProgram],
+    binaries: &[InstallBinary],
     incoming: &mut Incoming,
     to: &Path,
 ) -> io::Result<Vec<Match>> {
-    let mut found = vec![Match::None; programs.len()];
+    let mut found = vec![Match::None; binaries.len()];
     let unpacked = Limited {
         from: MultiGzDecoder::new(incoming),
         left: LIMIT_MIB << 20,
@@ -161,13 +161,13 @@ fn extract(
             .to_string_lossy()
             .trim_start_matches("./")
             .to_owned();
-        let best = programs
+        let best = binaries
             .iter()
             .enumerate()
-            .map(|(at, program)| (at, fit(&program.member, &member)))
+            .map(|(at, binary)| (at, fit(&binary.member, &member)))
             .find(|(at, fit)| *fit > found[*at]);
         if let Some((at, fit)) = best {
-            write(&mut entry, &to.join(&programs[at].name))?;
+            write(&mut entry, &to.join(&binaries[at].name))?;
             found[at] = fit;
         }
     }

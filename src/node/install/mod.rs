@@ -19,7 +19,7 @@ use crate::{
         digest::{self, Identity},
         root::Root,
     },
-    proto::{InstallHeader, InstallResponse, InstalledProgram, Link, Outcome},
+    proto::{InstallHeader, InstallResponse, InstalledBinary, Link, Outcome},
     state::{
         ledger::{Ledger, SharedKind},
         lock,
@@ -46,11 +46,11 @@ pub(crate) fn install(
         operator,
         LOCK_TIMEOUT,
     )?;
-    let links = header.programs.iter().flat_map(|program| &program.links);
+    let links = header.binaries.iter().flat_map(|binary| &binary.links);
     let paths = links.map(|link| link.path.as_str());
     let mut written = ensure::Written::missing(root, paths.chain([header.directory.as_str()]));
-    if let Some(programs) = present(root, header)? {
-        track(root, header, &programs, operator, |_| Ok(()))?;
+    if let Some(binaries) = present(root, header)? {
+        track(root, header, &binaries, operator, |_| Ok(()))?;
         written.relabel(root);
         let outcome = if permissions::repair(root, header)? {
             Outcome::Updated
@@ -59,46 +59,46 @@ pub(crate) fn install(
         };
         return Ok(InstallResponse {
             outcome: outcome.into(),
-            programs,
+            binaries,
             ..InstallResponse::default()
         });
     }
     if header.only_if_present {
         return Ok(InstallResponse {
             outcome: Outcome::NotNeeded.into(),
-            programs: Vec::new(),
+            binaries: Vec::new(),
             ..InstallResponse::default()
         });
     }
     let scratch = Scratch::new(&directory)?;
     archive::unpack(header, chunks, &scratch.0)?;
-    let programs = header
-        .programs
+    let binaries = header
+        .binaries
         .iter()
-        .map(|program| {
-            let path = scratch.0.join(&program.name);
+        .map(|binary| {
+            let path = scratch.0.join(&binary.name);
             let sha256 =
                 digest::file(&path).map_err(|error| Failed::io("reading", &path, &error))?;
-            Ok(InstalledProgram {
-                path: path_of(header, &program.name),
+            Ok(InstalledBinary {
+                path: path_of(header, &binary.name),
                 sha256,
             })
         })
         .collect::<Result<Vec<_>, Failed>>()?;
     let existed = directory.exists();
-    check_not_unmanaged(root, header, &programs)?;
-    track(root, header, &programs, operator, |ledger| {
-        check_not_replacing(ledger, header, &programs)?;
+    check_not_unmanaged(root, header, &binaries)?;
+    track(root, header, &binaries, operator, |ledger| {
+        check_not_replacing(ledger, header, &binaries)?;
         Ok(())
     })?;
-    let moved = move_into_place(root, &scratch.0, &directory, &programs);
+    let moved = move_into_place(root, &scratch.0, &directory, &binaries);
     moved.map_err(|error| Failed::io("installing to", &directory, &error))?;
-    for program in &programs {
-        written.add(&program.path);
+    for binary in &binaries {
+        written.add(&binary.path);
     }
     // Before their identities are recorded, because a new label changes a file's ctime.
     written.relabel(root);
-    confirm(root, header, &programs, operator)?;
+    confirm(root, header, &binaries, operator)?;
     permissions::repair(root, header)?;
     let outcome = if existed {
         Outcome::Updated
@@ -107,7 +107,7 @@ pub(crate) fn install(
     };
     Ok(InstallResponse {
         outcome: outcome.into(),
-        programs,
+        binaries,
         ..InstallResponse::default()
     })
 }
@@ -133,15 +133,15 @@ fn check(header: &InstallHeader) -> Result<(), Failed> {
     }
     let plain = |name: &str| !name.is_empty() && !name.starts_with('.') && !name.contains('/');
     match header
-        .programs
+        .binaries
         .iter()
-        .find(|program| program.member.is_empty() || !plain(&program.name))
+        .find(|binary| binary.member.is_empty() || !plain(&binary.name))
     {
-        Some(program) => Err(Failed::invalid(
-            &program.name,
-            format!("{:?} is not a valid binary name", program.name),
+        Some(binary) => Err(Failed::invalid(
+            &binary.name,
+            format!("{:?} is not a valid binary name", binary.name),
         )),
-        None if header.programs.is_empty() => Err(Failed::invalid(
+        None if header.binaries.is_empty() => Err(Failed::invalid(
             &header.directory,
             "the request lists no binaries",
         )),
@@ -150,7 +150,7 @@ fn check(header: &InstallHeader) -> Result<(), Failed> {
 }
 
 /// Returns the installed binaries if all are present, come from this archive, and are unmodified.
-fn present(root: &Root, header: &InstallHeader) -> Result<Option<Vec<InstalledProgram>>, Failed> {
+fn present(root: &Root, header: &InstallHeader) -> Result<Option<Vec<InstalledBinary>>, Failed> {
     let ledger = Ledger::load(root)?;
     let Some(known) = ledger.shared.get(&header.directory) else {
         return Ok(None);
@@ -161,13 +161,13 @@ fn present(root: &Root, header: &InstallHeader) -> Result<Option<Vec<InstalledPr
     if known.sha256 != header.archive_sha256 {
         return Ok(None);
     }
-    let programs = header.programs.iter().map(|program| {
-        let path = path_of(header, &program.name);
+    let binaries = header.binaries.iter().map(|binary| {
+        let path = path_of(header, &binary.name);
         let sha256 = digest::binary(&root.at(&path)).ok()?;
         let recorded = ledger.shared.get(&path)?;
-        (recorded.sha256 == sha256).then_some(InstalledProgram { path, sha256 })
+        (recorded.sha256 == sha256).then_some(InstalledBinary { path, sha256 })
     });
-    Ok(programs.collect())
+    Ok(binaries.collect())
 }
 
 /// Fails if an unmanaged directory is in the way. If its binaries are identical, it is adopted: its
@@ -175,16 +175,16 @@ fn present(root: &Root, header: &InstallHeader) -> Result<Option<Vec<InstalledPr
 fn check_not_unmanaged(
     root: &Root,
     header: &InstallHeader,
-    programs: &[InstalledProgram],
+    binaries: &[InstalledBinary],
 ) -> Result<(), Failed> {
     let is_known = Ledger::load(root)?.shared.contains_key(&header.directory);
     if is_known || !root.at(&header.directory).exists() {
         return Ok(());
     }
-    let is_same = |program: &InstalledProgram| {
-        digest::file(&root.at(&program.path)).is_ok_and(|sha256| sha256 == program.sha256)
+    let is_same = |binary: &InstalledBinary| {
+        digest::file(&root.at(&binary.path)).is_ok_and(|sha256| sha256 == binary.sha256)
     };
-    if programs.iter().all(is_same) {
+    if binaries.iter().all(is_same) {
         Ok(())
     } else {
         Err(Failed::unmanaged(&header.directory))
@@ -196,17 +196,17 @@ fn check_not_unmanaged(
 fn check_not_replacing(
     ledger: &Ledger,
     header: &InstallHeader,
-    programs: &[InstalledProgram],
+    binaries: &[InstalledBinary],
 ) -> Result<(), Failed> {
-    for program in programs {
+    for binary in binaries {
         let other = ledger
             .shared
-            .get(&program.path)
-            .filter(|known| !known.sha256.is_empty() && known.sha256 != program.sha256)
+            .get(&binary.path)
+            .filter(|known| !known.sha256.is_empty() && known.sha256 != binary.sha256)
             .filter(|known| !known.owners.contains(&header.owner))
             .and_then(|known| known.owners.first());
         if let Some(other) = other {
-            return Err(Failed::conflict(&program.path, other).hint(
+            return Err(Failed::conflict(&binary.path, other).hint(
                 "Use the same release archive for all clusters of this version. If the other \
                      cluster has the wrong archive, its plan reports that; apply it first.",
             ));
@@ -220,7 +220,7 @@ fn check_not_replacing(
 fn track(
     root: &Root,
     header: &InstallHeader,
-    programs: &[InstalledProgram],
+    binaries: &[InstalledBinary],
     operator: &str,
     check: impl FnOnce(&Ledger) -> Result<(), Failed>,
 ) -> Result<(), Failed> {
@@ -238,12 +238,12 @@ fn track(
         SharedKind::Binaries,
         Some(sum),
     );
-    for program in programs {
-        let sha256 = Some(program.sha256.clone());
-        ledger.share(root, owner, &program.path, SharedKind::File, sha256);
+    for binary in binaries {
+        let sha256 = Some(binary.sha256.clone());
+        ledger.share(root, owner, &binary.path, SharedKind::File, sha256);
     }
     let mut links = Vec::new();
-    for link in header.programs.iter().flat_map(|program| &program.links) {
+    for link in header.binaries.iter().flat_map(|binary| &binary.links) {
         let link = Link {
             shared: true,
             ..link.clone()
@@ -264,16 +264,16 @@ fn track(
 fn confirm(
     root: &Root,
     header: &InstallHeader,
-    programs: &[InstalledProgram],
+    binaries: &[InstalledBinary],
     operator: &str,
 ) -> Result<(), Failed> {
     let _lock = lock::host(root, operator)?;
     let mut ledger = Ledger::load(root)?;
     ledger.confirm(&header.owner, &header.directory);
-    for program in programs {
-        ledger.confirm(&header.owner, &program.path);
-        if let Some(shared) = ledger.shared.get_mut(&program.path) {
-            shared.identity = Identity::of(&root.at(&program.path)).ok();
+    for binary in binaries {
+        ledger.confirm(&header.owner, &binary.path);
+        if let Some(shared) = ledger.shared.get_mut(&binary.path) {
+            shared.identity = Identity::of(&root.at(&binary.path)).ok();
         }
     }
     ledger.save(root)
@@ -284,7 +284,7 @@ fn move_into_place(
     root: &Root,
     scratch: &Path,
     directory: &Path,
-    programs: &[InstalledProgram],
+    binaries: &[InstalledBinary],
 ) -> std::io::Result<()> {
     if !directory.exists() {
         let parent = directory.parent().unwrap_or(directory);
@@ -293,9 +293,9 @@ fn move_into_place(
         fs::rename(scratch, directory)?;
         return atomic::sync_directory(parent);
     }
-    for program in programs {
-        let to = root.at(&program.path);
-        if digest::file(&to).ok().as_ref() != Some(&program.sha256) {
+    for binary in binaries {
+        let to = root.at(&binary.path);
+        if digest::file(&to).ok().as_ref() != Some(&binary.sha256) {
             let name = to.file_name().unwrap_or_default();
             fs::rename(scratch.join(name), &to)?;
         }

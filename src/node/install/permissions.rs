@@ -30,7 +30,7 @@ const MODE: u32 = 0o755;
 pub(super) fn repair(root: &Root, header: &InstallHeader) -> Result<bool, Failed> {
     let ledger = Ledger::load(root)?;
     let ids = record::root_ids();
-    let links = header.programs.iter().flat_map(|program| &program.links);
+    let links = header.binaries.iter().flat_map(|binary| &binary.links);
     let above = links.flat_map(|link| parents(&link.path));
     let directories: BTreeSet<&str> = above
         .chain(parents(&header.directory))
@@ -54,8 +54,8 @@ pub(super) fn repair(root: &Root, header: &InstallHeader) -> Result<bool, Failed
             changed = true;
         }
     }
-    for program in &header.programs {
-        let path = root.at(&path_of(header, &program.name));
+    for binary in &header.binaries {
+        let path = root.at(&path_of(header, &binary.name));
         let found = fs::symlink_metadata(&path)
             .map_err(|error| Failed::io("reading the metadata of", &path, &error))?;
         if needs_repair(&found, ids) {

@@ -10,7 +10,7 @@ use prost::bytes::Bytes;
 
 use super::*;
 use crate::{
-    proto::{InstallProgram, failure::Kind},
+    proto::{InstallBinary, failure::Kind},
     test_host::TestHost,
 };
 
@@ -37,7 +37,7 @@ pub(super) fn release() -> Vec<u8> {
 }
 
 pub(super) fn header(archive: &[u8], owner: &str) -> InstallHeader {
-    let program = |name: &str| InstallProgram {
+    let binary = |name: &str| InstallBinary {
         member: format!("etcd-v3.5.35-linux-amd64/{name}"),
         name: name.to_owned(),
         links: vec![Link {
@@ -51,7 +51,7 @@ pub(super) fn header(archive: &[u8], owner: &str) -> InstallHeader {
         id: "1".to_owned(),
         directory: "/opt/etcd/3.5.35".to_owned(),
         archive_sha256: digest::bytes(archive),
-        programs: vec![program("etcd"), program("etcdctl")],
+        binaries: vec![binary("etcd"), binary("etcdctl")],
         ..InstallHeader::default()
     }
 }
@@ -84,8 +84,8 @@ fn installs_binaries_once_for_all_owners() {
     let archive = release();
     let first = send(&host, &header(&archive, "etcd_cluster/a"), &archive).expect("installed");
     assert_eq!(first.outcome(), Outcome::Added);
-    assert_eq!(first.programs[0].path, "/opt/etcd/3.5.35/etcd");
-    assert_eq!(first.programs[0].sha256, digest::bytes(b"the server"));
+    assert_eq!(first.binaries[0].path, "/opt/etcd/3.5.35/etcd");
+    assert_eq!(first.binaries[0].sha256, digest::bytes(b"the server"));
     assert_eq!(host.read("/opt/etcd/3.5.35/etcd"), "the server");
     assert!(!host.exists("/opt/etcd/3.5.35/README.md"));
     assert!(host.exists("/opt/bin/etcdctl-3.5.35"));
@@ -95,7 +95,7 @@ fn installs_binaries_once_for_all_owners() {
     assert_eq!(etcd.identity.as_ref(), Some(&identity));
     let second = send(&host, &header(&archive, "etcd_cluster/b"), &archive).expect("there");
     assert_eq!(second.outcome(), Outcome::NotNeeded);
-    assert_eq!(second.programs, first.programs);
+    assert_eq!(second.binaries, first.binaries);
     let ledger = Ledger::load(host.root()).expect("a ledger");
     assert_eq!(ledger.shared["/opt/etcd/3.5.35"].owners.len(), 2);
     assert_eq!(ledger.shared["/opt/bin"].owners.len(), 2);
@@ -267,7 +267,7 @@ fn the_etcdctl_link_points_to_the_newest_version() {
         let archive = archive(&[("etcdctl", version)]);
         let header = InstallHeader {
             directory: format!("/opt/etcd/{version}"),
-            programs: vec![InstallProgram {
+            binaries: vec![InstallBinary {
                 member: "etcdctl".to_owned(),
                 name: "etcdctl".to_owned(),
                 links: vec![Link {

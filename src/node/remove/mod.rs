@@ -290,10 +290,10 @@ fn repair_links(root: &Root, ledger: &Ledger) -> Result<(), Failed> {
             of_kind(SharedKind::Binaries).filter(|other| Path::new(other).parent() == Some(home));
         let newest = others
             .map(|other| Path::new(other).join(name))
-            .filter(|program| root.at(&program.to_string_lossy()).exists())
-            .max_by_key(|program| ensure::program_version(program));
-        if let (false, Some(program)) = (exists, newest) {
-            atomic::link(&place, &program.to_string_lossy())?;
+            .filter(|binary| root.at(&binary.to_string_lossy()).exists())
+            .max_by_key(|binary| ensure::binary_version(binary));
+        if let (false, Some(binary)) = (exists, newest) {
+            atomic::link(&place, &binary.to_string_lossy())?;
         }
     }
     Ok(())

@@ -158,10 +158,10 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
             (rendered.path, fact)
         })
         .collect();
-    let programs = names::programs(&desired.version);
+    let binaries = names::binaries(&desired.version);
     for name in ["etcd", "etcdctl", "etcdutl"] {
         files.insert(
-            format!("{programs}/{name}"),
+            format!("{binaries}/{name}"),
             file(name, 0o755, "root", "root"),
         );
     }
@@ -176,7 +176,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
     for (path, mode) in names::DIRECTORIES {
         files.insert(path.to_owned(), directory(mode, "root"));
     }
-    for path in names::program_directories(&desired.version) {
+    for path in names::binary_directories(&desired.version) {
         files.insert(path, directory(0o755, "root"));
     }
     let (link, target) = names::link(&desired.version);
@@ -191,9 +191,9 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
         files.insert(path, service(&desired.user));
     }
     let mut member = unit(true, &sha256(b"etcd"));
-    let programs = format!("/opt/bin/etcd-{}", desired.version);
+    let binaries = format!("/opt/bin/etcd-{}", desired.version);
     let configuration = names::configuration(&desired.name, key);
-    member.exec_start = vec![format!("{programs} --config-file={configuration}")];
+    member.exec_start = vec![format!("{binaries} --config-file={configuration}")];
     member.user.clone_from(&desired.user);
     member.runs_as.clone_from(&desired.user);
     let mut units = BTreeMap::from([(names::unit(&desired.name, key), member)]);

@@ -99,7 +99,7 @@ fn broken_rule(evidence: Evidence<'_>, step: &Step) -> Option<&'static str> {
         // These stop no member and change neither data nor membership.
         Step::PrepareHost { .. }
         | Step::InstallTmpfilesRule { .. }
-        | Step::InstallPrograms { .. }
+        | Step::InstallBinaries { .. }
         | Step::IssueCertificate { .. }
         | Step::WriteFiles { .. }
         | Step::EnableUnits { .. }

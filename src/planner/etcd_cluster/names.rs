@@ -77,12 +77,12 @@ pub fn renewal(cluster: &Name, role: &str) -> String {
 }
 
 /// The directory for the binaries of a version.
-pub fn programs(version: &semver::Version) -> String {
+pub fn binaries(version: &semver::Version) -> String {
     format!("/opt/etcd/{version}")
 }
 
 /// The prefix of the versioned symlinks that units start.
-pub(crate) const PROGRAM: &str = "/opt/bin/etcd-";
+pub(crate) const BINARY_PREFIX: &str = "/opt/bin/etcd-";
 
 /// The path of the snapshot taken before a change to `version`.
 pub fn kept(cluster: &Name, version: &semver::Version) -> String {
@@ -100,15 +100,15 @@ pub fn kept_before(cluster: &Name, version: &semver::Version) -> String {
 
 /// The symlink that units start for a version, and its target.
 pub fn link(version: &semver::Version) -> (String, String) {
-    let program = format!("{}/etcd", programs(version));
-    (format!("{PROGRAM}{version}"), program)
+    let binary = format!("{}/etcd", binaries(version));
+    (format!("{BINARY_PREFIX}{version}"), binary)
 }
 
 /// The directories for binaries, including the parent directories to create.
-pub fn program_directories(version: &semver::Version) -> Vec<String> {
+pub fn binary_directories(version: &semver::Version) -> Vec<String> {
     let step = format!("/opt/step/{}", version::STEP);
     let own = ["/opt", "/opt/bin", "/opt/etcd", "/opt/step"].map(str::to_owned);
-    own.into_iter().chain([programs(version), step]).collect()
+    own.into_iter().chain([binaries(version), step]).collect()
 }
 
 #[cfg(test)]

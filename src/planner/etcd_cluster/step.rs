@@ -37,7 +37,7 @@ pub enum Step {
     /// Installs only the tmpfiles.d rule. Preparing the host would also rewrite links that other clusters share.
     InstallTmpfilesRule { node: NodeKey },
     /// Installs the binaries of the desired version, and links to them.
-    InstallPrograms { node: NodeKey, version: String },
+    InstallBinaries { node: NodeKey, version: String },
     /// Generates a key on the host if there is none, and installs a newly signed certificate.
     IssueCertificate { node: NodeKey, role: Role },
     /// Writes the configuration, unit and timers.
@@ -179,7 +179,7 @@ impl Step {
         match self {
             Self::PrepareHost { .. }
             | Self::InstallTmpfilesRule { .. }
-            | Self::InstallPrograms { .. }
+            | Self::InstallBinaries { .. }
             | Self::IssueCertificate { .. }
             | Self::WriteFiles { .. }
             | Self::EnableUnits { .. }
@@ -219,7 +219,7 @@ impl Step {
         match self {
             Self::PrepareHost { node }
             | Self::InstallTmpfilesRule { node }
-            | Self::InstallPrograms { node, .. }
+            | Self::InstallBinaries { node, .. }
             | Self::IssueCertificate { node, .. }
             | Self::WriteFiles { node, .. }
             | Self::EnableUnits { node }

@@ -33,7 +33,7 @@ pub(super) fn admit(
         crate::host::disk_space::check(
             &node.host,
             host,
-            &[crate::host::disk_space::PROGRAMS],
+            &[crate::host::disk_space::BINARIES],
             &place,
             problems,
         );

@@ -16,8 +16,8 @@ use crate::{
     observation::facts::{FileFact, HostFacts, UnitFact},
     pki::issuer::reserved_ca_name,
     release::{
-        archive::Program,
-        binaries::{is_unclaimed, lost_link, other_archive, program_fault},
+        archive::Project,
+        binaries::{binary_fault, is_unclaimed, lost_link, other_archive},
         version,
     },
 };
@@ -105,7 +105,7 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         found.push(pending(Step::PrepareHost { node: node() }));
     }
     let step_ca = format!("/opt/step-ca/{}/step-ca", version::STEP_CA);
-    programs(desired, key, host, &step_ca, &mut found);
+    binaries(desired, key, host, &step_ca, &mut found);
     if let (Some(from), Some(fault)) = (source.cloned(), &fault) {
         let copy = Step::CopyKeys { node: node(), from };
         found.push(drift(fault.clone(), copy));
@@ -312,27 +312,27 @@ fn files(desired: &Desired, host: &HostFacts) -> Files {
     }
 }
 
-fn programs(
+fn binaries(
     desired: &Desired,
     key: &NodeKey,
     host: &HostFacts,
     step_ca: &str,
     found: &mut Vec<Finding>,
 ) {
-    let install = Step::InstallPrograms { node: key.clone() };
+    let install = Step::InstallBinaries { node: key.clone() };
     let owner = names::owner(&desired.name);
     let step = format!("/opt/step/{}/step", version::STEP);
     let paths = [step_ca, step.as_str()];
     if paths.iter().any(|path| is_unclaimed(path, host, &owner)) {
         found.push(pending(install.clone()));
     }
-    let sentences = paths.map(|path| program_fault(path, host));
+    let sentences = paths.map(|path| binary_fault(path, host));
     let link = lost_link(names::LINK, step_ca, host);
     let archives = [
-        (Program::StepCa, version::STEP_CA),
-        (Program::Step, version::STEP),
+        (Project::StepCa, version::STEP_CA),
+        (Project::Step, version::STEP),
     ]
-    .map(|(program, version)| other_archive(program, &version, host, &desired.archives));
+    .map(|(project, version)| other_archive(project, &version, host, &desired.archives));
     found.extend(
         sentences
             .into_iter()
@@ -341,7 +341,7 @@ fn programs(
             .flatten()
             .map(|sentence| drift(sentence, install.clone())),
     );
-    let directories = names::program_directories();
+    let directories = names::binary_directories();
     let shut = directories
         .iter()
         .filter_map(|path| shut(path, host.files.get(path)?, PUBLIC));
@@ -394,13 +394,13 @@ fn unit(
     let runs_other = !is_overridden
         && fact
             .zip(host.files.get(step_ca))
-            .is_some_and(|(unit, program)| {
+            .is_some_and(|(unit, binary)| {
                 !unit.executable_sha256.is_empty()
-                    && unit.executable_sha256 != program.recorded_sha256
+                    && unit.executable_sha256 != binary.recorded_sha256
             });
     // The binary is replaced first.
     let is_replaced = !is_overridden
-        && other_archive(Program::StepCa, &version::STEP_CA, host, &desired.archives).is_some();
+        && other_archive(Project::StepCa, &version::STEP_CA, host, &desired.archives).is_some();
     if !fact.is_some_and(UnitFact::is_up) {
         found.push(drift(
             format!("unit {name} is stopped"),

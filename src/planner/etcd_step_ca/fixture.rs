@@ -77,7 +77,7 @@ pub(super) fn bare() -> HostFacts {
 pub(crate) fn host(desired: &Desired) -> HostFacts {
     let rendered = unit_file(desired);
     let directory = directory(desired.instance.as_ref());
-    let program = |name| FileFact {
+    let binary = |name| FileFact {
         mode: 0o755,
         ..file(name)
     };
@@ -85,9 +85,9 @@ pub(crate) fn host(desired: &Desired) -> HostFacts {
         (format!("{directory}/config/ca.json"), file("{}")),
         (
             format!("/opt/step-ca/{}/step-ca", version::STEP_CA),
-            program("step-ca"),
+            binary("step-ca"),
         ),
-        (format!("/opt/step/{}/step", version::STEP), program("step")),
+        (format!("/opt/step/{}/step", version::STEP), binary("step")),
         (rendered.path, file(&rendered.content)),
     ]);
     let running = UnitFact {

@@ -28,7 +28,7 @@ mod warnings;
 
 pub use checks::View;
 pub use desired::{Config, Desired};
-pub use names::{LINK, directory, owner, program_directories, unit, user};
+pub use names::{LINK, binary_directories, directory, owner, unit, user};
 pub use observed::{Manifest, Observed};
 pub use origin::{Import, Origin, OriginConfig, check_period, check_usable};
 pub use origin_checks::Answers;

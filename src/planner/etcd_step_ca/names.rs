@@ -9,7 +9,7 @@ use crate::{name::Name, release::version};
 pub const LINK: &str = "/opt/bin/step-ca";
 
 /// The directories of the CA's binaries, and their parents.
-pub fn program_directories() -> Vec<String> {
+pub fn binary_directories() -> Vec<String> {
     let own = [
         format!("/opt/step-ca/{}", version::STEP_CA),
         format!("/opt/step/{}", version::STEP),

@@ -13,7 +13,7 @@ pub enum Step {
     /// Creates the directories and claims the port.
     PrepareHost { node: NodeKey },
     /// Installs step-ca and the step CLI.
-    InstallPrograms { node: NodeKey },
+    InstallBinaries { node: NodeKey },
     /// Creates or corrects the root, the intermediate, the provisioner, the passwords and
     /// `ca.json`.
     Initialise { node: NodeKey },
@@ -50,7 +50,7 @@ impl Step {
     fn about(&self) -> (&NodeKey, String) {
         match self {
             Self::PrepareHost { node } => (node, format!("prepare the host of node {node}")),
-            Self::InstallPrograms { node } => {
+            Self::InstallBinaries { node } => {
                 (node, format!("install step-ca and step on node {node}"))
             }
             Self::Initialise { node } => (

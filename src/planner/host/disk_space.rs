@@ -3,7 +3,7 @@
 use crate::{observation::facts::HostFacts, problem::Problems};
 
 /// Where binaries are installed, and the bytes needed for two etcd versions, step-ca and step.
-pub const PROGRAMS: (&str, u64) = ("/opt", 300 << 20);
+pub const BINARIES: (&str, u64) = ("/opt", 300 << 20);
 
 /// Where members store their data, and the bytes that a new member needs at once: two WAL segments,
 /// an initial database and some headroom. A member that runs out of space during its first start
@@ -40,7 +40,7 @@ pub(crate) fn check(
                 ),
             );
         }
-        if space.noexec && *path == PROGRAMS.0 {
+        if space.noexec && *path == BINARIES.0 {
             problems.error(
                 place,
                 format!("{path} on {name} is mounted noexec"),
@@ -58,12 +58,12 @@ mod tests {
 
     fn problems_of(space: SpaceFact) -> Vec<String> {
         let mut host = HostFacts::default();
-        host.space.insert(PROGRAMS.0.to_owned(), space);
+        host.space.insert(BINARIES.0.to_owned(), space);
         let mut problems = Problems::default();
         check(
             "h",
             &host,
-            &[PROGRAMS, DATA],
+            &[BINARIES, DATA],
             &["nodes", "1"],
             &mut problems,
         );

@@ -6,7 +6,7 @@ use semver::Version;
 
 /// An upstream project whose binaries hosts need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Program {
+pub enum Project {
     /// etcd with etcdctl and etcdutl.
     Etcd,
     /// The certificate authority.
@@ -24,7 +24,7 @@ pub enum Architecture {
     Arm64,
 }
 
-impl Program {
+impl Project {
     /// Name of its directory, on hosts and in mirrors.
     fn folder(self) -> &'static str {
         match self {
@@ -64,7 +64,7 @@ impl fmt::Display for Architecture {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Release {
     /// The project.
-    pub program: Program,
+    pub project: Project,
     /// Its version, without `v`.
     pub version: Version,
     /// The target architecture.
@@ -75,14 +75,14 @@ impl Release {
     /// Name of the archive, as upstream publishes it.
     pub fn file_name(&self) -> String {
         let Self {
-            program,
+            project,
             version,
             architecture,
         } = self;
-        match program {
-            Program::Etcd => format!("etcd-v{version}-linux-{architecture}.tar.gz"),
-            Program::StepCa => format!("step-ca_linux_{version}_{architecture}.tar.gz"),
-            Program::Step => format!("step_linux_{version}_{architecture}.tar.gz"),
+        match project {
+            Project::Etcd => format!("etcd-v{version}-linux-{architecture}.tar.gz"),
+            Project::StepCa => format!("step-ca_linux_{version}_{architecture}.tar.gz"),
+            Project::Step => format!("step_linux_{version}_{architecture}.tar.gz"),
         }
     }
 
@@ -90,7 +90,7 @@ impl Release {
     pub fn mirror_path(&self) -> String {
         format!(
             "{}/v{}/{}",
-            self.program.folder(),
+            self.project.folder(),
             self.version,
             self.file_name()
         )
@@ -100,7 +100,7 @@ impl Release {
     pub fn mirror_checksum_path(&self) -> String {
         format!(
             "{}/v{}/{}",
-            self.program.folder(),
+            self.project.folder(),
             self.version,
             self.checksum_file_name()
         )
@@ -108,10 +108,10 @@ impl Release {
 
     /// The upstream URL of the release, without a trailing slash.
     pub fn upstream_folder(&self) -> String {
-        let repository = match self.program {
-            Program::Etcd => "etcd-io/etcd",
-            Program::StepCa => "smallstep/certificates",
-            Program::Step => "smallstep/cli",
+        let repository = match self.project {
+            Project::Etcd => "etcd-io/etcd",
+            Project::StepCa => "smallstep/certificates",
+            Project::Step => "smallstep/cli",
         };
         format!(
             "https://github.com/{repository}/releases/download/v{}",
@@ -121,25 +121,25 @@ impl Release {
 
     /// Name of the release's checksum file.
     pub fn checksum_file_name(&self) -> &'static str {
-        match self.program {
-            Program::Etcd => "SHA256SUMS",
-            Program::StepCa | Program::Step => "checksums.txt",
+        match self.project {
+            Project::Etcd => "SHA256SUMS",
+            Project::StepCa | Project::Step => "checksums.txt",
         }
     }
 
     /// The binaries in the archive: each one's path in the archive, and its name on a host.
-    pub fn programs(&self) -> Vec<(String, &'static str)> {
+    pub fn binaries(&self) -> Vec<(String, &'static str)> {
         let Self {
-            program,
+            project,
             version,
             architecture,
         } = self;
-        match program {
-            Program::Etcd => ["etcd", "etcdctl", "etcdutl"]
+        match project {
+            Project::Etcd => ["etcd", "etcdctl", "etcdutl"]
                 .map(|name| (format!("etcd-v{version}-linux-{architecture}/{name}"), name))
                 .to_vec(),
-            Program::StepCa => vec![("step-ca".to_owned(), "step-ca")],
-            Program::Step => vec![(format!("step_{version}/bin/step"), "step")],
+            Project::StepCa => vec![("step-ca".to_owned(), "step-ca")],
+            Project::Step => vec![(format!("step_{version}/bin/step"), "step")],
         }
     }
 }

@@ -6,7 +6,7 @@ use crate::{
     host::permissions::{PUBLIC, exposed},
     observation::facts::{FileKind, HostFacts},
     release::{
-        archive::{Architecture, Program, Release},
+        archive::{Architecture, Project, Release},
         checksums::Archives,
     },
 };
@@ -20,7 +20,7 @@ pub(crate) fn is_unclaimed(path: &str, host: &HostFacts, owner: &str) -> bool {
 }
 
 /// How a binary differs from the installed one, if it does.
-pub(crate) fn program_fault(path: &str, host: &HostFacts) -> Option<String> {
+pub(crate) fn binary_fault(path: &str, host: &HostFacts) -> Option<String> {
     let Some(file) = host.files.get(path) else {
         return Some(format!("{path} is missing"));
     };
@@ -33,15 +33,15 @@ pub(crate) fn program_fault(path: &str, host: &HostFacts) -> Option<String> {
 /// Reports binaries that were extracted from an archive with a checksum other than the expected one: the mirror
 /// served a different archive, or the pin has changed.
 pub(crate) fn other_archive(
-    program: Program,
+    project: Project,
     version: &Version,
     host: &HostFacts,
     archives: &Archives,
 ) -> Option<String> {
-    let directory = program.directory(version);
+    let directory = project.directory(version);
     let found = &host.files.get(&directory)?.recorded_sha256;
     let desired = archives.expected(&Release {
-        program,
+        project,
         version: version.clone(),
         architecture: Architecture::from_machine(&host.architecture)?,
     })?;

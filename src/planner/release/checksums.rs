@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use crate::release::archive::{Program, Release};
+use crate::release::archive::{Project, Release};
 
 /// The published checksums that are built into this provider.
 const PUBLISHED: &str = include_str!("archives.sha256");
@@ -59,7 +59,7 @@ impl Archives {
         self.known(release).or_else(|| {
             let architecture = release.architecture.to_string();
             let sha256 = self.cluster.get(&architecture);
-            let sha256 = sha256.filter(|_| release.program == Program::Etcd)?;
+            let sha256 = sha256.filter(|_| release.project == Project::Etcd)?;
             Some(ExpectedChecksum {
                 sha256: sha256.to_ascii_lowercase(),
                 origin: "release_sha256",
@@ -121,9 +121,9 @@ mod tests {
 
     const NEWEST: &str = "ca9f94cdc80be66923ef571d82b128819d0f5f3aa9f01522bafd991618ee29d1";
 
-    fn release(program: Program, version: &Version, architecture: Architecture) -> Release {
+    fn release(project: Project, version: &Version, architecture: Architecture) -> Release {
         Release {
-            program,
+            project,
             version: version.clone(),
             architecture,
         }
@@ -133,7 +133,7 @@ mod tests {
     fn the_default_releases_have_known_checksums() {
         let archives = Archives::trusting("").expect("nothing is wrong");
         let etcd = release(
-            Program::Etcd,
+            Project::Etcd,
             &version::default_version(),
             Architecture::Amd64,
         );
@@ -141,7 +141,7 @@ mod tests {
         assert_eq!(desired.sha256, NEWEST);
         for line in version::LINES {
             let newest = Version::new(3, line.minor, line.newest);
-            let newest = release(Program::Etcd, &newest, Architecture::Amd64);
+            let newest = release(Project::Etcd, &newest, Architecture::Amd64);
             assert!(
                 archives.expected(&newest).is_some(),
                 "{}",
@@ -149,11 +149,11 @@ mod tests {
             );
         }
         for architecture in [Architecture::Amd64, Architecture::Arm64] {
-            for (program, version) in [
-                (Program::StepCa, version::STEP_CA),
-                (Program::Step, version::STEP),
+            for (project, version) in [
+                (Project::StepCa, version::STEP_CA),
+                (Project::Step, version::STEP),
             ] {
-                let release = release(program, &version, architecture);
+                let release = release(project, &version, architecture);
                 assert!(
                     archives.expected(&release).is_some(),
                     "{}",
@@ -184,7 +184,7 @@ mod tests {
         let own = "0123456789ABCDEF".repeat(4);
         let other = "1".repeat(64);
         let etcd = release(
-            Program::Etcd,
+            Project::Etcd,
             &version::default_version(),
             Architecture::Amd64,
         );

@@ -14,7 +14,7 @@ use super::{
     place,
 };
 use crate::{
-    download::{self, Architecture, Downloads, Program, Release},
+    download::{self, Architecture, Downloads, Project, Release},
     lifecycle::diagnostics::chain,
     provider::{read_archives, read_source},
 };
@@ -123,15 +123,15 @@ fn releases(
     if etcd.is_empty() {
         etcd.push(version::default_version());
     }
-    let etcd = etcd.into_iter().map(|version| (Program::Etcd, version));
+    let etcd = etcd.into_iter().map(|version| (Project::Etcd, version));
     let ca = [
-        (Program::StepCa, version::STEP_CA),
-        (Program::Step, version::STEP),
+        (Project::StepCa, version::STEP_CA),
+        (Project::Step, version::STEP),
     ];
     let mut releases = Vec::new();
-    for (program, version) in etcd.chain(ca) {
+    for (project, version) in etcd.chain(ca) {
         releases.extend(architectures.iter().map(|architecture| Release {
-            program,
+            project,
             version: version.clone(),
             architecture: match architecture {
                 HostArchitecture::Amd64 => Architecture::Amd64,

@@ -22,7 +22,7 @@ use store::web as http;
 
 pub(crate) use cache::default_directory;
 pub(crate) use delivery::Delivery;
-pub(crate) use planner::release::archive::{Architecture, Program, Release};
+pub(crate) use planner::release::archive::{Architecture, Project, Release};
 pub(crate) use source::Source;
 
 /// An archive that was checked against its SHA-256.

@@ -11,7 +11,7 @@ use crate::mutex::held;
 
 fn release() -> Release {
     Release {
-        program: Program::Etcd,
+        project: Project::Etcd,
         version: semver::Version::new(3, 5, 35),
         architecture: Architecture::Amd64,
     }

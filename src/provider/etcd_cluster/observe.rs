@@ -337,7 +337,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
             .disks
             .by_attribute()
             .map(|(_, path)| path)
-            .chain([disk_space::PROGRAMS.0, disk_space::DATA.0])
+            .chain([disk_space::BINARIES.0, disk_space::DATA.0])
             .map(str::to_owned)
             .collect(),
         ..ObserveRequest::default()
@@ -350,7 +350,7 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
         content: false,
     };
 
-    let programs = names::programs(&desired.version);
+    let binaries = names::binaries(&desired.version);
     let mut queries = vec![
         plain(desired.issuer.root_path()),
         FileQuery {
@@ -369,13 +369,13 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
             .ancestors()
             .map(|(_, path)| plain(path.to_owned())),
     );
-    queries.extend(["etcd", "etcdctl", "etcdutl"].map(|name| plain(format!("{programs}/{name}"))));
+    queries.extend(["etcd", "etcdctl", "etcdutl"].map(|name| plain(format!("{binaries}/{name}"))));
     let directories = names::DIRECTORIES
         .map(|(path, _)| path.to_owned())
         .into_iter();
-    let mut of_programs = names::program_directories(&desired.version);
-    of_programs.push(names::link(&desired.version).0);
-    queries.extend(directories.chain(of_programs).map(plain));
+    let mut of_binaries = names::binary_directories(&desired.version);
+    of_binaries.push(names::link(&desired.version).0);
+    queries.extend(directories.chain(of_binaries).map(plain));
     queries.push(plain(names::joining(&desired.name, key)));
     queries.extend(desired.trusted_roots.path(&desired.name).map(plain));
     // Even without the gateway, because an interrupted apply may have enabled it.

@@ -18,7 +18,7 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use super::{EtcdCluster, certify, observe, restore};
 use crate::{
-    download::{self, Program, Release},
+    download::{self, Project, Release},
     lifecycle::diagnostics,
     on_hosts::{Target, check_joining, observe::probe},
     remote::facts::{Facts, architectures, from_response},
@@ -174,14 +174,14 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
     let path = path.unwrap_or_else(|_| vec![desired.version.clone()]);
     // An unhealthy cluster is first repaired on its current version.
     let is_needed = |version: &Version| {
-        let program = format!("{}/etcd", names::programs(version));
+        let binary = format!("{}/etcd", names::binaries(version));
         let mut hosts = facts.values().filter_map(Fact::known);
-        *version == desired.version || hosts.any(|host| !host.files.contains_key(&program))
+        *version == desired.version || hosts.any(|host| !host.files.contains_key(&binary))
     };
     let mut releases = Vec::new();
     for version in path.into_iter().filter(is_needed) {
         releases.extend(observed.iter().map(|architecture| Release {
-            program: Program::Etcd,
+            project: Project::Etcd,
             version: version.clone(),
             architecture: *architecture,
         }));

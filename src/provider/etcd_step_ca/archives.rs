@@ -4,7 +4,7 @@ use planner::{etcd_step_ca::Desired, release::version};
 use tf_plugin::{Diagnostic, Diagnostics};
 
 use crate::{
-    download::{Error, Program, Release},
+    download::{Error, Project, Release},
     lifecycle::diagnostics,
     on_hosts::Target,
     remote::facts::{Facts, architectures},
@@ -15,12 +15,12 @@ use crate::{
 pub(super) async fn check(target: &Target<Desired>, hosts: &Facts, diagnostics: &mut Diagnostics) {
     let downloads = &target.hosts.context().downloads;
     for architecture in architectures(hosts) {
-        for (program, version) in [
-            (Program::StepCa, version::STEP_CA),
-            (Program::Step, version::STEP),
+        for (project, version) in [
+            (Project::StepCa, version::STEP_CA),
+            (Project::Step, version::STEP),
         ] {
             let release = Release {
-                program,
+                project,
                 version,
                 architecture,
             };

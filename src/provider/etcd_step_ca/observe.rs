@@ -22,7 +22,7 @@ pub(super) fn request(desired: &Desired) -> ObserveRequest {
         file(root_path(&desired.name), false),
         file(planner_ca::sudo::path(&desired.name), false),
     ];
-    let directories = planner_ca::program_directories().into_iter();
+    let directories = planner_ca::binary_directories().into_iter();
     files.extend(directories.map(|path| file(path, false)));
     ObserveRequest {
         files,
@@ -38,7 +38,7 @@ pub(super) fn request(desired: &Desired) -> ObserveRequest {
         }],
         ports: vec![desired.port.into()],
         owners: vec![planner_ca::owner(&desired.name)],
-        space: vec![disk_space::PROGRAMS.0.to_owned()],
+        space: vec![disk_space::BINARIES.0.to_owned()],
         ..ObserveRequest::default()
     }
 }

@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{observe, origin};
 use crate::{
-    download::Program,
+    download::Project,
     lifecycle::{
         diagnostics::HostError,
         executor::{Ensure, Limits, Next, Retry, Work},
@@ -155,7 +155,7 @@ impl CaWork<'_> {
         let installation = binaries::Installation {
             owner: &self.owner(),
             id: &self.desired.id,
-            program: Program::StepCa,
+            project: Project::StepCa,
             version: &version::STEP_CA,
             machine: &machine,
             address: self.desired.nodes.get(key).map(|node| node.address),
@@ -308,7 +308,7 @@ impl Work for CaWork<'_> {
     async fn apply(&self, step: &Step) -> Result<Ensure, HostError> {
         match step {
             Step::PrepareHost { node } => self.prepare(node, step).await,
-            Step::InstallPrograms { node } => self.install(node).await,
+            Step::InstallBinaries { node } => self.install(node).await,
             Step::Initialise { node }
             | Step::RenewIntermediate { node }
             | Step::InstallIntermediate { node }

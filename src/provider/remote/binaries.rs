@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use host::proto::{InstallHeader, InstallProgram, InstallResponse, Link};
+use host::proto::{InstallBinary, InstallHeader, InstallResponse, Link};
 use planner::{
     name::NodeKey,
     release::{
@@ -13,7 +13,7 @@ use planner::{
 use tokio::io::AsyncRead;
 
 use crate::{
-    download::{self, Architecture, Delivery, Downloads, Program, Release},
+    download::{self, Architecture, Delivery, Downloads, Project, Release},
     lifecycle::{diagnostics::HostError, executor::Ensure},
     remote::{hosts::Hosts, requests::ensured},
 };
@@ -32,7 +32,7 @@ pub(crate) struct Installed {
 pub(crate) struct Installation<'a> {
     pub(crate) owner: &'a str,
     pub(crate) id: &'a str,
-    pub(crate) program: Program,
+    pub(crate) project: Project,
     pub(crate) version: &'a semver::Version,
     /// The output of `uname -m` on the host.
     pub(crate) machine: &'a str,
@@ -46,16 +46,16 @@ impl Installation<'_> {
     fn links(&self, name: &str) -> Vec<Link> {
         let link = |path: String, skip_if_unmanaged| Link {
             path,
-            target: format!("{}/{name}", self.program.directory(self.version)),
+            target: format!("{}/{name}", self.project.directory(self.version)),
             skip_if_unmanaged,
             shared: true,
         };
         let plain = || format!("/opt/bin/{name}");
-        match (self.program, name) {
-            (Program::Etcd, "etcd") => vec![link(format!("/opt/bin/etcd-{}", self.version), false)],
+        match (self.project, name) {
+            (Project::Etcd, "etcd") => vec![link(format!("/opt/bin/etcd-{}", self.version), false)],
             // Units use the full path, so an unmanaged binary may occupy these names.
-            (Program::Etcd | Program::Step, _) => vec![link(plain(), true)],
-            (Program::StepCa, _) => vec![link(plain(), false)],
+            (Project::Etcd | Project::Step, _) => vec![link(plain(), true)],
+            (Project::StepCa, _) => vec![link(plain(), false)],
         }
     }
 }
@@ -69,7 +69,7 @@ pub(crate) async fn install(
     // The step CLI is installed only if the main archive is available.
     let main = Route::prepare(hosts, key, installation).await?;
     let step = Installation {
-        program: Program::Step,
+        project: Project::Step,
         version: &version::STEP,
         ..*installation
     };
@@ -107,7 +107,7 @@ impl<'a> Route<'a> {
                 hint: "use x86_64 or aarch64 hosts.".to_owned(),
             })?;
         let release = Release {
-            program: installation.program,
+            project: installation.project,
             version: installation.version.clone(),
             architecture,
         };
@@ -117,10 +117,10 @@ impl<'a> Route<'a> {
         if downloads.direct_url(&release).is_none() {
             downloads.archive(&release, Some(&checksum)).await?;
         }
-        let programs = release
-            .programs()
+        let binaries = release
+            .binaries()
             .into_iter()
-            .map(|(member, name)| InstallProgram {
+            .map(|(member, name)| InstallBinary {
                 member,
                 name: name.to_owned(),
                 links: installation.links(name),
@@ -128,9 +128,9 @@ impl<'a> Route<'a> {
         let header = InstallHeader {
             owner: installation.owner.to_owned(),
             id: installation.id.to_owned(),
-            directory: installation.program.directory(installation.version),
+            directory: installation.project.directory(installation.version),
             archive_sha256: checksum.sha256.clone(),
-            programs: programs.collect(),
+            binaries: binaries.collect(),
             ..InstallHeader::default()
         };
         Ok(Self {
@@ -208,7 +208,7 @@ impl<'a> Route<'a> {
         header: InstallHeader,
     ) -> Result<Option<InstallResponse>, HostError> {
         let response = self.call(header, tokio::io::empty()).await?;
-        Ok((!response.programs.is_empty()).then_some(response))
+        Ok((!response.binaries.is_empty()).then_some(response))
     }
 
     async fn upload(&self, header: InstallHeader) -> Result<InstallResponse, HostError> {

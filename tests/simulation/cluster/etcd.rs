@@ -428,7 +428,7 @@ impl World {
         };
         let command = value("ExecStart=").unwrap_or_default();
         let link = command.split_whitespace().next().unwrap_or_default();
-        let program = host.files.get(link).map_or("", |link| &link.content);
+        let binary = host.files.get(link).map_or("", |link| &link.content);
         let version = link.rsplit_once("/etcd-").unwrap_or_default().1;
         let configuration_path = command
             .split_once("--config-file=")
@@ -439,8 +439,8 @@ impl World {
         let user = value("User=");
         let user = user.unwrap_or_default().to_owned();
         let can_read_data = host.users.contains(&user) && host.data_user == user;
-        let (Some(program), Some(configuration), true) = (
-            host.files.get(program),
+        let (Some(binary), Some(configuration), true) = (
+            host.files.get(binary),
             host.files.get(&configuration_path),
             can_read_data,
         ) else {
@@ -461,7 +461,7 @@ impl World {
         if !host.directories.contains_key(&paths[0]) {
             return Ok(());
         }
-        let program = sha256(program.content.as_bytes());
+        let binary = sha256(binary.content.as_bytes());
         let member_id = match host.data {
             Some(data)
                 if self.is_listed(data.member_id)
@@ -491,7 +491,7 @@ impl World {
             configuration_path,
             peer_tls,
             client_tls,
-            program,
+            binary,
             version,
             user,
             since_ms: 0,

@@ -260,7 +260,7 @@ impl Node for Helper {
         self.on_member(move |world, key| {
             let host = world.host(key);
             owner(host, &header.id)?;
-            let program = |kind, content: &str| File {
+            let file = |kind, content: &str| File {
                 kind,
                 content: content.to_owned(),
                 mode: 0o755,
@@ -270,13 +270,13 @@ impl Node for Helper {
             };
             let mut is_changed = false;
             for directory in ["/opt", "/opt/bin", &header.directory] {
-                is_changed |= host.write(directory, program(world::Kind::Directory, ""));
+                is_changed |= host.write(directory, file(world::Kind::Directory, ""));
             }
             host.recorded
                 .insert(header.directory.clone(), header.archive_sha256.clone());
-            for binary in &header.programs {
+            for binary in &header.binaries {
                 let path = format!("{}/{}", header.directory, binary.name);
-                is_changed |= host.write(&path, program(world::Kind::File, &path));
+                is_changed |= host.write(&path, file(world::Kind::File, &path));
                 for link in &binary.links {
                     is_changed |= host.write(&link.path, link_to(link.target.clone()));
                 }

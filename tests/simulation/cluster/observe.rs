@@ -383,7 +383,7 @@ fn unit(host: &Host, name: &str) -> UnitFact {
         .to_owned(),
         active_since_ms: since_ms,
         executable_sha256: process
-            .map(|process| process.program.clone())
+            .map(|process| process.binary.clone())
             .unwrap_or_default(),
         exec_start: command.map(str::to_owned).into_iter().collect(),
         user: user.unwrap_or_default().to_owned(),

@@ -205,7 +205,7 @@ impl World {
         self.leader = None;
         // The data has the version of the etcdutl that restored it, which may be older than the configured one.
         let version = request
-            .program
+            .binary
             .split('/')
             .find_map(|part| semver::Version::parse(part).ok());
         self.cluster_minor = version.expect("a version in the path").minor;

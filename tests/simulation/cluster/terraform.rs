@@ -10,7 +10,7 @@ use std::{
 use planner::{
     host::rendered_file::sha256,
     release::{
-        archive::{Architecture, Program, Release},
+        archive::{Architecture, Project, Release},
         version,
     },
 };
@@ -52,11 +52,11 @@ fn archives() -> &'static PathBuf {
         let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("simulation");
         let versions =
             ["3.5.35", "3.6.16", "3.7.3"].map(|text| Version::parse(text).expect("a version"));
-        let etcd = versions.map(|version| (Program::Etcd, version));
+        let etcd = versions.map(|version| (Project::Etcd, version));
         let mut sums = String::new();
-        for (program, version) in etcd.into_iter().chain([(Program::Step, version::STEP)]) {
+        for (project, version) in etcd.into_iter().chain([(Project::Step, version::STEP)]) {
             let release = Release {
-                program,
+                project,
                 version,
                 architecture: Architecture::Amd64,
             };

@@ -82,7 +82,7 @@ pub(crate) struct Process {
     pub(crate) configuration_path: String,
     pub(crate) peer_tls: Tls,
     pub(crate) client_tls: Tls,
-    pub(crate) program: String,
+    pub(crate) binary: String,
     pub(crate) version: Version,
     /// Seconds until it has loaded its data and connects to its peers.
     pub(crate) delay: usize,

@@ -56,7 +56,7 @@ async fn install_from_server(status: &'static str, body: Vec<u8>) -> (InstallRes
 #[tokio::test]
 async fn installs_a_download_only_if_its_checksum_matches() {
     let (response, is_installed) = install_from_server("200 OK", release()).await;
-    assert!(is_installed && response.programs.len() == 2, "{response:?}");
+    assert!(is_installed && response.binaries.len() == 2, "{response:?}");
 
     for (status, body, reason) in [
         ("200 OK", [release(), vec![0]].concat(), "has SHA-256"),
@@ -64,7 +64,7 @@ async fn installs_a_download_only_if_its_checksum_matches() {
     ] {
         let (response, is_installed) = install_from_server(status, body).await;
         assert!(
-            !is_installed && response.programs.is_empty(),
+            !is_installed && response.binaries.is_empty(),
             "{response:?}"
         );
         let error = response.transfer_error;

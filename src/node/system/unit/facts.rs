@@ -163,9 +163,9 @@ fn executable(pid: u32) -> (String, String) {
 /// Hashes a binary only if root owns it. A compromised service could run one that takes days to
 /// hash.
 fn hash_if_root_owned(path: &Path) -> Option<String> {
-    let program = File::open(path).ok()?;
-    let is_root_owned = program.metadata().ok()?.uid() == record::root_ids().uid;
-    let held = format!("/proc/self/fd/{}", program.as_raw_fd());
+    let binary = File::open(path).ok()?;
+    let is_root_owned = binary.metadata().ok()?.uid() == record::root_ids().uid;
+    let held = format!("/proc/self/fd/{}", binary.as_raw_fd());
     is_root_owned.then(|| digest::binary(Path::new(&held)).ok())?
 }
 

@@ -52,10 +52,10 @@ async fn installs_a_valid_release_and_leaves_nothing_of_an_invalid_one() {
         .expect("a good archive")
         .into_inner();
     assert_eq!(installed.outcome(), Outcome::Added);
-    for (program, name) in installed.programs.iter().zip(names) {
-        assert_eq!(program.path, format!("/opt/etcd/{version}/{name}"));
-        let sum = harness.root(&["sha256sum", &program.path]);
-        assert!(sum.starts_with(&program.sha256), "{sum}");
+    for (binary, name) in installed.binaries.iter().zip(names) {
+        assert_eq!(binary.path, format!("/opt/etcd/{version}/{name}"));
+        let sum = harness.root(&["sha256sum", &binary.path]);
+        assert!(sum.starts_with(&binary.sha256), "{sum}");
     }
     let output = harness.root(&["/opt/bin/etcd", "--version"]);
     assert!(

@@ -9,7 +9,7 @@ use tonic::{Response, Status};
 use crate::{
     harness::Node,
     proto::{
-        InstallHeader, InstallProgram, InstallRequest, InstallResponse, Link, install_request::Part,
+        InstallBinary, InstallHeader, InstallRequest, InstallResponse, Link, install_request::Part,
     },
 };
 
@@ -90,9 +90,9 @@ impl Archive {
         names: &[&str],
     ) -> InstallHeader {
         let directory = format!("/opt/{directory}/{}", self.version);
-        let programs = names
+        let binaries = names
             .iter()
-            .map(|name| InstallProgram {
+            .map(|name| InstallBinary {
                 member: format!("{}{name}", self.top),
                 name: (*name).to_owned(),
                 links: vec![Link {
@@ -108,7 +108,7 @@ impl Archive {
             id: id.to_owned(),
             directory,
             archive_sha256: self.sha256.clone(),
-            programs,
+            binaries,
             ..InstallHeader::default()
         }
     }

@@ -79,12 +79,12 @@ fn unit_file(file: &RenderedFile, fact: &FileFact, is_up: bool) -> Option<Findin
         return Some(drifted(format!("{} was edited", file.path), Remedy::Write));
     }
     let content = fact.content.as_deref().unwrap_or_default();
-    let program = |unit: &str| {
-        let start = format!("ExecStart={}", names::PROGRAM);
+    let binary = |unit: &str| {
+        let start = format!("ExecStart={}", names::BINARY_PREFIX);
         let line = unit.lines().find(|line| line.starts_with(&start));
         line.map(str::to_owned)
     };
-    let remedy = if is_up && program(content) != program(&file.content) {
+    let remedy = if is_up && binary(content) != binary(&file.content) {
         Remedy::WriteAndRestart
     } else {
         Remedy::Write

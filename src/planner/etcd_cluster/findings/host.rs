@@ -12,8 +12,8 @@ use crate::{
     name::NodeKey,
     observation::facts::HostFacts,
     release::{
-        archive::Program,
-        binaries::{lost_link, other_archive, program_fault},
+        archive::Project,
+        binaries::{binary_fault, lost_link, other_archive},
         version,
     },
 };
@@ -93,8 +93,8 @@ pub(super) fn prepared(
     }
 }
 
-pub(super) fn programs(desired: &Desired, host: &HostFacts, found: &mut Vec<Finding>) {
-    let directory = names::programs(&desired.version);
+pub(super) fn binaries(desired: &Desired, host: &HostFacts, found: &mut Vec<Finding>) {
+    let directory = names::binaries(&desired.version);
     let owner = names::owner(&desired.name);
     let own = ["etcd", "etcdctl", "etcdutl"].map(|name| format!("{directory}/{name}"));
     // The step CLI is installed so that operators can inspect certificates.
@@ -102,7 +102,7 @@ pub(super) fn programs(desired: &Desired, host: &HostFacts, found: &mut Vec<Find
         .into_iter()
         .chain([format!("/opt/step/{}/step", version::STEP)])
     {
-        if let Some(fault) = program_fault(&path, host) {
+        if let Some(fault) = binary_fault(&path, host) {
             found.push(drifted(fault, Remedy::Install));
         } else if host
             .files
@@ -113,17 +113,17 @@ pub(super) fn programs(desired: &Desired, host: &HostFacts, found: &mut Vec<Find
             found.push(requested(Remedy::Install));
         }
     }
-    for (program, version) in [
-        (Program::Etcd, &desired.version),
-        (Program::Step, &version::STEP),
+    for (project, version) in [
+        (Project::Etcd, &desired.version),
+        (Project::Step, &version::STEP),
     ] {
-        let sentence = other_archive(program, version, host, &desired.archives);
+        let sentence = other_archive(project, version, host, &desired.archives);
         found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Install)));
     }
     let (link, target) = names::link(&desired.version);
     found
         .extend(lost_link(&link, &target, host).map(|sentence| drifted(sentence, Remedy::Install)));
-    for path in names::program_directories(&desired.version) {
+    for path in names::binary_directories(&desired.version) {
         let sentence = host
             .files
             .get(&path)

@@ -17,7 +17,7 @@ use crate::{
     host::drop_in,
     name::NodeKey,
     observation::facts::{Fact, HostFacts, UnitFact},
-    release::{archive::Program, binaries::other_archive},
+    release::{archive::Project, binaries::other_archive},
 };
 
 /// Checks a member of a bootstrapped cluster, where every member should be a healthy voter.
@@ -106,14 +106,14 @@ fn restart_finding(
     options_changed: bool,
     runs_another: bool,
 ) -> Option<Finding> {
-    let path = format!("{}/etcd", names::programs(&desired.version));
-    let program = host.files.get(&path);
+    let path = format!("{}/etcd", names::binaries(&desired.version));
+    let binary = host.files.get(&path);
     // A restart does not help if a drop-in overrides the command.
     let file = host.files.get(&format!("/etc/systemd/system/{name}"));
     let is_overridden = drop_in::overriding(unit, file).is_some();
     let runs_other = !is_overridden
-        && program.is_some_and(|program| {
-            !unit.executable_sha256.is_empty() && unit.executable_sha256 != program.recorded_sha256
+        && binary.is_some_and(|binary| {
+            !unit.executable_sha256.is_empty() && unit.executable_sha256 != binary.recorded_sha256
         });
     if runs_other {
         let sentence = format!("{name} is not running the installed binary");
@@ -122,7 +122,7 @@ fn restart_finding(
     // The binary is replaced before the restart.
     let binary_changes = !is_overridden
         && (runs_another
-            || other_archive(Program::Etcd, &desired.version, host, &desired.archives).is_some());
+            || other_archive(Project::Etcd, &desired.version, host, &desired.archives).is_some());
     (options_changed || binary_changes).then(|| requested(Remedy::Restart))
 }
 

@@ -153,9 +153,9 @@ pub(crate) fn has_intact_certificate(
 }
 
 /// Whether any of the cluster's binaries needs to be installed on a host.
-pub(crate) fn lacks_programs(desired: &Desired, host: &HostFacts) -> bool {
+pub(crate) fn lacks_binaries(desired: &Desired, host: &HostFacts) -> bool {
     let mut found = Vec::new();
-    host::programs(desired, host, &mut found);
+    host::binaries(desired, host, &mut found);
     !found.is_empty()
 }
 
@@ -206,7 +206,7 @@ fn findings(
     host::prepared(desired, key, host, &mut found);
     found.extend(revocation::lists(desired, &state.observed, host));
     found.extend(tmpfiles::rule(desired, host));
-    host::programs(desired, host, &mut found);
+    host::binaries(desired, host, &mut found);
     certificates::certificates(desired, key, host, &mut found);
     files::written(desired, key, node, host, bootstrapped, &mut found);
     found.extend(gateway::files(desired, key, host, bootstrapped));

@@ -178,9 +178,9 @@ fn finds_the_root_of_another_ca_of_the_same_name() {
 
 #[test]
 fn finds_inaccessible_binaries_and_directories() {
-    let program = format!("{}/etcd", names::programs(&desired(3).spec.version));
+    let binary = format!("{}/etcd", names::binaries(&desired(3).spec.version));
     check(
-        |observed| file_mut(observed, "2", &program).mode = 0,
+        |observed| file_mut(observed, "2", &binary).mode = 0,
         &expect![
             "node 2 (10.0.1.12): /opt/etcd/3.5.35/etcd has mode 0000 and owner root, expected 0755 and root"
         ],
@@ -226,7 +226,7 @@ fn finds_inaccessible_binaries_and_directories() {
             .map(|(path, _)| path.to_owned())
             .into_iter();
         let host = host_mut(observed, "2");
-        for path in directories.chain(names::program_directories(&desired(3).spec.version)) {
+        for path in directories.chain(names::binary_directories(&desired(3).spec.version)) {
             assert!(host.files.remove(&path).is_some(), "{path}");
         }
     };

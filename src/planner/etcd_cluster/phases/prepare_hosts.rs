@@ -107,7 +107,7 @@ fn install(state: &ClusterState<'_>, key: &NodeKey, plan: &mut Draft<'_>) {
         plan.push(Step::InstallTmpfilesRule { node: key.clone() });
     }
     if findings.has(key, Remedy::Install) {
-        plan.push(Step::InstallPrograms {
+        plan.push(Step::InstallBinaries {
             node: key.clone(),
             version: state.desired.version.to_string(),
         });

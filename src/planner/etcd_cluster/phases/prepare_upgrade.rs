@@ -83,7 +83,7 @@ pub fn v2_checks<'a>(desired: &'a Desired, observed: &Observed) -> Vec<(&'a Node
         } else {
             &runs
         };
-        Some((key, format!("{}/etcdutl", names::programs(version))))
+        Some((key, format!("{}/etcdutl", names::binaries(version))))
     };
     desired
         .nodes

@@ -3,7 +3,7 @@
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
-        findings::lacks_programs,
+        findings::lacks_binaries,
         names,
         phases::{
             draft::{Ca, Draft, Flow},
@@ -87,9 +87,9 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
             let node = Location::of(state.desired, key);
             plan.blocked.push(Blocker::CannotAdopt { node, why });
         }
-        if lacks_programs(state.desired, host) {
+        if lacks_binaries(state.desired, host) {
             let version = state.desired.version.to_string();
-            plan.steps.push(Step::InstallPrograms {
+            plan.steps.push(Step::InstallBinaries {
                 node: node(),
                 version,
             });

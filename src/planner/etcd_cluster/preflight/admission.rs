@@ -72,7 +72,7 @@ pub(crate) fn admit(
         disk_space::check(
             &node.host,
             host,
-            &[disk_space::PROGRAMS, disk_space::DATA],
+            &[disk_space::BINARIES, disk_space::DATA],
             &place,
             problems,
         );

@@ -145,7 +145,7 @@ fn needs_root_role(preview: &Preview, plan: &Plan) -> Option<String> {
         | Step::Compact { .. }
         | Step::Disarm { .. }
         | Step::DisarmCorrupt { .. } => true,
-        Step::PrepareHost { .. } | Step::InstallTmpfilesRule { .. } | Step::InstallPrograms { .. } | Step::IssueCertificate { .. }
+        Step::PrepareHost { .. } | Step::InstallTmpfilesRule { .. } | Step::InstallBinaries { .. } | Step::IssueCertificate { .. }
  | Step::WriteFiles { .. } | Step::EnableUnits { .. } | Step::RestoreMembers { .. } | Step::ForceNewCluster { .. } | Step::KeepCertificates { .. }
  | Step::Adopt { .. } | Step::RetireJob { .. } | Step::TakeOver { .. } | Step::StartMembers { .. } | Step::AwaitHealthy { .. } | Step::FinishBootstrap { .. }
  | Step::RestartMember { .. } | Step::RestartTogether { .. } | Step::StopMember { .. } | Step::SetDataAside { .. } | Step::ChangeDisks { .. } | Step::ClaimCreation { .. }

@@ -17,7 +17,7 @@ pub struct Restoration {
     /// The temporary path of the snapshot.
     pub snapshot: String,
     /// The binary that creates a data directory from the snapshot.
-    pub program: String,
+    pub binary: String,
     /// Name of the member.
     pub member: String,
     /// The value of `initial-cluster`.
@@ -39,7 +39,7 @@ impl Restoration {
         let generation = sha256(format!("{} {backup}", trigger.unwrap_or_default()).as_bytes());
         Self {
             snapshot: names::restored(name, key),
-            program: format!("{}/etcdutl", names::programs(&desired.version)),
+            binary: format!("{}/etcdutl", names::binaries(&desired.version)),
             member: names::member(name, key),
             initial_cluster: desired.initial_cluster(),
             token: format!("{}-{}", desired.token(), &generation[..8]),

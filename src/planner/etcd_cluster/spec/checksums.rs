@@ -7,7 +7,7 @@ use semver::Version;
 use crate::{
     problem::Problems,
     release::{
-        archive::{Architecture, Program, Release},
+        archive::{Architecture, Project, Release},
         checksums::{Archives, is_sha256},
     },
 };
@@ -18,7 +18,7 @@ const PINS: &str = "release_sha256";
 fn release(version: &Version, architecture: &str) -> Option<Release> {
     let mut known = [Architecture::Amd64, Architecture::Arm64].into_iter();
     Some(Release {
-        program: Program::Etcd,
+        project: Project::Etcd,
         version: version.clone(),
         architecture: known.find(|known| known.to_string() == architecture)?,
     })

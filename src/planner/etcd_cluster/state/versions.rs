@@ -15,10 +15,10 @@ pub(crate) fn running(desired: &Desired, observed: &Observed, key: &NodeKey) -> 
     let started = || {
         let unit = names::unit(&desired.name, key);
         let commands = &observed.host(key)?.units.get(&unit)?.exec_start;
-        let program = commands
+        let binary = commands
             .iter()
-            .find_map(|command| command.strip_prefix(names::PROGRAM))?;
-        program.split_whitespace().next()
+            .find_map(|command| command.strip_prefix(names::BINARY_PREFIX))?;
+        binary.split_whitespace().next()
     };
     // Third-party builds may add a suffix to the version.
     version::plain(reported.or_else(started)?)

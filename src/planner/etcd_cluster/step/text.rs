@@ -45,7 +45,7 @@ fn sentence(step: &Step) -> String {
         Step::InstallTmpfilesRule { node } => {
             format!("install the tmpfiles.d rule on the host of node {node}")
         }
-        Step::InstallPrograms { node, version } => format!("install etcd {version} on node {node}"),
+        Step::InstallBinaries { node, version } => format!("install etcd {version} on node {node}"),
         Step::IssueCertificate { node, role } => {
             format!("issue the {role} certificate of node {node}")
         }

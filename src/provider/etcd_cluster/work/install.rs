@@ -9,7 +9,7 @@ use planner::{
 
 use super::{ClusterWork, held};
 use crate::{
-    download::Program,
+    download::Project,
     lifecycle::{diagnostics::HostError, executor::Ensure},
     remote::{binaries, requests::control},
 };
@@ -43,7 +43,7 @@ impl ClusterWork<'_> {
         let installation = binaries::Installation {
             owner: &self.owner(),
             id: &self.desired.id,
-            program: Program::Etcd,
+            project: Project::Etcd,
             version: &self.desired.version,
             machine: &machine,
             address: self.desired.nodes.get(key).map(|node| node.address),

@@ -260,7 +260,7 @@ impl ClusterWork<'_> {
         match step {
             Step::PrepareHost { node } => self.prepare(node).await,
             Step::InstallTmpfilesRule { node } => self.install_tmpfiles_rule(node).await,
-            Step::InstallPrograms { node, .. } => self.install(node).await,
+            Step::InstallBinaries { node, .. } => self.install(node).await,
             Step::IssueCertificate { node, role } => self.issue(node, *role).await,
             Step::WriteFiles { node, owes_restart } => {
                 let note = if *owes_restart {

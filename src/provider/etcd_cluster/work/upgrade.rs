@@ -59,11 +59,11 @@ impl ClusterWork<'_> {
         Ok(())
     }
 
-    async fn refuse_v2(&self, key: &NodeKey, program: String) -> Result<(), HostError> {
+    async fn refuse_v2(&self, key: &NodeKey, binary: String) -> Result<(), HostError> {
         let desired = self.for_now(key);
         let paths = desired.paths(key);
         let request = FindV2ContentRequest {
-            program,
+            binary,
             user: desired.user.clone(),
             group: names::GROUP.to_owned(),
             wal_path: paths.wal(),
@@ -95,7 +95,7 @@ impl ClusterWork<'_> {
         try_join_all(
             checks
                 .into_iter()
-                .map(|(key, program)| self.refuse_v2(key, program)),
+                .map(|(key, binary)| self.refuse_v2(key, binary)),
         )
         .await?;
         let members = desired.nodes.iter().map(|(other, node)| {
@@ -117,7 +117,7 @@ impl ClusterWork<'_> {
                 user: "root".to_owned(),
                 group: "root".to_owned(),
                 data_path: names::HOME.to_owned(),
-                program: String::new(),
+                binary: String::new(),
             }),
             former: names::kept_before(&desired.name, &desired.version),
         };
