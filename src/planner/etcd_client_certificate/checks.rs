@@ -121,12 +121,12 @@ fn check_parents_writable_only_by_root(view: &View, problems: &mut Problems) {
 mod tests {
     use super::*;
     use crate::{
-        etcd_client_certificate::fixture::{bare, config, desired, host, problems, seen},
+        etcd_client_certificate::fixture::{bare, config, desired, host, observation_of, problems},
         observation::facts::{FileFact, HostFacts},
     };
 
     fn summaries(stage: Stage, host: HostFacts) -> Vec<String> {
-        let view = View::of(desired(), seen(host));
+        let view = View::of(desired(), observation_of(host));
         let problems = check(stage, &view).0.into_iter();
         problems.map(|problem| problem.summary).collect()
     }
@@ -186,7 +186,7 @@ mod tests {
             ..desired()
         };
         let errors = |before: Desired, after: Desired| {
-            let mut view = View::of(after, seen(host(&before)));
+            let mut view = View::of(after, observation_of(host(&before)));
             view.before = Some(before);
             check(Stage::PlanChange, &view).0.len()
         };

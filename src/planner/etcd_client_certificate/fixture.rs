@@ -106,6 +106,6 @@ pub(super) fn host(desired: &Desired) -> HostFacts {
     host
 }
 
-pub(super) fn seen(host: HostFacts) -> Observed {
+pub(super) fn observation_of(host: HostFacts) -> Observed {
     Observed::of([(key("1"), Fact::Known(host))].into())
 }

@@ -104,7 +104,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        etcd_client_certificate::fixture::{desired, host, seen},
+        etcd_client_certificate::fixture::{desired, host, observation_of},
         lifecycle::on_hosts::View,
         name::NodeKey,
     };
@@ -113,7 +113,7 @@ mod tests {
         let desired = desired();
         let mut host = host(&desired);
         change(&mut host);
-        let observed = seen(host);
+        let observed = observation_of(host);
         let (steps, blocked) = plan(&desired, &observed);
         assert_eq!(blocked, Vec::<String>::new());
         let mut lines = drift(&desired, &observed);
@@ -160,7 +160,7 @@ mod tests {
     #[test]
     fn reissues_the_certificate_for_a_recreated_cluster() {
         let mut desired = desired();
-        let observed = seen(host(&desired));
+        let observed = observation_of(host(&desired));
         "fedcba9876543210.k8s.client.etcd.internal".clone_into(&mut desired.cluster.client_name);
         let (steps, _) = plan(&desired, &observed);
         assert_eq!(steps.len(), 1, "{steps:?}");
@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn reissues_the_certificate_for_another_common_name() {
-        let observed = seen(host(&desired()));
+        let observed = observation_of(host(&desired()));
         for name in ["patroni", ""] {
             let desired = Desired {
                 common_name: name.to_owned(),
@@ -178,7 +178,7 @@ mod tests {
             };
             let (steps, _) = plan(&desired, &observed);
             assert!(matches!(steps[..], [Step::Issue { .. }]), "{steps:?}");
-            assert_eq!(plan(&desired, &seen(host(&desired))).0, []);
+            assert_eq!(plan(&desired, &observation_of(host(&desired))).0, []);
         }
     }
 
@@ -206,7 +206,7 @@ mod tests {
             reload_unit: Some("haproxy.service".to_owned()),
             ..desired()
         };
-        let (steps, _) = plan(&desired(), &seen(host(&before)));
+        let (steps, _) = plan(&desired(), &observation_of(host(&before)));
         assert!(matches!(steps[..], [Step::Install { .. }]), "{steps:?}");
     }
 
@@ -218,7 +218,7 @@ mod tests {
             .nodes
             .insert(NodeKey::parse("2").expect("a key"), node);
         changed.record = "two nodes".to_owned();
-        let mut view = View::of(changed.succeeding(&before), seen(host(&before)));
+        let mut view = View::of(changed.succeeding(&before), observation_of(host(&before)));
         view.before = Some(before);
         assert_eq!(
             Desired::outlook(&view).steps,
@@ -238,7 +238,7 @@ mod tests {
         let mut host = host(&desired);
         let certificate = host.certificates.get_mut(&desired.certificate_file);
         certificate.expect("a certificate").not_after_ms = host.now_ms - 1;
-        let problems = Dependent::client_certificate(&desired, &seen(host)).problems;
+        let problems = Dependent::client_certificate(&desired, &observation_of(host)).problems;
         assert_eq!(problems[0].health, Health::Critical, "{problems:?}");
     }
 }

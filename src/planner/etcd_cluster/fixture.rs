@@ -140,7 +140,7 @@ pub(crate) fn host(desired: &Desired, key: &NodeKey) -> HostFacts {
 }
 
 /// The host of a voter after an interrupted creation, before the bootstrap was recorded.
-pub(crate) fn begun(desired: &Desired, key: &NodeKey) -> HostFacts {
+pub(crate) fn half_created(desired: &Desired, key: &NodeKey) -> HostFacts {
     host_in(desired, key, InitialState::New)
 }
 
@@ -394,7 +394,7 @@ pub(crate) fn edit(observed: &mut Observed, node: &str, path: &str, from: &str, 
 }
 
 /// The role of a node in the member list, as one word.
-pub(crate) fn stands(desired: &Desired, observed: &Observed, node: &str) -> &'static str {
+pub(crate) fn role_of(desired: &Desired, observed: &Observed, node: &str) -> &'static str {
     match standing(desired, observed, &key(node)) {
         Standing::Unknown => "unknown",
         Standing::Absent => "absent",

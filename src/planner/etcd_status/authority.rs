@@ -104,7 +104,7 @@ mod tests {
         );
         let stopped = authority(|mut host| {
             ca::stop(&mut host);
-            ca::seen(host)
+            ca::observation_of(host)
         });
         assert_eq!(stopped.health, Health::Critical);
     }

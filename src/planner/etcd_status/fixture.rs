@@ -47,6 +47,6 @@ pub(super) fn authority(
 
 /// A report of these clusters and a healthy CA.
 pub(super) fn fleet(clusters: Vec<Cluster>) -> Fleet {
-    let authorities = vec![authority(ca::seen)];
+    let authorities = vec![authority(ca::observation_of)];
     Fleet::new(Timestamp(NOW_MS), clusters, authorities, Vec::new())
 }

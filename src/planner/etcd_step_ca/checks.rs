@@ -131,7 +131,7 @@ fn forgotten(view: &View, problems: &mut Problems) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{config, host, read, seen};
+    use crate::etcd_step_ca::fixture::{config, host, observation_of, read};
 
     fn summaries(
         stage: Stage,
@@ -143,7 +143,7 @@ mod tests {
         let mut view = View::of(desired, Observed::default());
         view.desired.root_fingerprint = root;
         change(&mut view, &mut host);
-        view.observed = seen(host);
+        view.observed = observation_of(host);
         let problems = check(stage, &view).0.into_iter();
         problems.map(|problem| problem.summary).collect()
     }

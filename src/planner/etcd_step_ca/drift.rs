@@ -28,12 +28,15 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{config, host, lost, read, seen, stop};
+    use crate::etcd_step_ca::fixture::{config, host, lost, observation_of, read, stop};
 
     #[test]
     fn reports_nothing_after_an_apply_or_for_an_unreachable_host() {
         let desired = read(&config());
-        assert_eq!(drift(&desired, &seen(host(&desired))), Vec::<String>::new());
+        assert_eq!(
+            drift(&desired, &observation_of(host(&desired))),
+            Vec::<String>::new()
+        );
         assert_eq!(drift(&desired, &lost()), Vec::<String>::new());
     }
 
@@ -45,7 +48,7 @@ mod tests {
         host.files.clear();
         let mut later = host.clone();
         later.now_ms += 3_600_000;
-        let drift = |host| drift(&desired, &seen(host));
+        let drift = |host| drift(&desired, &observation_of(host));
         assert!(drift(host.clone()).is_sorted());
         assert!(drift(host.clone()).len() > 3);
         assert_eq!(drift(host), drift(later));

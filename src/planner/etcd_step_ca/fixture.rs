@@ -109,7 +109,7 @@ pub(crate) fn host(desired: &Desired) -> HostFacts {
     }
 }
 
-pub(crate) fn seen(host: HostFacts) -> Observed {
+pub(crate) fn observation_of(host: HostFacts) -> Observed {
     Observed::of([(key(), Fact::Known(host))].into())
 }
 

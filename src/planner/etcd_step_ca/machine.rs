@@ -37,15 +37,15 @@ pub(super) fn check_machines(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{bare, config, host, lost, read, seen};
+    use crate::etcd_step_ca::fixture::{bare, config, host, lost, observation_of, read};
 
     #[test]
     fn the_keys_stay_on_their_machine() {
         let desired = read(&config());
-        let before = seen(host(&desired));
+        let before = observation_of(host(&desired));
         let mut other = bare();
         other.machine_id = "machine-9".to_owned();
-        for (now, errors) in [(before.clone(), 0), (lost(), 0), (seen(other), 1)] {
+        for (now, errors) in [(before.clone(), 0), (lost(), 0), (observation_of(other), 1)] {
             let mut problems = Problems::default();
             check_machines(&desired, &now, &before, &mut problems);
             assert_eq!(problems.0.len(), errors, "{now:?}");

@@ -7,11 +7,11 @@ pub use crate::observation::observed::Observed;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{config, host, lost, read, seen};
+    use crate::etcd_step_ca::fixture::{config, host, lost, observation_of, read};
 
     #[test]
     fn private_state_round_trips() {
-        for observed in [seen(host(&read(&config()))), lost()] {
+        for observed in [observation_of(host(&read(&config()))), lost()] {
             let bytes = observed.store();
             assert_eq!(bytes, observed.store());
             assert_eq!(Observed::load(&bytes), Ok(Some(observed)));

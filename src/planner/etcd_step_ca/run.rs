@@ -47,12 +47,12 @@ pub fn stops(desired: &Desired, step: &Step) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{config, host, read, seen};
+    use crate::etcd_step_ca::fixture::{config, host, observation_of, read};
 
     #[test]
     fn a_restart_does_not_change_which_node_signs() {
         let before = read(&config());
-        let (observed, node) = (seen(host(&before)), || before.active.clone());
+        let (observed, node) = (observation_of(host(&before)), || before.active.clone());
         let desired = Desired {
             active: NodeKey::parse("9").expect("a key"),
             ..before.clone()

@@ -49,26 +49,29 @@ fn successor(desired: &Desired, observed: &Observed) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{bare, config, host, lost, read, seen, stop};
+    use crate::etcd_step_ca::fixture::{bare, config, host, lost, observation_of, read, stop};
 
     #[test]
     fn is_ready_when_the_active_node_answers() {
         let desired = read(&config());
         let mut host = host(&desired);
-        assert_eq!(status(&desired, &seen(host.clone())), "ready");
+        assert_eq!(status(&desired, &observation_of(host.clone())), "ready");
         let mut torn = host.clone();
         torn.ca.as_mut().expect("a CA").lost = vec!["/etc/step-ca/x".to_owned()];
         stop(&mut host);
         for (observed, expected) in [
             (
-                seen(host),
+                observation_of(host),
                 "step-ca on node 1 (10.0.1.10) is not responding",
             ),
             (
-                seen(torn),
+                observation_of(torn),
                 "step-ca on node 1 (10.0.1.10) will not start again: /etc/step-ca/x is missing",
             ),
-            (seen(bare()), "there is no CA on node 1 (10.0.1.10)"),
+            (
+                observation_of(bare()),
+                "there is no CA on node 1 (10.0.1.10)",
+            ),
             (lost(), "node 1 (10.0.1.10) is unreachable"),
             (Observed::default(), "node 1 (10.0.1.10) was not observed"),
         ] {

@@ -39,16 +39,16 @@ fn without_consumers(desired: &Desired, observed: &Observed) -> BTreeMap<NodeKey
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{config, host, lost, read, seen, stop};
+    use crate::etcd_step_ca::fixture::{config, host, lost, observation_of, read, stop};
 
     #[test]
     fn ignores_changes_by_clusters_but_not_faults() {
         let desired = read(&config());
-        let before = seen(host(&desired));
+        let before = observation_of(host(&desired));
         let with = |change: &dyn Fn(&mut HostFacts)| {
             let mut other = host(&desired);
             change(&mut other);
-            is_same(&desired, &seen(other), &before)
+            is_same(&desired, &observation_of(other), &before)
         };
         assert!(with(&|host| {
             host.timer_helper = Some(true);

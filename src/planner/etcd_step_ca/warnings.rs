@@ -72,7 +72,7 @@ pub(super) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{config, host, read, seen};
+    use crate::etcd_step_ca::fixture::{config, host, observation_of, read};
 
     #[test]
     fn warns_a_year_before_the_ca_expires() {
@@ -85,7 +85,7 @@ mod tests {
             ca.root_not_after_ms = host.now_ms + 4000 * DAY_MS;
             ca.intermediate_not_after_ms = host.now_ms + days * DAY_MS;
             let mut problems = Problems::default();
-            warnings(&desired, &seen(host), &mut problems);
+            warnings(&desired, &observation_of(host), &mut problems);
             let summaries = problems.0.into_iter().map(|problem| problem.summary);
             summaries.collect::<Vec<_>>()
         };
@@ -105,7 +105,7 @@ mod tests {
         let desired = read(&config());
         let warn = |host| {
             let mut problems = Problems::default();
-            warnings(&desired, &seen(host), &mut problems);
+            warnings(&desired, &observation_of(host), &mut problems);
             problems.0.len()
         };
         let mut host = host(&desired);
@@ -116,7 +116,7 @@ mod tests {
         unit.executable_sha256 = "other".to_owned();
         assert_eq!(warn(host.clone()), 1);
         assert_eq!(
-            crate::etcd_step_ca::drift(&desired, &seen(host)),
+            crate::etcd_step_ca::drift(&desired, &observation_of(host)),
             Vec::<String>::new()
         );
     }

@@ -127,21 +127,21 @@ fn is_of(desired: &Desired, observed: &Observed, key: &NodeKey, member: &MemberF
 mod tests {
     use super::*;
     use crate::etcd_cluster::fixture::{
-        desired, etcd_mut, id, key, observed, relist, stands, stop, unlist, without_quorum,
+        desired, etcd_mut, id, key, observed, relist, role_of, stop, unlist, without_quorum,
     };
 
     #[test]
     fn distinguishes_voters_learners_and_absent_nodes() {
         let desired = desired(3);
         let mut facts = observed(&desired);
-        assert_eq!(stands(&desired, &facts, "2"), "voter");
+        assert_eq!(role_of(&desired, &facts, "2"), "voter");
         relist(&mut facts, |members| members[1].is_learner = true);
-        assert_eq!(stands(&desired, &facts, "2"), "learner");
+        assert_eq!(role_of(&desired, &facts, "2"), "learner");
         stop(&mut facts, "2");
         unlist(&mut facts, "2");
-        assert_eq!(stands(&desired, &facts, "2"), "absent");
+        assert_eq!(role_of(&desired, &facts, "2"), "absent");
         without_quorum(&mut facts);
-        assert_eq!(stands(&desired, &facts, "2"), "unknown");
+        assert_eq!(role_of(&desired, &facts, "2"), "unknown");
     }
 
     #[test]
@@ -151,9 +151,9 @@ mod tests {
         relist(&mut facts, |members| {
             members[0].peer_urls = vec!["https://10.9.9.9:2380".to_owned()];
         });
-        assert_eq!(stands(&desired, &facts, "1"), "voter");
+        assert_eq!(role_of(&desired, &facts, "1"), "voter");
         stop(&mut facts, "1");
-        assert_eq!(stands(&desired, &facts, "1"), "absent");
+        assert_eq!(role_of(&desired, &facts, "1"), "absent");
         let unknown_members = unknown_members(&desired, &facts);
         assert_eq!(unknown_members.len(), 1);
         assert_eq!(unknown_members[0].id, id(&key("1")));
@@ -179,7 +179,7 @@ mod tests {
             members[0].peer_urls = vec!["https://10.0.1.11:23800".to_owned()];
         });
         etcd_mut(&mut facts, "1").member_id = 1;
-        assert_eq!(stands(&desired, &facts, "1"), "absent");
+        assert_eq!(role_of(&desired, &facts, "1"), "absent");
     }
 
     #[test]
@@ -187,8 +187,8 @@ mod tests {
         let desired = desired(3);
         let mut facts = observed(&desired);
         relist(&mut facts, Vec::clear);
-        assert_eq!(stands(&desired, &facts, "1"), "unknown");
+        assert_eq!(role_of(&desired, &facts, "1"), "unknown");
         etcd_mut(&mut facts, "3").members = observed(&desired).members().expect("a list").to_vec();
-        assert_eq!(stands(&desired, &facts, "1"), "voter");
+        assert_eq!(role_of(&desired, &facts, "1"), "voter");
     }
 }

@@ -1,6 +1,6 @@
 use super::*;
 use crate::{
-    etcd_step_ca::fixture::{bare, config, host, key, lost, read, seen},
+    etcd_step_ca::fixture::{bare, config, host, key, lost, observation_of, read},
     observation::facts::{CertificateFact, FileFact, FileKind, HostFacts, PortFact},
     problem::Problem,
 };
@@ -18,7 +18,7 @@ fn admitted(observed: &Observed, id: Option<&str>) -> Vec<String> {
 fn check(change: impl Fn(&mut HostFacts)) -> Vec<String> {
     let mut host = bare();
     change(&mut host);
-    admitted(&seen(host), None)
+    admitted(&observation_of(host), None)
 }
 
 #[test]
@@ -99,13 +99,13 @@ fn refuses_a_name_under_which_others_trust_another_ca() {
     let mut host = host(&desired);
     let own = host.ca.as_ref().map(|ca| ca.root_fingerprint.clone());
     trusting(&mut host, &own.expect("a root"));
-    assert_eq!(admitted(&seen(host), Some(&desired.id)), [""; 0]);
+    assert_eq!(admitted(&observation_of(host), Some(&desired.id)), [""; 0]);
 }
 
 #[test]
 fn a_finished_ca_must_be_imported_and_an_unfinished_one_resumes() {
     let desired = read(&config());
-    let observed = seen(host(&desired));
+    let observed = observation_of(host(&desired));
     let exists = ["error name: CA main already exists on 10.0.1.10"];
     assert_eq!(admitted(&observed, None), exists);
     assert_eq!(admitted(&observed, Some("another")), exists);

@@ -3,7 +3,7 @@ use crate::{
     etcd_step_ca::{
         Config, Desired, View,
         checks::check,
-        fixture::{bare, config, describe_plan, host, problems, read, seen},
+        fixture::{bare, config, describe_plan, host, observation_of, problems, read},
     },
     lifecycle::check::Stage,
     observation::facts::{CertificateFact, HostFacts},
@@ -68,7 +68,7 @@ fn changed(before: &Config, after: &Config) -> Vec<String> {
         root: Some(certificate("main", "main")),
         ..read(after)
     };
-    let mut view = View::of(desired, seen(host(&before)));
+    let mut view = View::of(desired, observation_of(host(&before)));
     view.before = Some(before);
     view.answers.now_ms = Some(NOW_MS);
     summaries(Stage::PlanChange, &view)
@@ -149,7 +149,10 @@ fn an_existing_ca_keeps_its_key() {
 #[test]
 fn a_creation_checks_the_files_to_import_and_takes_no_chain() {
     let created = |config: &Config, host: HostFacts| {
-        summaries(Stage::PlanCreation, &View::of(read(config), seen(host)))
+        summaries(
+            Stage::PlanCreation,
+            &View::of(read(config), observation_of(host)),
+        )
     };
     let refused = ["Cannot import the CA on node 1 (10.0.1.10)"];
     assert_eq!(created(&from_files(), bare()), refused);
@@ -173,12 +176,12 @@ fn a_creation_checks_the_files_to_import_and_takes_no_chain() {
 fn a_new_chain_is_installed_once_and_restarts_step_ca() {
     let desired = read(&signed(|_| {}));
     let mut host = host(&desired);
-    let plan = describe_plan(&desired, &seen(host.clone()));
+    let plan = describe_plan(&desired, &observation_of(host.clone()));
     let (install, restart) = (
         plan.find("install the signed intermediate on node 1"),
         plan.find("restart step-ca on node 1"),
     );
     assert!(install.is_some() && install < restart, "{plan}");
     host.ca.as_mut().expect("a CA").intermediate_fingerprint = "main".to_owned();
-    assert_eq!(describe_plan(&desired, &seen(host)), "");
+    assert_eq!(describe_plan(&desired, &observation_of(host)), "");
 }

@@ -3,7 +3,10 @@ use expect_test::{Expect, expect};
 use crate::{
     etcd_step_ca::{
         Config, Observed, announce_creation,
-        fixture::{bare, config, describe_plan, host, lose_keys, lost, manifest, read, seen, stop},
+        fixture::{
+            bare, config, describe_plan, host, lose_keys, lost, manifest, observation_of, read,
+            stop,
+        },
     },
     observation::facts::{FileFact, HostFacts, JournalFact},
     release::checksums::Archives,
@@ -14,7 +17,7 @@ fn check(change: impl Fn(&mut HostFacts), expected: &Expect) {
     let desired = read(&config());
     let mut host = host(&desired);
     change(&mut host);
-    let observed = seen(host);
+    let observed = observation_of(host);
     let text = describe_plan(&desired, &observed);
     assert_eq!(text, describe_plan(&desired, &observed));
     expected.assert_eq(&text);
@@ -84,7 +87,10 @@ fn creates_a_ca_and_resumes_from_any_point() {
         start step-ca on node 1
         wait until step-ca on node 1 responds
         mark the creation as complete on node 1"#]]
-    .assert_eq(&describe_plan(&desired, &seen(unfinished.clone())));
+    .assert_eq(&describe_plan(
+        &desired,
+        &observation_of(unfinished.clone()),
+    ));
     unfinished.owner = Some(manifest(&desired, ""));
     expect![[r#"
         drift: node 1 (10.0.1.10): /etc/systemd/system/step-ca.service is missing
@@ -100,7 +106,7 @@ fn creates_a_ca_and_resumes_from_any_point() {
         start step-ca on node 1
         wait until step-ca on node 1 responds
         mark the creation as complete on node 1"#]]
-    .assert_eq(&describe_plan(&desired, &seen(unfinished)));
+    .assert_eq(&describe_plan(&desired, &observation_of(unfinished)));
     expect![[r#"
         install step-ca 0.30.2 and step 0.30.2 on node 1 (10.0.1.10)
         generate the root, the intermediate and provisioner etcd-provisioner on node 1 (10.0.1.10)
@@ -239,7 +245,7 @@ fn writes_and_loads_a_changed_configuration() {
         create or update the CA's keys and configuration on node 1
         restart step-ca on node 1; signing pauses briefly
         wait until step-ca on node 1 responds"#]]
-    .assert_eq(&describe_plan(&read(&other), &seen(host)));
+    .assert_eq(&describe_plan(&read(&other), &observation_of(host)));
 }
 
 #[test]
@@ -287,7 +293,7 @@ fn repairs_units() {
         drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2 was extracted from an archive with SHA-256 0000000000000000000000000000000000000000000000000000000000000000, expected 126615795bafe3f2d3f890e2d628fa6e2857315fb48d0671d34b23047cc37d73
         install step-ca and step on node 1
         restart step-ca on node 1; signing pauses briefly
-        wait until step-ca on node 1 responds"#]].assert_eq(&describe_plan(&desired, &seen(poisoned)));
+        wait until step-ca on node 1 responds"#]].assert_eq(&describe_plan(&desired, &observation_of(poisoned)));
     let unresponsive = |host: &mut HostFacts| host.ca.as_mut().expect("a CA").healthy = false;
     check(
         unresponsive,

@@ -4,7 +4,7 @@ use super::*;
 use crate::{
     etcd_cluster::{
         fixture::{
-            bare, begun, desired, edit, etcd_mut, file_mut, host_mut, id, key, lines, lose,
+            bare, desired, edit, etcd_mut, file_mut, half_created, host_mut, id, key, lines, lose,
             observed, planned, silence, stop, unit_mut, without_quorum,
         },
         phases::bootstrap::announce_creation,
@@ -124,7 +124,7 @@ fn an_interrupted_creation_resumes() {
     let unfinished = |observed: &mut Observed| {
         let desired = desired(3);
         for node in ["1", "2", "3"] {
-            *host_mut(observed, node) = begun(&desired, &key(node));
+            *host_mut(observed, node) = half_created(&desired, &key(node));
         }
     };
     // All members are voters already, so only the record that the cluster exists is missing.
@@ -791,7 +791,7 @@ fn a_wave_ends_before_what_needs_new_facts() {
 #[test]
 fn creation_is_blocked_if_a_host_cannot_reach_the_ca() {
     let desired = desired(3);
-    let laid_down = |key: &NodeKey| (key.clone(), Fact::Known(begun(&desired, key)));
+    let laid_down = |key: &NodeKey| (key.clone(), Fact::Known(half_created(&desired, key)));
     let mut observed = Observed::of(desired.nodes.keys().map(laid_down).collect());
     for node in ["1", "2", "3"] {
         stop(&mut observed, node);

@@ -1,6 +1,6 @@
 use super::*;
 use crate::{
-    etcd_cluster::fixture::{begun, config, desired, host, host_mut, key, read},
+    etcd_cluster::fixture::{config, desired, half_created, host, host_mut, key, read},
     observation::facts::{EtcdFact, FileFact, JournalFact},
 };
 
@@ -12,7 +12,7 @@ fn left(finished: &[&str]) -> Observed {
         let mut host = if finished.contains(&key.as_str()) {
             host(&earlier, key)
         } else {
-            begun(&earlier, key)
+            half_created(&earlier, key)
         };
         // Nothing responds on the new ports.
         host.etcd = None;

@@ -5,7 +5,7 @@ use crate::{
     etcd_cluster::{
         fixture::{
             bare, desired, etcd_mut, file_mut, host, host_mut, id, key, lose_data, observed,
-            planned, relist, silence, stands, stop, without_quorum,
+            planned, relist, role_of, silence, stop, without_quorum,
         },
         preflight,
         state::{
@@ -191,11 +191,11 @@ fn interrupted_change_is_resumed_or_rolled_back() {
 fn stopped_member_is_recognized_by_its_old_or_new_peer_url() {
     let (configured, mut observed) = changed(other_ports);
     stop(&mut observed, "3");
-    assert_eq!(stands(&configured, &observed, "3"), "voter");
+    assert_eq!(role_of(&configured, &observed, "3"), "voter");
     arrive(&configured, &mut observed, "3");
     stop(&mut observed, "3");
     // The configuration is reverted.
-    assert_eq!(stands(&desired(3), &observed, "3"), "voter");
+    assert_eq!(role_of(&desired(3), &observed, "3"), "voter");
     // A host cannot pass its member off as another one.
     let text = file_mut(&mut observed, "1", CONFIGURATION).content.as_mut();
     let text = text.expect("a text");
@@ -316,7 +316,7 @@ fn peer_url_of_a_reverted_change_is_recognized_without_its_host() {
     note(&configured, &mut observed, "2");
     enter(&configured, &mut observed, "2");
     *host_mut(&mut observed, "2") = bare(&configured, &key("2"));
-    assert_eq!(stands(&desired(3), &observed, "2"), "voter");
+    assert_eq!(role_of(&desired(3), &observed, "2"), "voter");
 }
 
 #[test]
@@ -346,7 +346,7 @@ fn member_with_a_new_port_is_not_mistaken_for_its_replacement() {
         .insert(key("2"), desired(4).nodes[&key("4")].clone());
     *host_mut(&mut observed, "2") = bare(&configured, &key("2"));
     assert_eq!(
-        stands(&configured.succeeding(&before), &observed, "2"),
+        role_of(&configured.succeeding(&before), &observed, "2"),
         "absent"
     );
 }
