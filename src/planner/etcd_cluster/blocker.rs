@@ -93,25 +93,25 @@ pub enum Blocker {
     #[error(
         "without {}, the restored members would have no quorum. Create a new cluster from the \
          backup on working hosts",
-        list(gone)
+        list(lost_nodes)
     )]
-    RestoreWithoutQuorum { gone: Vec<Location> },
+    RestoreWithoutQuorum { lost_nodes: Vec<Location> },
     #[error(
         "{host}; all members must be stopped before a restore, or two clusters could serve \
          clients. If a host is permanently lost, list its node in `restore.gone_nodes`"
     )]
     RestoreAwaitsHost { host: Box<Self> },
     #[error("cannot force a new cluster from node {member}: it is not known to have data")]
-    SurvivorWithoutData { member: String },
+    SourceWithoutData { member: String },
     #[error("refusing to force a new cluster: the cluster has quorum. Remove the `restore` block")]
     ForceNewClusterWithQuorum,
     #[error(
-        "{} may come back with data and form a quorum with {survivor}. Bring them back, or list \
+        "{} may come back with data and form a quorum with {source_member}. Bring them back, or list \
          the nodes whose hosts are permanently lost in `restore.gone_nodes`",
         list(returning)
     )]
     MembersMayReturn {
-        survivor: Location,
+        source_member: Location,
         returning: Vec<Location>,
     },
 

@@ -91,12 +91,13 @@ impl OnHosts for Desired {
         self
     }
 
-    fn tolerance_exceeded_by(&self, gone: &[String], known: &Observed) -> Option<usize> {
+    fn tolerance_exceeded_by(&self, lost_nodes: &[String], known: &Observed) -> Option<usize> {
         let quorum = Quorum::of(self.nodes.len());
-        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) = self
-            .nodes
-            .keys()
-            .partition(|key| gone.iter().any(|gone| gone == key.as_str()));
+        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) = self.nodes.keys().partition(|key| {
+            lost_nodes
+                .iter()
+                .any(|lost_nodes| lost_nodes == key.as_str())
+        });
         // Without quorum no member is healthy, and any copy of the data may be the last one.
         let matters = |key: &&NodeKey| known.is_healthy(key) || known.has_data(self, key);
         let left = left.iter().filter(|key| known.is_healthy(key)).count();
@@ -122,17 +123,17 @@ impl OnHosts for Desired {
     }
 
     fn lost(&self, before: &Self, observed: &Observed) -> Vec<NodeKey> {
-        let gone = self
+        let lost_nodes = self
             .restore
             .iter()
             .filter(|_| forces_new_cluster(before, self));
-        let gone = gone.flat_map(|restore| &restore.gone);
-        let gone = gone.filter_map(|key| NodeKey::parse(key).ok());
+        let lost_nodes = lost_nodes.flat_map(|restore| &restore.lost_nodes);
+        let lost_nodes = lost_nodes.filter_map(|key| NodeKey::parse(key).ok());
         let unlisted = self
             .nodes
             .keys()
             .filter(|key| standing(self, observed, key) == Standing::Absent);
-        gone.chain(unlisted.cloned()).collect()
+        lost_nodes.chain(unlisted.cloned()).collect()
     }
 
     fn settings(&self) -> Self {

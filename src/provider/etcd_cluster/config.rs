@@ -174,7 +174,7 @@ fn restore(values: &Value) -> Option<Restore> {
     Some(Restore {
         from: text(values, RESTORED).or_else(|| text(block, "from"))?,
         trigger: text(block, "trigger"),
-        gone: texts(block, "gone_nodes"),
+        lost_nodes: texts(block, "gone_nodes"),
         scope: None,
     })
 }

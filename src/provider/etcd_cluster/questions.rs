@@ -256,14 +256,14 @@ pub(super) async fn ask_backup(
         &view.desired.name,
         Path::attribute("restore").member("from"),
     );
-    if let Some(survivor) = restore.survivor() {
+    if let Some(source_member) = restore.source_member() {
         let diagnostic = if is_new {
             let detail = "A new cluster has no members to recover from. Set restore.from to a backup; member:<key> \
                  applies only to an existing cluster.";
-            Diagnostic::error(format!("There is no member {survivor}"), detail)
+            Diagnostic::error(format!("There is no member {source_member}"), detail)
         } else {
             Diagnostic::warning(
-                format!("Cluster {name} will be recovered from the data of member {survivor}"),
+                format!("Cluster {name} will be recovered from the data of member {source_member}"),
                 "Writes that this member has not received will be lost, and all other members will rejoin \
                  with its data. Use this only after a permanent loss of quorum.",
             )

@@ -80,7 +80,7 @@ impl Notes {
     /// The restore that a member's data comes from when it starts. `own` is the mark on its host.
     fn restored_at_start(&self, desired: &Desired, own: Option<Restored>) -> Option<Restored> {
         // No member starts during a restore from a backup, so an unfinished mark is from a superseded restore.
-        let own = own.filter(|mark| mark.is_done || mark.is_of_survivor());
+        let own = own.filter(|mark| mark.is_done || mark.is_forced_cluster());
         // A joining member gets the restored data from the others. It needs their mark, or the restore would be
         // repeated once they have all been replaced.
         let marks = self.0.values().filter_map(|other| other.restored.as_ref());

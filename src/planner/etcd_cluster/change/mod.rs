@@ -153,7 +153,7 @@ impl Desired {
         restore.is_some_and(|restore| {
             restore.trigger.is_some()
                 && !self.change.is_restore_applied
-                && restore.survivor().is_none()
+                && restore.source_member().is_none()
         })
     }
 

@@ -48,7 +48,7 @@ pub(crate) fn moves(before: &Desired, desired: &Desired) -> Vec<NodeKey> {
 /// Whether this change recovers from quorum loss by forcing a new cluster from one member.
 pub(crate) fn forces_new_cluster(before: &Desired, desired: &Desired) -> bool {
     let restore = desired.restore.as_ref();
-    restore.is_some_and(|restore| restore.survivor().is_some())
+    restore.is_some_and(|restore| restore.source_member().is_some())
         && before.restore_trigger() != desired.restore_trigger()
 }
 

@@ -34,7 +34,7 @@ pub(super) fn restore_in_place(
     from: &str,
 ) -> Option<&'static str> {
     let requested = desired.restore.as_ref().filter(|restore| {
-        restore.trigger.is_some() && restore.survivor().is_none() && restore.from == from
+        restore.trigger.is_some() && restore.source_member().is_none() && restore.from == from
     });
     let Some(restore) = requested else {
         return Some("the configuration does not request this restore");
@@ -55,7 +55,7 @@ pub(super) fn restore_in_place(
         .partition(|key| observed.host(key).is_some());
     if is_finished || nodes.iter().any(is_restored) {
         Some("this trigger was applied already")
-    } else if !unreachable.iter().all(|key| restore.is_gone(key)) {
+    } else if !unreachable.iter().all(|key| restore.is_lost(key)) {
         Some("a member that cannot be stopped may keep serving its old data")
     } else if reachable.len() < Quorum::of(desired.nodes.len()).size() {
         Some("the restored members would have no quorum")
@@ -75,10 +75,9 @@ pub(super) fn force_new_cluster(
     observed: &Observed,
     node: &NodeKey,
 ) -> Option<&'static str> {
-    let requested = desired
-        .restore
-        .as_ref()
-        .filter(|restore| restore.trigger.is_some() && restore.survivor() == Some(node.as_str()));
+    let requested = desired.restore.as_ref().filter(|restore| {
+        restore.trigger.is_some() && restore.source_member() == Some(node.as_str())
+    });
     let Some(restore) = requested else {
         return Some("the configuration does not name it as the surviving member");
     };
@@ -86,7 +85,7 @@ pub(super) fn force_new_cluster(
     marks.retain(|mark| mark.trigger == restore.trigger && mark.backup == restore.from);
     let is_resumed = !marks.is_empty();
     let may_return = |key: &&NodeKey| {
-        let is_unreachable = observed.host(key).is_none() && !restore.is_gone(key);
+        let is_unreachable = observed.host(key).is_none() && !restore.is_lost(key);
         *key != node && (is_unreachable || observed.has_data(desired, key))
     };
     let others = desired.nodes.keys().filter(may_return).count();

@@ -163,10 +163,10 @@ fn restore_violation(
 ) -> Option<String> {
     let mut desired = desired(3);
     let mut observed = observed(&desired);
-    desired.restore = from.map(|(from, gone)| Restore {
+    desired.restore = from.map(|(from, lost_nodes)| Restore {
         from: from.to_owned(),
         trigger: Some("now".to_owned()),
-        gone: gone.iter().map(ToString::to_string).collect(),
+        lost_nodes: lost_nodes.iter().map(ToString::to_string).collect(),
         ..Restore::default()
     });
     change(&mut desired, &mut observed);

@@ -23,19 +23,19 @@ pub(crate) fn force_new_cluster(
     is_resumed: bool,
     plan: &mut Draft<'_>,
 ) {
-    let survivor = restore.survivor().unwrap_or_default();
+    let source_member = restore.source_member().unwrap_or_default();
     let has_data = |key: &NodeKey| state.has_data(key);
 
-    let node = state.nodes().find(|key| key.as_str() == survivor);
+    let node = state.nodes().find(|key| key.as_str() == source_member);
     let Some(node) = node.filter(|key| has_data(key)) else {
-        plan.block(Blocker::SurvivorWithoutData {
-            member: survivor.to_owned(),
+        plan.block(Blocker::SourceWithoutData {
+            member: source_member.to_owned(),
         });
         return;
     };
     let others = || state.nodes().filter(|key| *key != node);
     let may_return = |key: &&NodeKey| {
-        has_data(key) || (state.observed.host(key).is_none() && !restore.is_gone(key))
+        has_data(key) || (state.observed.host(key).is_none() && !restore.is_lost(key))
     };
     let returning: Vec<&NodeKey> = others().filter(may_return).collect();
     let new = returning
@@ -52,7 +52,7 @@ pub(crate) fn force_new_cluster(
         .change
         .former
         .iter()
-        .filter(|former| !restore.is_gone(&former.key));
+        .filter(|former| !restore.is_lost(&former.key));
     returning.extend(former.map(Location::of_former));
     let removed = state.desired.change.former.iter();
     let removed = removed.filter(|former| !state.desired.nodes.contains_key(&former.key));
@@ -73,7 +73,7 @@ pub(crate) fn force_new_cluster(
     }
     if !is_resumed && may_serve {
         plan.block(Blocker::MembersMayReturn {
-            survivor: Location::of(state.desired, node),
+            source_member: Location::of(state.desired, node),
             returning,
         });
         return;
@@ -108,11 +108,11 @@ mod tests {
         },
     };
 
-    fn wanted(from: &str, gone: &[&str]) -> Desired {
+    fn wanted(from: &str, lost_nodes: &[&str]) -> Desired {
         let restore = Restore {
             from: from.to_owned(),
             trigger: Some("fire".to_owned()),
-            gone: gone.iter().map(ToString::to_string).collect(),
+            lost_nodes: lost_nodes.iter().map(ToString::to_string).collect(),
             scope: None,
         };
         desired(3).with(|next| next.restore = Some(restore))
@@ -180,8 +180,8 @@ mod tests {
             returning.starts_with("node 2 (10.0.1.12), node 3 (10.0.1.13) may come back"),
             "{returning}"
         );
-        let gone = ["2", "3"].map(str::to_owned).to_vec();
-        configured.restore.as_mut().expect("it").gone = gone;
+        let lost_nodes = ["2", "3"].map(str::to_owned).to_vec();
+        configured.restore.as_mut().expect("it").lost_nodes = lost_nodes;
         assert_eq!(plan(&configured, &facts).blocked, []);
     }
 

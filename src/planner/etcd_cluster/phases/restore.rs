@@ -91,7 +91,7 @@ fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
     if unfinished.is_none() && is_applied {
         return None;
     }
-    if restore.survivor().is_some() {
+    if restore.source_member().is_some() {
         let is_own =
             |mark: &Restored| mark.backup == restore.from && mark.trigger == restore.trigger;
         let is_finished = marks.iter().any(|mark| is_own(mark) && mark.is_done);
@@ -119,7 +119,7 @@ fn is_done(mark: &Restored, restore: &Restore) -> bool {
 
 /// Whether `mark`, one of the `marks` on all hosts, belongs to a restore that must be completed.
 fn is_unfinished(state: &ClusterState<'_>, marks: &[Restored], mark: &Restored) -> bool {
-    let is_obsolete = if mark.is_of_survivor() {
+    let is_obsolete = if mark.is_forced_cluster() {
         // A member that never carried out its forced new cluster remains an ordinary member while others serve.
         state
             .observed
@@ -138,11 +138,14 @@ fn is_unfinished(state: &ClusterState<'_>, marks: &[Restored], mark: &Restored) 
 
 fn from_backup(state: &ClusterState<'_>, restore: &Restore, plan: &mut Draft<'_>) {
     let (desired, observed) = (state.desired, &*state.observed);
-    let is_gone = |key: &NodeKey| observed.host(key).is_none() && restore.is_gone(key);
-    let (gone, all): (Vec<NodeKey>, Vec<NodeKey>) = state.nodes().cloned().partition(is_gone);
+    let is_gone = |key: &NodeKey| observed.host(key).is_none() && restore.is_lost(key);
+    let (lost_nodes, all): (Vec<NodeKey>, Vec<NodeKey>) = state.nodes().cloned().partition(is_gone);
     if !Quorum::of(desired.nodes.len()).is_met_by(all.len()) {
-        let gone = gone.iter().map(|key| Location::of(desired, key)).collect();
-        return plan.block(Blocker::RestoreWithoutQuorum { gone });
+        let lost_nodes = lost_nodes
+            .iter()
+            .map(|key| Location::of(desired, key))
+            .collect();
+        return plan.block(Blocker::RestoreWithoutQuorum { lost_nodes });
     }
     let unobserved = all
         .iter()
@@ -414,7 +417,7 @@ mod tests {
         let mut configured = wanted(Some("now"));
         let mut facts = observed(&desired(3));
         lose(&mut facts, "2");
-        configured.restore.as_mut().expect("it").gone = vec!["1".to_owned(), "2".to_owned()];
+        configured.restore.as_mut().expect("it").lost_nodes = vec!["1".to_owned(), "2".to_owned()];
         let steps = steps(&configured, &facts);
         assert!(
             steps[0].contains("restore backup latest on nodes 1, 3"),

@@ -82,7 +82,7 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
             }
         }
         if state.desired.converges()
-            && let Some(why) = takeover::why_unfit(state.desired, state.observed.as_ref(), key)
+            && let Some(why) = takeover::why_unsuitable(state.desired, state.observed.as_ref(), key)
         {
             let node = Location::of(state.desired, key);
             plan.blocked.push(Blocker::CannotAdopt { node, why });

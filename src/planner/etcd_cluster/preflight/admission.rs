@@ -136,11 +136,16 @@ pub(crate) fn check_name(
 ) {
     // A restore may be a test next to a live cluster, so the user must declare all of its nodes
     // lost.
-    let gone = desired
+    let lost_nodes = desired
         .restore
         .as_ref()
-        .map_or(&[][..], |restore| &restore.gone);
-    if !gone.is_empty() && registered.nodes.iter().all(|node| gone.contains(node)) {
+        .map_or(&[][..], |restore| &restore.lost_nodes);
+    if !lost_nodes.is_empty()
+        && registered
+            .nodes
+            .iter()
+            .all(|node| lost_nodes.contains(node))
+    {
         return;
     }
     let hosts = observed.hosts.values().filter_map(Fact::known);

@@ -122,6 +122,6 @@ fn restore_in_progress(desired: &Desired, observed: &Observed) -> Option<Restore
         .filter_map(|key| observed.manifest(key)?.restored);
     // A recovery from quorum loss has no backup to resume from.
     let mut of_trigger =
-        restored.filter(|restored| restored.trigger == trigger && !restored.is_of_survivor());
+        restored.filter(|restored| restored.trigger == trigger && !restored.is_forced_cluster());
     of_trigger.next()
 }

@@ -16,20 +16,22 @@ pub struct Restore {
     /// at creation.
     pub trigger: Option<String>,
     /// Keys of the nodes whose hosts are permanently lost. No step waits for them.
-    pub gone: Vec<String>,
+    pub lost_nodes: Vec<String>,
     /// The certificate scope of the backed-up cluster, determined during creation.
     pub scope: Option<String>,
 }
 
 impl Restore {
     /// The node to force a new cluster from, if the source is a member.
-    pub fn survivor(&self) -> Option<&str> {
+    pub fn source_member(&self) -> Option<&str> {
         self.from.strip_prefix(MEMBER)
     }
 
     /// Whether a node's host is permanently lost.
-    pub(crate) fn is_gone(&self, key: &NodeKey) -> bool {
-        self.gone.iter().any(|gone| gone == key.as_str())
+    pub(crate) fn is_lost(&self, key: &NodeKey) -> bool {
+        self.lost_nodes
+            .iter()
+            .any(|lost_nodes| lost_nodes == key.as_str())
     }
 }
 
@@ -59,7 +61,7 @@ impl Restored {
     }
 
     /// Whether the data comes from a member that forced a new cluster.
-    pub(crate) fn is_of_survivor(&self) -> bool {
+    pub(crate) fn is_forced_cluster(&self) -> bool {
         self.backup.starts_with(MEMBER)
     }
 }

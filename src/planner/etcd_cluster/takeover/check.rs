@@ -240,7 +240,11 @@ fn unit_conflict(
 }
 
 /// Why an adopted member cannot converge. An apply checks this again, because its plan may not have reached the member.
-pub(crate) fn why_unfit(desired: &Desired, observed: &Observed, key: &NodeKey) -> Option<String> {
+pub(crate) fn why_unsuitable(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+) -> Option<String> {
     let is_known = observed.is_adopted()
         && observed.bootstrapped()
         && stale_copies(desired, observed, key).is_empty();

@@ -14,7 +14,7 @@ mod unconverged;
 mod upkeep;
 
 pub(crate) use check::warn;
-pub(crate) use check::{announce, check, check_change, refuse, why_unfit};
+pub(crate) use check::{announce, check, check_change, refuse, why_unsuitable};
 pub use find::options_of;
 pub(crate) use report::report;
 pub(crate) use upkeep::{stale_copies, upkeep};

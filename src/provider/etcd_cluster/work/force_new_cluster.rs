@@ -25,7 +25,7 @@ impl ClusterWork<'_> {
         let from = restore.map(|restore| restore.from.clone());
         let begun = cluster::Restored::begin(restore, from.unwrap_or_default(), 0);
         self.mark(key, &begun, false).await?;
-        let started = self.start_alone(key).await;
+        let started = self.start_forced(key).await;
         // Also after a failure: a later start with that option would drop the members that have joined by then.
         let note = if started.is_ok() {
             Note::Started
@@ -38,7 +38,7 @@ impl ClusterWork<'_> {
         Ok(Ensure::Updated)
     }
 
-    async fn start_alone(&self, key: &NodeKey) -> Result<(), HostError> {
+    async fn start_forced(&self, key: &NodeKey) -> Result<(), HostError> {
         let configuration = names::configuration(&self.desired.name, key);
         let mut items = cluster::written(&self.for_now(key), key, InitialState::Existing);
         for item in &mut items {

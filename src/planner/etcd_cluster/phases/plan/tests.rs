@@ -424,11 +424,11 @@ fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
         "#]],
     );
     // A deleted file may have had any content when the member read it.
-    let gone = |observed: &mut Observed| {
+    let lost_nodes = |observed: &mut Observed| {
         host_mut(observed, "2").files.remove(CONFIGURATION);
     };
     check(
-        gone,
+        lost_nodes,
         &expect![[r#"
             write configuration and units on node 2
             restart node 2; 0 further failures tolerated meanwhile

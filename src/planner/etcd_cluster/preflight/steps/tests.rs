@@ -244,7 +244,7 @@ fn force_new_cluster_on_a_faulty_release_is_a_warning_that_an_upgrade_resolves()
         let restore = Restore {
             from: "member:1".to_owned(),
             trigger: Some("now".to_owned()),
-            gone: vec!["2".to_owned(), "3".to_owned()],
+            lost_nodes: vec!["2".to_owned(), "3".to_owned()],
             ..Restore::default()
         };
         let desired = running(3, version).with(|next| next.restore = Some(restore));
