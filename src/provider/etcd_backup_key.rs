@@ -20,7 +20,7 @@ use crate::{
         computed::unknown,
         deletion::protected,
         diagnostics::{self, sentence},
-        outcome::{created, gone, made},
+        outcome::{created, present, removed},
     },
 };
 
@@ -97,7 +97,7 @@ async fn create(change: &Change) -> Result<Outcome, Diagnostics> {
     })?;
     let mut state = change.planned.clone();
     state.set("arn", Value::string(arn));
-    Ok(made(state, Vec::new(), Diagnostics::new()))
+    Ok(present(state, Vec::new(), Diagnostics::new()))
 }
 
 async fn update(change: &Change) -> Result<Outcome, Diagnostics> {
@@ -105,7 +105,11 @@ async fn update(change: &Change) -> Result<Outcome, Diagnostics> {
     let service = service(&change.prior, &arn).await?;
     let updated = service.update_key(&read(&change.planned), &arn).await;
     updated.map_err(|error| failed("Cannot update the backup key", &error))?;
-    Ok(made(change.planned.clone(), Vec::new(), Diagnostics::new()))
+    Ok(present(
+        change.planned.clone(),
+        Vec::new(),
+        Diagnostics::new(),
+    ))
 }
 
 async fn delete(current: &Current) -> Result<Diagnostics, Diagnostics> {
@@ -241,9 +245,9 @@ impl Resource for EtcdBackupKey {
             Ok(Some(found)) => {
                 let mut state = current.state;
                 state.set("drift", Value::strings(found));
-                made(state, Vec::new(), Diagnostics::new())
+                present(state, Vec::new(), Diagnostics::new())
             }
-            Ok(None) => gone(Diagnostics::new()),
+            Ok(None) => removed(Diagnostics::new()),
             Err(error) => {
                 let diagnostics = failed("Cannot read the backup key", &error);
                 Outcome::unchanged(current, diagnostics)
@@ -284,12 +288,12 @@ impl Resource for EtcdBackupKey {
 
     async fn update(&self, change: Change) -> Outcome {
         let result = update(&change).await;
-        result.unwrap_or_else(|diagnostics| made(change.prior, Vec::new(), diagnostics))
+        result.unwrap_or_else(|diagnostics| present(change.prior, Vec::new(), diagnostics))
     }
 
     async fn delete(&self, current: Current) -> Outcome {
         match delete(&current).await {
-            Ok(diagnostics) => gone(diagnostics),
+            Ok(diagnostics) => removed(diagnostics),
             Err(diagnostics) => Outcome::unchanged(current, diagnostics),
         }
     }
@@ -315,7 +319,7 @@ impl Resource for EtcdBackupKey {
             Ok(Some(found)) => {
                 state.set("alias", Value::string(alias));
                 state.set("arn", Value::string(found.arn));
-                made(state, Vec::new(), Diagnostics::new())
+                present(state, Vec::new(), Diagnostics::new())
             }
             Ok(None) => Outcome::failed(Diagnostic::error(
                 format!("KMS key alias/{alias} not found"),

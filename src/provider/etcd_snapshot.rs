@@ -29,7 +29,7 @@ use crate::{
     lifecycle::{
         computed,
         diagnostics::{self, ToDiagnostic},
-        outcome::{created, gone},
+        outcome::{created, removed},
     },
     provider::Shared,
     remote::hosts::Hosts,
@@ -301,7 +301,7 @@ impl Resource for EtcdSnapshot {
     }
 
     async fn delete(&self, _current: Current) -> Outcome {
-        gone(Diagnostics::new())
+        removed(Diagnostics::new())
     }
 }
 

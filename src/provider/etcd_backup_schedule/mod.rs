@@ -81,7 +81,7 @@ impl Kind for EtcdBackupSchedule {
         }
     }
 
-    async fn ask(
+    async fn query(
         target: &Target<Desired>,
         stage: Stage,
         view: &mut View,

@@ -97,7 +97,7 @@ impl Kind for EtcdClientCertificate {
         }
     }
 
-    async fn ask(
+    async fn query(
         target: &Target<Desired>,
         stage: Stage,
         view: &mut View,

@@ -47,7 +47,7 @@ pub(crate) async fn has_left(context: &Arc<Context>, consumer: &Consumer) -> boo
 
 /// Removes an unfinished cluster that never reached quorum from its hosts. Returns `None` if another state may own it,
 /// an apply is in progress, or a host is unreachable.
-pub(crate) async fn take_away(
+pub(crate) async fn remove_unfinished(
     context: &Arc<Context>,
     ca: &Hosts,
     consumer: &Consumer,

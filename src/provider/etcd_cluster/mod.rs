@@ -26,7 +26,7 @@ use planner::{
 };
 use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
 
-pub(crate) use abandoned::{has_left, is_abandoned, take_away};
+pub(crate) use abandoned::{has_left, is_abandoned, remove_unfinished};
 pub(crate) use schema::cluster_argument as handle_type;
 
 use crate::{
@@ -88,8 +88,8 @@ impl Kind for EtcdCluster {
         }
     }
 
-    fn set_seen(state: &mut Value, desired: &Desired, observed: &Observed) {
-        state::set_seen(state, desired, observed);
+    fn set_observed(state: &mut Value, desired: &Desired, observed: &Observed) {
+        state::set_observed(state, desired, observed);
     }
 
     fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
@@ -114,16 +114,16 @@ impl Kind for EtcdCluster {
         (facts, failures)
     }
 
-    async fn ask(
+    async fn query(
         target: &Target<Desired>,
         stage: Stage,
         view: &mut View,
         config: &Value,
         diagnostics: &mut Diagnostics,
     ) {
-        questions::ask(target, stage, view, diagnostics).await;
-        takeover::ask(target, stage, view).await;
-        questions::ask_backup(stage, view, config, diagnostics).await;
+        questions::query(target, stage, view, diagnostics).await;
+        takeover::query(target, stage, view).await;
+        questions::query_backup(stage, view, config, diagnostics).await;
     }
 
     fn set_answered(planned: &mut Value, view: &View) {

@@ -27,7 +27,7 @@ use crate::{
 /// Timeout for observing a new host of a cluster.
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(20);
 
-pub(super) async fn ask(
+pub(super) async fn query(
     target: &Target<Desired>,
     stage: Stage,
     view: &mut View,
@@ -40,26 +40,26 @@ pub(super) async fn ask(
             if target.desired.issuer.fingerprint.is_some() {
                 view.answers.registered = registered(target, diagnostics).await;
             }
-            ask_leftovers(target, view).await;
-            ask_access(target, view).await;
+            query_leftovers(target, view).await;
+            query_access(target, view).await;
         }
         Stage::Creation => {
             // If the CA does not respond, signing fails too and reports the cause.
             view.answers.registered = registered(target, diagnostics).await;
-            ask_leftovers(target, view).await;
+            query_leftovers(target, view).await;
         }
         Stage::PlanChange => {
-            ask_joining(target, view, diagnostics).await;
+            query_joining(target, view, diagnostics).await;
             let before = view.before.as_ref();
             let is_upgrade = before.is_some_and(|before| before.version != target.desired.version);
             // A new host may have another architecture.
             if is_upgrade || !view.joining.is_empty() {
                 offered(target, &view.observed.hosts, diagnostics).await;
             }
-            ask_access(target, view).await;
-            ask_sizes(target, view).await;
-            ask_places(target, view).await;
-            ask_disks(target, view).await;
+            query_access(target, view).await;
+            query_sizes(target, view).await;
+            query_addresses(target, view).await;
+            query_disks(target, view).await;
         }
         _ => {}
     }
@@ -87,7 +87,7 @@ async fn registered(target: &Target<Desired>, diagnostics: &mut Diagnostics) -> 
 }
 
 /// Queries the members left by an earlier creation, on the ports that it used.
-async fn ask_leftovers(target: &Target<Desired>, view: &mut View) {
+async fn query_leftovers(target: &Target<Desired>, view: &mut View) {
     let left = leftovers(&target.desired, &view.observed);
     let queries = left.iter().filter_map(|left| {
         let reach = left.reach(&target.desired.name)?;
@@ -104,7 +104,7 @@ async fn ask_leftovers(target: &Target<Desired>, view: &mut View) {
 }
 
 /// Observes the directories that the data will move to.
-async fn ask_disks(target: &Target<Desired>, view: &mut View) {
+async fn query_disks(target: &Target<Desired>, view: &mut View) {
     if view
         .before
         .as_ref()
@@ -116,7 +116,7 @@ async fn ask_disks(target: &Target<Desired>, view: &mut View) {
 }
 
 /// Adds the facts of the hosts that the change adds. The steps of the plan depend on them.
-async fn ask_joining(target: &Target<Desired>, view: &mut View, diagnostics: &mut Diagnostics) {
+async fn query_joining(target: &Target<Desired>, view: &mut View, diagnostics: &mut Diagnostics) {
     let facts = check_joining::<EtcdCluster>(target, view, diagnostics).await;
     view.joining.extend(facts.keys().cloned());
     view.observed.hosts.extend(facts);
@@ -124,7 +124,7 @@ async fn ask_joining(target: &Target<Desired>, view: &mut View, diagnostics: &mu
 
 /// Observes the files that a new `auth-token` names or a new user must read, and that user. For a creation, the user
 /// is part of the main observation.
-async fn ask_access(target: &Target<Desired>, view: &mut View) {
+async fn query_access(target: &Target<Desired>, view: &mut View) {
     let files = |desired: &Desired| desired.options.token_files();
     let (before, desired) = (view.before.as_ref(), &target.desired);
     let has_new_files = !files(desired).is_empty() && before.map(files) != Some(files(desired));
@@ -137,7 +137,7 @@ async fn ask_access(target: &Target<Desired>, view: &mut View) {
 
 /// Queries the current database sizes when their limit may shrink. The sizes that the refresh stored may date from the
 /// last change.
-async fn ask_sizes(target: &Target<Desired>, view: &mut View) {
+async fn query_sizes(target: &Target<Desired>, view: &mut View) {
     let desired = &target.desired;
     let before = view.before.as_ref();
     if before.is_some_and(|before| desired.quota_bytes() < before.quota_bytes()) {
@@ -146,7 +146,7 @@ async fn ask_sizes(target: &Target<Desired>, view: &mut View) {
 }
 
 /// Checks the new ports and addresses of members that stay on their hosts.
-async fn ask_places(target: &Target<Desired>, view: &mut View) {
+async fn query_addresses(target: &Target<Desired>, view: &mut View) {
     let desired = &target.desired;
     let before = view.before.as_ref();
     let has_other_ports = before.is_some_and(|before| before.ports() != desired.ports());
@@ -232,7 +232,7 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
 }
 
 /// Finds the backup to restore, if this plan restores one.
-pub(super) async fn ask_backup(
+pub(super) async fn query_backup(
     stage: Stage,
     view: &mut View,
     config: &Value,

@@ -97,7 +97,7 @@ pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
 }
 
 /// Sets the observed attributes, and also the derived ones, which are missing after an import.
-pub(super) fn set_seen(state: &mut Value, desired: &Desired, observed: &Observed) {
+pub(super) fn set_observed(state: &mut Value, desired: &Desired, observed: &Observed) {
     set_derived(state, desired);
     let scope = desired.certificate_scope.as_ref();
     state.set(

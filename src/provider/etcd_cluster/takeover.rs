@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Queries each member's health and cluster ID, using its own certificate.
-pub(super) async fn ask(target: &Target<Desired>, stage: Stage, view: &mut View) {
+pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut View) {
     let desired = &target.desired;
     if stage == Stage::PlanChange {
         return add_processes(&target.hosts, view).await;

@@ -34,7 +34,7 @@ use crate::{
     lifecycle::{
         computed::set_sentences,
         diagnostics,
-        outcome::{created, gone, not_read},
+        outcome::{created, not_read, removed},
     },
     on_hosts::{HostResource, Kind as _},
     provider::Shared,
@@ -159,7 +159,7 @@ impl Resource for EtcdRbac {
     }
 
     async fn delete(&self, _current: Current) -> Outcome {
-        gone(Diagnostics::new())
+        removed(Diagnostics::new())
     }
 
     async fn import(&self, target: Import) -> Outcome {

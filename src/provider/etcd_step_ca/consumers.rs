@@ -9,7 +9,7 @@ use tf_plugin::{Diagnostic, Diagnostics};
 use super::observe;
 use crate::{
     context::Context,
-    etcd_cluster::{has_left, is_abandoned, take_away},
+    etcd_cluster::{has_left, is_abandoned, remove_unfinished},
     on_hosts::Target,
 };
 
@@ -44,7 +44,7 @@ pub(super) async fn release(
         if has_left(context, &consumer).await {
             continue;
         }
-        let removed = take_away(context, &target.hosts, &consumer).await;
+        let removed = remove_unfinished(context, &target.hosts, &consumer).await;
         if removed.as_ref().is_none_or(Diagnostics::has_errors) {
             served.push(consumer.name);
         }

@@ -58,7 +58,7 @@ impl Kind for EtcdStepCa {
         state::set_derived(state, desired);
     }
 
-    fn set_seen(state: &mut Value, desired: &Desired, observed: &Observed) {
+    fn set_observed(state: &mut Value, desired: &Desired, observed: &Observed) {
         state::set_observed(state, desired, observed);
     }
 
@@ -70,7 +70,7 @@ impl Kind for EtcdStepCa {
         request
     }
 
-    async fn ask(
+    async fn query(
         target: &Target<Desired>,
         stage: Stage,
         view: &mut View<Desired>,

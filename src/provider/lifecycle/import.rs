@@ -13,7 +13,7 @@ use tf_plugin::{
 use crate::{
     config::nodes,
     context::{Context, Setup, ready},
-    lifecycle::{diagnostics::ToDiagnostic, outcome::made},
+    lifecycle::{diagnostics::ToDiagnostic, outcome::present},
     pki::ca_certificate,
     remote::hosts::Hosts,
 };
@@ -82,7 +82,7 @@ pub(crate) async fn import(setup: &Setup, kind: &str, schema: &Schema, target: &
         find(&context, kind, schema, target).await
     };
     match found.await {
-        Ok(state) => made(state, Vec::new(), Diagnostics::new()),
+        Ok(state) => present(state, Vec::new(), Diagnostics::new()),
         Err(diagnostics) => Outcome::failed(diagnostics),
     }
 }

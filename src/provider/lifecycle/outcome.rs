@@ -21,7 +21,7 @@ pub(crate) fn not_read(setup: &Setup, current: Current) -> Outcome {
 }
 
 /// An object with its identity.
-pub(crate) fn made(state: Value, private: Vec<u8>, diagnostics: Diagnostics) -> Outcome {
+pub(crate) fn present(state: Value, private: Vec<u8>, diagnostics: Diagnostics) -> Outcome {
     let identity = import::identity_of(&state);
     Outcome {
         state,
@@ -76,11 +76,11 @@ pub(crate) fn without_hosts(change: &Change) -> Option<Outcome> {
     }
     state
         .is_wholly_known()
-        .then(|| made(state, change.private.clone(), Diagnostics::new()))
+        .then(|| present(state, change.private.clone(), Diagnostics::new()))
 }
 
 /// The result for an object that no longer exists.
-pub(crate) fn gone(diagnostics: Diagnostics) -> Outcome {
+pub(crate) fn removed(diagnostics: Diagnostics) -> Outcome {
     Outcome {
         state: Value::Null,
         private: Vec::new(),
@@ -98,7 +98,7 @@ pub(crate) fn created(result: Result<Outcome, Diagnostics>) -> Outcome {
 pub(crate) fn updated(change: Change, result: Result<Outcome, Diagnostics>) -> Outcome {
     result.unwrap_or_else(|diagnostics| {
         let state = with_settings(&change.prior, &change.planned);
-        made(state, change.private, diagnostics)
+        present(state, change.private, diagnostics)
     })
 }
 
@@ -106,7 +106,7 @@ pub(crate) fn updated(change: Change, result: Result<Outcome, Diagnostics>) -> O
 /// resumes.
 pub(crate) fn deleted(current: Current, result: Result<Diagnostics, Diagnostics>) -> Outcome {
     match result {
-        Ok(diagnostics) => gone(diagnostics),
+        Ok(diagnostics) => removed(diagnostics),
         Err(diagnostics) => Outcome::unchanged(current, diagnostics),
     }
 }

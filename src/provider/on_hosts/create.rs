@@ -56,7 +56,7 @@ async fn admitted<K: Kind>(
     creation::drop_finished(hosts, &mut facts, &desired.creation_fingerprint());
     let mut view = View::of(desired.clone(), Observed::of(facts));
     let (config, ignored) = (&change.config, &mut Diagnostics::new());
-    K::ask(target, Stage::Creation, &mut view, config, ignored).await;
+    K::query(target, Stage::Creation, &mut view, config, ignored).await;
     let problems = K::Desired::check(Stage::Creation, &view);
     if problems.has_errors() {
         return Err(errors(&diagnostics::problems(problems)));

@@ -45,7 +45,7 @@ use crate::{
         diagnostics::{self, HostError},
         executor::{self, Ensure, Limits, Work},
         import,
-        outcome::made,
+        outcome::present,
     },
     provider::Shared,
     remote::{
@@ -108,7 +108,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     fn drop_outdated(_state: &mut Value) {}
 
     /// Sets the observed attributes. Those that could not be observed keep their values.
-    fn set_seen(state: &mut Value, desired: &Self::Desired, observed: &Observed) {
+    fn set_observed(state: &mut Value, desired: &Self::Desired, observed: &Observed) {
         Self::set_derived(state, desired);
         set_sentences(state, &desired.drift(observed), &desired.status(observed));
     }
@@ -129,7 +129,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     }
 
     /// Runs this resource's additional queries before a creation or the plan of a change.
-    async fn ask(
+    async fn query(
         target: &Target<Self::Desired>,
         _stage: Stage,
         view: &mut View<Self::Desired>,
@@ -235,7 +235,7 @@ pub(crate) async fn run<W: Work<Error = HostError>>(
 }
 
 /// Observes all hosts. Also returns the first error of a host that could not be observed.
-pub(crate) async fn see_all<K: Kind>(
+pub(crate) async fn observe_all<K: Kind>(
     hosts: &Hosts,
     desired: &K::Desired,
     locked: &Locked<'_>,
@@ -246,14 +246,14 @@ pub(crate) async fn see_all<K: Kind>(
         .observe_all(&desired.owner(), OBSERVE_TIMEOUT, request)
         .await;
 
-    let unseen = facts.values().find_map(|fact| match fact {
+    let unobserved = facts.values().find_map(|fact| match fact {
         Fact::Unknown(why) => Some(why.clone()),
         Fact::Known(_) => None,
     });
     let failure = failures
         .into_iter()
         .next()
-        .or_else(|| unseen.map(HostError::NotYet));
+        .or_else(|| unobserved.map(HostError::NotYet));
     Ok((Observed::of(facts), failure))
 }
 
@@ -280,9 +280,9 @@ fn stored<K: Kind>(
             values.set(name, value);
         }
     }
-    K::set_seen(&mut values, desired, &observed);
+    K::set_observed(&mut values, desired, &observed);
     values.set("drift", Value::List(Vec::new()));
-    made(values, observed.store(), diagnostics)
+    present(values, observed.store(), diagnostics)
 }
 
 /// Implements Core's resource interface for a [`Kind`].

@@ -43,7 +43,7 @@ pub(crate) async fn observe(
     request: impl Fn(&NodeKey) -> ObserveRequest,
 ) -> Result<Facts, Diagnostics> {
     let (facts, failures) = hosts.observe_all(owner, limit, request).await;
-    let diagnostics = unseen(hosts, &facts, &failures);
+    let diagnostics = unobserved(hosts, &facts, &failures);
     if diagnostics.has_errors() {
         Err(diagnostics)
     } else {
@@ -52,7 +52,7 @@ pub(crate) async fn observe(
 }
 
 /// One error for each host that could not be observed.
-pub(crate) fn unseen(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Diagnostics {
+pub(crate) fn unobserved(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Diagnostics {
     let mut diagnostics = Diagnostics::new();
     for error in failures {
         let host = error
@@ -73,7 +73,7 @@ pub(crate) fn unseen(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Di
 /// Warns about the hosts that a refresh could not observe. Two cases are errors. Unreadable records do not repair
 /// themselves. A host key mismatch means an attacker or a reinstalled host, and a plan based on the last known state
 /// would be wrong for both.
-pub(crate) fn warn_unseen(
+pub(crate) fn warn_unobserved(
     hosts: &Hosts,
     facts: &Facts,
     failures: &[HostError],

@@ -146,7 +146,7 @@ async fn observe<K: Kind>(
         &view.observed,
         &period_ms,
     )));
-    K::ask(target, Stage::PlanCreation, view, config, diagnostics).await;
+    K::query(target, Stage::PlanCreation, view, config, diagnostics).await;
 }
 
 /// Plans an update, and returns the disruptions that it announces.
@@ -195,7 +195,7 @@ async fn plan_change<K: Kind>(
             !former.any(|(_, former)| former == port)
         });
         creation::take_ports(&target.hosts, &ports, diagnostics);
-        K::ask(
+        K::query(
             &target,
             Stage::PlanChange,
             &mut view,

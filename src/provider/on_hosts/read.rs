@@ -13,14 +13,14 @@ use tf_plugin::{
     provider::{Current, Outcome},
 };
 
-use super::{Kind, Target, observe::warn_unseen, titled};
+use super::{Kind, Target, observe::warn_unobserved, titled};
 use crate::{
     clock::now_ms,
     config::timeouts,
     context::{Setup, ready},
     lifecycle::{
         creation, diagnostics,
-        outcome::{gone, made, not_read},
+        outcome::{not_read, present, removed},
     },
     remote::session,
 };
@@ -43,7 +43,7 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
     let period_ms = started_ms..=now_ms();
     session::claim(hosts, &mut facts, &desired.owner(), desired.id()).await;
     let what = titled::<K::Desired>(desired.name().as_str());
-    let mut diagnostics = warn_unseen(hosts, &facts, &failures, &what);
+    let mut diagnostics = warn_unobserved(hosts, &facts, &failures, &what);
     let before = Observed::load(&current.private).ok().flatten();
     let before = before.unwrap_or_default();
     let view = View::of(desired.clone(), Observed::of(facts).remembering(&before));
@@ -61,11 +61,11 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
     if K::Desired::is_gone(&view.observed) {
         // An interrupted removal may not have notified related resources, and no object is left to destroy.
         diagnostics.extend(K::after_removal(&target).await);
-        return gone(diagnostics);
+        return removed(diagnostics);
     }
     let mut values = current.state;
     K::drop_outdated(&mut values);
-    K::set_seen(&mut values, desired, &view.observed);
+    K::set_observed(&mut values, desired, &view.observed);
     if values.get("change_plan").is_null() {
         values.set("change_plan", Value::List(Vec::new()));
     }
@@ -74,5 +74,5 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
     } else {
         view.observed.store()
     };
-    made(values, private, diagnostics)
+    present(values, private, diagnostics)
 }

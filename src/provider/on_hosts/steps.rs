@@ -11,7 +11,7 @@ use std::{
 use async_trait::async_trait;
 use planner::{name::NodeKey, observation::observed::Observed};
 
-use super::{Job, Kind, Ran, run, see_all};
+use super::{Job, Kind, Ran, observe_all, run};
 use crate::{
     lifecycle::{
         diagnostics::HostError,
@@ -73,7 +73,7 @@ impl<K: Steps> Work for Taking<'_, K> {
             announced,
             ..
         } = &self.job;
-        let (observed, failure) = see_all::<K>(&target.hosts, desired, locked).await?;
+        let (observed, failure) = observe_all::<K>(&target.hosts, desired, locked).await?;
         let (mut steps, blocked) = K::plan(desired, &observed);
         steps.retain(|step| announced.is_some() || !K::is_claim(step));
         // Apply the change to reachable hosts before waiting for the rest, so that a dead host delays no other.

@@ -16,7 +16,7 @@ use tf_plugin::{
     provider::{Change, Outcome},
 };
 
-use super::{Job, Kind, Target, delete::remove_from_hosts, observe::unseen, stored};
+use super::{Job, Kind, Target, delete::remove_from_hosts, observe::unobserved, stored};
 use crate::{
     config::timeouts::{self, limits},
     context::{Context, Setup, ready},
@@ -107,7 +107,7 @@ async fn try_update<K: Kind>(
     let limit = timeouts::limit(&change.planned, "read");
     let (facts, failures) = K::observe(&target, Stage::Change, limit).await;
     if facts.values().all(|fact| fact.known().is_none()) {
-        return Err(unseen(hosts, &facts, &failures));
+        return Err(unobserved(hosts, &facts, &failures));
     }
     let known = Observed::load(&change.private).ok().flatten();
     let view = View {

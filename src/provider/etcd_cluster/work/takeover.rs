@@ -24,7 +24,7 @@ impl ClusterWork<'_> {
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         self.ensure(key, cluster::before_takeover(self.desired))
             .await?;
-        self.ask_to_take_over(key, &origin, false).await?;
+        self.request_takeover(key, &origin, false).await?;
         let mut older = Vec::new();
         for path in &origin.roots {
             older.push(read_roots(self.hosts, key, path.clone()).await?.1);
@@ -74,7 +74,7 @@ impl ClusterWork<'_> {
         // From here on, a failure leaves a cluster that must be stored in the state.
         self.write_with_note(key, Note::TakenOver, self.request(Vec::new()))
             .await?;
-        self.ask_to_take_over(key, &origin, true).await?;
+        self.request_takeover(key, &origin, true).await?;
         let mut items = cluster::prepared(self.desired, key, root);
         items.extend(cluster::revocation_list(self.desired, self.revoked.clone()));
         items.extend(cluster::borrowed_client(self.desired, key));
@@ -87,7 +87,7 @@ impl ClusterWork<'_> {
         Ok(Ensure::Updated)
     }
 
-    async fn ask_to_take_over(
+    async fn request_takeover(
         &self,
         key: &NodeKey,
         origin: &Origin,
