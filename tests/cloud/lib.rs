@@ -3,6 +3,8 @@
 //! Backups are also tested against a real S3 server. This mock produces the failures that a real
 //! server rarely does, and AWS KMS cannot be run locally.
 
+#![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
+
 mod http;
 mod kms;
 mod s3;

@@ -27,7 +27,6 @@ const LAYOUT: &str = "3";
 /// An archive could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
     /// The binary to pack.
@@ -35,12 +34,7 @@ pub enum Error {
     Program(#[from] program::Error),
     /// A file of the archive.
     #[error("failed to write {}", path.display())]
-    Write {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    Write { path: PathBuf, source: io::Error },
 }
 
 /// How upstream packs a program.

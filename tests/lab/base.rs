@@ -57,57 +57,40 @@ const MASKED_GENERATORS: [&str; 11] = [
 /// A base root could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
     /// The name is not one of the releases.
     #[error("unknown release {name:?}: bullseye, bookworm or trixie")]
-    UnknownRelease {
-        /// The name.
-        name: String,
-    },
+    UnknownRelease { name: String },
     /// apt could not be asked.
     #[error(
         "failed to find a Debian mirror in this machine's apt sources (or set {MIRROR_VARIABLE})"
     )]
-    FindMirror {
-        /// What failed.
-        source: command::Error,
-    },
-    /// debootstrap failed.
+    FindMirror { source: command::Error },
     #[error("debootstrap {release}")]
     Debootstrap {
-        /// The release.
         release: Release,
-        /// What failed.
         source: command::Error,
     },
     /// Packages that a host has more than the base.
     #[error("failed to install {packages} over the base of {release}")]
     Packages {
-        /// The release.
         release: Release,
-        /// Their names.
         packages: String,
-        /// What failed.
         source: command::Error,
     },
     /// The overlay in which a base is prepared.
     #[error("failed to mount or unmount the layers of {release}")]
     Mount {
-        /// The release.
         release: Release,
-        /// What failed.
         source: command::Error,
     },
     /// A step after debootstrap.
     #[error("failed to prepare the base of {release}: {step}")]
     Prepare {
-        /// The release.
         release: Release,
         /// What was to be done.
         step: String,
-        /// Why it failed.
         source: io::Error,
     },
 }

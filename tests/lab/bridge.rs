@@ -22,9 +22,7 @@ pub enum Error {
     /// A step of creating the bridge.
     #[error("failed to create bridge {bridge}")]
     Make {
-        /// Its name.
         bridge: String,
-        /// What failed.
         source: command::Error,
     },
     /// All numbers are taken.
@@ -34,24 +32,17 @@ pub enum Error {
     NoneFree,
     /// The bridge is there and does not carry the lab's mark.
     #[error("bridge {bridge} is not this lab's; it was left alone")]
-    NotOurs {
-        /// Its name.
-        bridge: String,
-    },
+    NotOurs { bridge: String },
     /// The bridge could not be removed.
     #[error("failed to remove bridge {bridge}")]
     Remove {
-        /// Its name.
         bridge: String,
-        /// What failed.
         source: command::Error,
     },
     /// A host's port could not be set.
     #[error("failed to set bridge port {port}")]
     SetPort {
-        /// The port.
         port: String,
-        /// What failed.
         source: command::Error,
     },
 }

@@ -29,7 +29,6 @@ const LOOK_AGAIN: Duration = Duration::from_millis(20);
 /// The server could not be started.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
     /// The server binary is unavailable.

@@ -16,20 +16,10 @@ const OURS: &str = "etcd-lab";
 pub enum Error {
     /// The directory of the group.
     #[error("failed to create control group {}", path.display())]
-    Make {
-        /// Its directory.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    Make { path: PathBuf, source: io::Error },
     /// The group has processes still, or the kernel refused.
     #[error("failed to remove control group {}", path.display())]
-    Remove {
-        /// Its directory.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    Remove { path: PathBuf, source: io::Error },
 }
 
 /// Whether systemd runs this machine (`sd_booted(3)`).

@@ -19,18 +19,11 @@ const SIGN_OF_LIFE: Duration = Duration::from_secs(15);
 pub enum Error {
     /// The command did not start.
     #[error("failed to start `{argv}`")]
-    Start {
-        /// The command line.
-        argv: String,
-        /// Why.
-        source: io::Error,
-    },
+    Start { argv: String, source: io::Error },
     /// The command exited with an error.
     #[error("`{argv}` failed with {status}: {output}")]
     Failed {
-        /// The command line.
         argv: String,
-        /// The exit status.
         status: ExitStatus,
         /// The end of what it printed.
         output: String,

@@ -12,22 +12,13 @@ use crate::root;
 pub enum Error {
     /// The key that logs in.
     #[error("failed to create the lab's SSH key")]
-    Key {
-        /// What failed.
-        source: command::Error,
-    },
+    Key { source: command::Error },
     /// The kernel's random numbers.
     #[error("failed to read {RANDOM}")]
-    Random {
-        /// Why.
-        source: io::Error,
-    },
+    Random { source: io::Error },
     /// The file of the password.
     #[error("failed to store the sudo password")]
-    Password {
-        /// What failed.
-        source: root::Error,
-    },
+    Password { source: root::Error },
 }
 
 /// 122 random bits as text.

@@ -33,7 +33,6 @@ const NO_PANIC: &str = "preparing the demo does not panic";
 /// The demo could not be created or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
     /// What the machine lacks.
@@ -45,43 +44,28 @@ pub enum Error {
     /// An upstream binary is unavailable.
     #[error(transparent)]
     Program(#[from] program::Error),
-    /// The release archives.
     #[error(transparent)]
     Archive(#[from] archive::Error),
     /// The provider or the CLI.
     #[error(transparent)]
     Provider(#[from] provider::Error),
-    /// The hosts.
     #[error(transparent)]
     Lab(#[from] lab::Error),
     /// A check on a host.
     #[error("failed to inspect the cluster from a host")]
-    Look {
-        /// What failed.
-        source: host::Error,
-    },
+    Look { source: host::Error },
     /// A file of the demo's directory.
     #[error("failed to access {}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    File { path: PathBuf, source: io::Error },
     /// The CLI failed and has printed the reason.
     #[error("failed to run `{step}` in the demo's directory")]
     Tofu {
-        /// Its subcommand.
         step: &'static str,
-        /// What failed.
         source: command::Error,
     },
     /// The configuration's outputs are not those of the quickstart.
     #[error("failed to read the outputs of the quickstart")]
-    Outputs {
-        /// Why.
-        source: serde_json::Error,
-    },
+    Outputs { source: serde_json::Error },
 }
 
 /// What the demo has created.
@@ -91,7 +75,6 @@ pub struct Demo {
     pub cli: Cli,
     /// Working directory of the configuration.
     pub directory: PathBuf,
-    /// The hosts.
     pub lab: Lab,
     /// The tables that etcdctl prints on the first host over TLS.
     pub tables: Vec<String>,

@@ -20,20 +20,10 @@ const DEFAULT_HOME: &str = "/var/lib/etcd-lab";
 pub enum Error {
     /// A directory could not be created.
     #[error("failed to create directory {}", path.display())]
-    MakeDirectory {
-        /// The directory.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    MakeDirectory { path: PathBuf, source: io::Error },
     /// A lock file could not be opened or locked.
     #[error("failed to lock {}", path.display())]
-    Lock {
-        /// The lock file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    Lock { path: PathBuf, source: io::Error },
 }
 
 /// The lab's directory: `$ETCD_LAB_HOME`, by default `/var/lib/etcd-lab`.

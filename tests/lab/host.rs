@@ -26,52 +26,32 @@ const FILL: &str =
 /// Something could not be done to a host.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Its container.
     #[error(transparent)]
     Machine(#[from] machine::Error),
-    /// Its root.
     #[error("root of host {host}")]
-    Root {
-        /// The host.
-        host: String,
-        /// What failed.
-        source: root::Error,
-    },
+    Root { host: String, source: root::Error },
     /// The mounts of its root.
     #[error("mounts of host {host}")]
     Mount {
-        /// The host.
         host: String,
-        /// What failed.
         source: overlay::Error,
     },
-    /// Its network.
     #[error(transparent)]
     Bridge(#[from] bridge::Error),
-    /// It runs already.
     #[error("host {host} is already running")]
-    IsOn {
-        /// The host.
-        host: String,
-    },
+    IsOn { host: String },
     /// A command on the host exited with an error.
     #[error("`{argv}` on host {host} failed with {status}: {output}")]
     Failed {
-        /// The host.
         host: String,
-        /// The command line.
         argv: String,
-        /// The exit status.
         status: std::process::ExitStatus,
         /// The end of what it printed.
         output: String,
     },
     /// Filling the disk of a host whose disk is the machine's.
     #[error("host {host} shares the machine's disk; only one with a disk of its own can be filled")]
-    SharesDisk {
-        /// The host.
-        host: String,
-    },
+    SharesDisk { host: String },
 }
 
 /// What is kept of a host.

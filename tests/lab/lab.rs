@@ -28,10 +28,8 @@ const MOST_HOSTS: usize = 99;
 /// A lab could not be brought up, found or taken down.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
-    /// Its bridge.
     #[error(transparent)]
     Bridge(#[from] bridge::Error),
     /// The base of its hosts.
@@ -42,10 +40,7 @@ pub enum Error {
     ControlGroup(#[from] cgroup::Error),
     /// Names become directory and host names.
     #[error("lab name {name:?}: 1 to 32 of a-z, 0-9 and hyphen, not first or last")]
-    InvalidName {
-        /// The name.
-        name: String,
-    },
+    InvalidName { name: String },
     /// No hosts, or too many.
     #[error("{hosts} hosts: a lab has 1 to {MOST_HOSTS}")]
     InvalidSize {
@@ -54,32 +49,20 @@ pub enum Error {
     },
     /// A lab of this name is there.
     #[error("lab {name} is already up (`cargo lab down --lab {name}` removes it)")]
-    IsUp {
-        /// The name.
-        name: String,
-    },
+    IsUp { name: String },
     /// A lab of this name is not there.
     #[error("no lab {name}: `cargo lab up --lab {name}` creates one")]
-    NotUp {
-        /// The name.
-        name: String,
-    },
+    NotUp { name: String },
     /// The lab has no such host.
     #[error("lab {lab} has no host {host}")]
     NoHost {
-        /// The lab.
         lab: String,
         /// The name asked for.
         host: String,
     },
     /// A file of the lab's directory.
     #[error("failed to access {}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    File { path: PathBuf, source: io::Error },
     /// The record of the lab.
     #[error(transparent)]
     Record(#[from] record::Error),
@@ -87,31 +70,21 @@ pub enum Error {
     #[error(
         "lab {name} has format {format}, this lab knows {FORMAT}: take it down with the version that made it"
     )]
-    Format {
-        /// The lab.
-        name: String,
-        /// Its format.
-        format: u32,
-    },
+    Format { name: String, format: u32 },
     /// The key that logs in, or the password of sudo.
     #[error(transparent)]
     Credentials(#[from] credentials::Error),
     /// One of its hosts.
     #[error("host {host} of lab {lab}")]
     Host {
-        /// The lab.
         lab: String,
-        /// The host.
         host: String,
-        /// What failed.
         source: Box<host::Error>,
     },
     /// Something of the lab is mounted still.
     #[error("failed to unmount what lab {name} mounted")]
     Unmount {
-        /// The lab.
         name: String,
-        /// What failed.
         source: overlay::Error,
     },
 }

@@ -8,6 +8,8 @@
 //!
 //! The lab knows nothing about the provider's behaviour: all expectations are in the tests.
 
+#![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
+
 pub mod alone;
 pub mod archive;
 pub mod base;

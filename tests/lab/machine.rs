@@ -55,29 +55,20 @@ done
 /// A container could not be started, reached or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Its control groups.
     #[error(transparent)]
     ControlGroup(#[from] cgroup::Error),
     /// Its keeper could not be started.
     #[error("failed to start machine {machine}")]
     Start {
-        /// Its name.
         machine: String,
-        /// What failed.
         source: command::Error,
     },
     /// A file of the machine's directory.
     #[error("failed to access {}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    File { path: PathBuf, source: io::Error },
     /// Its supervising process exited unexpectedly.
     #[error("machine {machine} exited during startup; console output: {console}")]
     Ended {
-        /// Its name.
         machine: String,
         /// The end of its console.
         console: String,
@@ -85,7 +76,6 @@ pub enum Error {
     /// It did not come up in time.
     #[error("machine {machine} is not up after {} s ({seen}); console output: {console}", UP_WITHIN.as_secs())]
     NotUp {
-        /// Its name.
         machine: String,
         /// The last observed state.
         seen: String,
@@ -94,24 +84,14 @@ pub enum Error {
     },
     /// It is not running.
     #[error("machine {machine} is off")]
-    Off {
-        /// Its name.
-        machine: String,
-    },
+    Off { machine: String },
     /// A command in the container could not be run.
     #[error("failed to run inside machine {machine}")]
-    Inside {
-        /// Its name.
-        machine: String,
-        /// Why.
-        source: io::Error,
-    },
+    Inside { machine: String, source: io::Error },
     /// It could not be stopped.
     #[error("failed to stop machine {machine}")]
     Kill {
-        /// Its name.
         machine: String,
-        /// What failed.
         source: process::Error,
     },
 }

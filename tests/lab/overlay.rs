@@ -24,31 +24,21 @@ pub enum Error {
     Mount {
         /// What was to be done.
         step: &'static str,
-        /// What failed.
         source: command::Error,
     },
     /// A file or directory of the layout.
     #[error("failed to create {}", path.display())]
-    Make {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    Make { path: PathBuf, source: io::Error },
     /// A mount below a host's directory could not be undone.
     #[error("failed to unmount {}", path.display())]
     Unmount {
         /// Where it is mounted.
         path: PathBuf,
-        /// What failed.
         source: command::Error,
     },
     /// The list of mounts.
     #[error("failed to read /proc/self/mountinfo")]
-    Mounts {
-        /// Why.
-        source: io::Error,
-    },
+    Mounts { source: io::Error },
 }
 
 /// Directory that a host in `directory` has as `/`.

@@ -25,14 +25,8 @@ pub enum Error {
     /// curl or micromamba failed.
     #[error(transparent)]
     Command(#[from] command::Error),
-    /// A downloaded file.
     #[error("failed to read or write {}: {source}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// The cause.
-        source: io::Error,
-    },
+    File { path: PathBuf, source: io::Error },
     /// The archive is not the published one.
     #[error("the SHA-256 of {archive} is {actual}, which is not its published checksum")]
     Checksum {

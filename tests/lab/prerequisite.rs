@@ -57,7 +57,6 @@ const TESTS: [Prerequisite; 3] = [
 /// The machine does not meet the lab's prerequisites, or installing them failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
     /// Containers, bridges and mounts need root.
@@ -73,16 +72,11 @@ pub enum Error {
     },
     /// No apt here.
     #[error("this machine has no apt-get: install {packages} by its own means")]
-    NoApt {
-        /// What is missing.
-        packages: String,
-    },
-    /// apt failed.
+    NoApt { packages: String },
     #[error("failed to install {packages}")]
     Install {
         /// What was to be installed.
         packages: String,
-        /// What failed.
         source: command::Error,
     },
 }

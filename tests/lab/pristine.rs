@@ -27,24 +27,16 @@ const PASSED_ON: [&str; 5] = [
 /// The root could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Its packages.
     #[error(transparent)]
     Base(#[from] base::Error),
     /// What the machine needs for it.
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
-    /// The Rust toolchain.
     #[error("failed to find the Rust toolchain")]
-    Toolchain {
-        /// What failed.
-        source: command::Error,
-    },
+    Toolchain { source: command::Error },
     /// Crates are downloaded before, outside: the root has no certificates and needs no network.
     #[error("failed to download the crates of Cargo.lock")]
-    Fetch {
-        /// What failed.
-        source: command::Error,
-    },
+    Fetch { source: command::Error },
 }
 
 /// The root, and the parts of this machine that are visible in it.

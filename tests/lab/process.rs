@@ -14,16 +14,10 @@ use serde::{Deserialize, Serialize};
 pub enum Error {
     /// The kernel refused.
     #[error("failed to stop process {pid}")]
-    Signal {
-        /// The process.
-        pid: i32,
-        /// Why.
-        source: io::Error,
-    },
+    Signal { pid: i32, source: io::Error },
     /// The process is still there after the deadline.
     #[error("process {pid} did not exit within {} s of a kill", deadline.as_secs())]
     StillThere {
-        /// The process.
         pid: i32,
         /// How long it was waited for.
         deadline: Duration,

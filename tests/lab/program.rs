@@ -24,20 +24,13 @@ use crate::repository;
 /// A binary could not be built or found.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
-    /// What builds need.
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
     /// A file of the module or of its build output.
     #[error("failed to access {}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    File { path: PathBuf, source: io::Error },
     /// There is no such module.
     #[error("no program {name} below {}", directory.display())]
     Unknown {
@@ -52,12 +45,9 @@ pub enum Error {
         /// Its go.mod.
         path: PathBuf,
     },
-    /// The compiler failed.
     #[error("failed to build {package}")]
     Build {
-        /// The main package.
         package: String,
-        /// What failed.
         source: command::Error,
     },
 }

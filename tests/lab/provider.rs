@@ -36,10 +36,8 @@ const KEPT: usize = 8;
 /// The provider could not be built or installed, or a CLI is missing.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
-    /// What builds need.
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
     /// The CLI could not be built.
@@ -50,18 +48,12 @@ pub enum Error {
     Compile(#[from] workspace::Error),
     /// A file of the mirror or of a working directory.
     #[error("failed to access {}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    File { path: PathBuf, source: io::Error },
 }
 
 /// A provider that is built and installed.
 #[derive(Debug, Clone, Serialize)]
 pub struct Provider {
-    /// The provider's binary.
     pub binary: PathBuf,
     /// The helper for this machine's architecture that it embeds.
     pub helper: PathBuf,

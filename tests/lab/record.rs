@@ -20,18 +20,11 @@ pub(crate) const FORMAT: u32 = 1;
 pub enum Error {
     /// A file of the lab's directory.
     #[error("failed to access {}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    File { path: PathBuf, source: io::Error },
     /// The record is not one.
     #[error("failed to read the record {}", path.display())]
     Parse {
-        /// The file.
         path: PathBuf,
-        /// Why.
         source: serde_json::Error,
     },
 }

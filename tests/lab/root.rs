@@ -28,17 +28,11 @@ pub enum Error {
     Run {
         /// What was to be done.
         step: &'static str,
-        /// What failed.
         source: command::Error,
     },
     /// A file of the root.
     #[error("failed to write {}", path.display())]
-    Write {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    Write { path: PathBuf, source: io::Error },
 }
 
 /// What a root is created for.

@@ -58,11 +58,8 @@ impl Access {
 /// One host to bring up.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct HostSpec {
-    /// Its Debian release.
     pub release: Release,
-    /// Its addresses.
     pub family: Family,
-    /// Who logs in.
     pub access: Access,
     /// Size of a disk of its own for `/var` in bytes; `None` shares the machine's disk, which cannot be filled.
     pub disk_bytes: Option<u64>,

@@ -61,13 +61,11 @@ const WORKERS_PER_CORE: NonZero<usize> = NonZero::new(2).expect("it is not zero"
 /// A stage could not be run or has failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
     /// What the stage needs of the machine.
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
-    /// A base root.
     #[error(transparent)]
     Base(#[from] base::Error),
     /// The root in which everything is compiled.
@@ -76,10 +74,8 @@ pub enum Error {
     /// An upstream binary is unavailable.
     #[error(transparent)]
     Program(#[from] program::Error),
-    /// A release archive.
     #[error(transparent)]
     Archive(#[from] archive::Error),
-    /// The provider.
     #[error(transparent)]
     Provider(#[from] provider::Error),
     /// A provider of others.
@@ -88,13 +84,11 @@ pub enum Error {
     /// What an earlier run left.
     #[error(transparent)]
     Lab(#[from] lab::Error),
-    /// The workspace.
     #[error(transparent)]
     Compile(#[from] workspace::Error),
     /// The tests, or a linter.
     #[error(transparent)]
     Suite(#[from] suite::Error),
-    /// The recorded durations.
     #[error(transparent)]
     Times(#[from] times::Error),
 }
@@ -102,7 +96,6 @@ pub enum Error {
 /// A part of the tests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
-    /// rustfmt.
     Format,
     /// Compiles the workspace in a root that has only the packages that the lab installs.
     Build,
@@ -170,7 +163,6 @@ impl Stage {
 /// The result of a stage.
 #[derive(Debug)]
 pub struct Report {
-    /// The stage.
     pub stage: Stage,
     /// Its duration. `lint` runs beside other stages.
     pub time: Duration,

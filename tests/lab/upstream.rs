@@ -17,20 +17,13 @@ const PROXMOX: &str = "bpg/proxmox";
 /// A provider could not be built or put into the mirror.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
-    /// The build.
     #[error(transparent)]
     Program(#[from] program::Error),
     /// A file of the mirror.
     #[error("failed to access {}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    File { path: PathBuf, source: io::Error },
 }
 
 /// Builds what is missing and puts it into the mirror; returns the binary of the Proxmox provider.

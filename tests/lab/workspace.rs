@@ -32,31 +32,21 @@ const ONE_FEATURE_SET: [&str; 2] = ["--example", "sample_helper"];
 pub enum Error {
     /// The compiler's own description.
     #[error("ask rustc for this machine's target")]
-    Target {
-        /// What failed.
-        source: command::Error,
-    },
+    Target { source: command::Error },
     /// rustc printed unexpected output.
     #[error("rustc does not say for which target it compiles")]
     NoTarget,
     /// The list of test targets.
     #[error("list the workspace's test targets")]
-    List {
-        /// What failed.
-        source: command::Error,
-    },
+    List { source: command::Error },
     /// Cargo's output does not match its documented format.
     #[error("failed to read the workspace's test targets")]
-    Parse {
-        /// Why.
-        source: serde_json::Error,
-    },
+    Parse { source: serde_json::Error },
     /// Cargo did not start.
     #[error("compile {what}")]
     Start {
         /// What was to be compiled.
         what: String,
-        /// What failed.
         source: command::Error,
     },
     /// The compiler failed and has printed the reason.
@@ -67,10 +57,7 @@ pub enum Error {
     },
     /// The build succeeded without the binary.
     #[error("the build of {binary} gave no such binary")]
-    NoBinary {
-        /// The binary.
-        binary: &'static str,
-    },
+    NoBinary { binary: &'static str },
 }
 
 /// A compiled test binary.

@@ -15,7 +15,6 @@ const PACKAGES: [&str; 2] = ["openssh-client", "unzip"];
 /// The machine could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Its packages.
     #[error(transparent)]
     Base(#[from] base::Error),
     /// What this machine needs for it.

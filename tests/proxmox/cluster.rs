@@ -30,7 +30,6 @@ use crate::{
 pub struct LoggedCall {
     /// The node that received the request.
     pub node: String,
-    /// The method.
     pub method: String,
     /// The path below `/api2/json`, with its query.
     pub path: String,

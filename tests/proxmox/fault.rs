@@ -13,7 +13,6 @@ pub struct Fault {
     pub node: Option<String>,
     /// The number of calls to affect.
     pub times: u32,
-    /// What happens.
     pub effect: Effect,
 }
 

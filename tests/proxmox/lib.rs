@@ -10,6 +10,8 @@
 //! implements only files on storages and the cluster firewall: no VMs, containers or user
 //! management.
 
+#![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
+
 mod authentication;
 mod certificate;
 mod checksum;

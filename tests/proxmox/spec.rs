@@ -16,7 +16,6 @@ pub const ROOT_TOKEN: &str = "root@pam!lab=4a1d6c52-70f5-4a38-9d84-0d9c1a4f5b77"
 pub struct Spec {
     /// Names of the nodes. Each listens on its own port.
     pub nodes: Vec<String>,
-    /// Storages.
     pub storages: Vec<Storage>,
     /// Users and their tokens.
     pub accounts: Vec<Account>,
@@ -35,7 +34,6 @@ pub struct Spec {
 /// A storage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Storage {
-    /// Its name.
     pub id: String,
     /// `dir`, `nfs`, `cephfs`, `cifs` and `btrfs` hold files; `rbd`, `lvm`, `lvmthin`, `zfspool`
     /// do not.
@@ -48,7 +46,6 @@ pub struct Storage {
     pub nodes: BTreeSet<String>,
     /// Whether it is disabled.
     pub is_disabled: bool,
-    /// Its size.
     pub total_bytes: u64,
 }
 
@@ -89,9 +86,7 @@ pub struct Account {
     pub user: String,
     /// The password, if the user has one.
     pub password: Option<String>,
-    /// The user's privileges.
     pub grants: Vec<Grant>,
-    /// API tokens.
     pub tokens: Vec<Token>,
     /// Whether a login needs a second factor.
     pub has_second_factor: bool,
@@ -119,9 +114,7 @@ impl Grant {
 /// An API token.
 #[derive(Clone, Debug)]
 pub struct Token {
-    /// Its name.
     pub id: String,
-    /// The secret.
     pub secret: String,
     /// Limits the token to a subset of its user's privileges. `None` disables privilege separation.
     pub grants: Option<Vec<Grant>>,

@@ -40,7 +40,6 @@ impl Drop for Received {
 
 /// Why nothing was received.
 pub(crate) enum Lost {
-    /// It was refused.
     Refused(Reply),
     /// The connection was closed, or must be closed now.
     Cut,

@@ -31,9 +31,7 @@ pub struct Overlay {
 pub struct Release {
     /// With `v`.
     pub version: String,
-    /// Official extensions.
     pub extensions: Vec<Extension>,
-    /// Official overlays.
     pub overlays: Vec<Overlay>,
 }
 

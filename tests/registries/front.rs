@@ -80,7 +80,6 @@ struct State {
     faults: Mutex<VecDeque<Fault>>,
     /// The status of every response during an outage.
     outage: Mutex<Option<StatusCode>>,
-    /// The required header.
     login: Mutex<Option<String>>,
     refuses_installers: AtomicBool,
     /// Whether the login is checked only by the proxy.

@@ -13,7 +13,6 @@ use serde_json::{Value, json};
 /// A layer compressed by gzip.
 #[derive(Clone, Debug)]
 pub struct Layer {
-    /// The compressed bytes.
     pub compressed: Vec<u8>,
     /// Digest of the tar itself: what a configuration lists.
     pub diff_id: Digest,

@@ -7,6 +7,8 @@
 //! The factory cannot build images here, because its inputs take gigabytes. [`Factory`] therefore
 //! proxies the real one and substitutes stand-ins for builds. All other responses are real.
 
+#![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
+
 mod catalog;
 mod cosign;
 mod cut;

@@ -19,10 +19,8 @@ const PASSWORD_HASH: &str = "$2y$04$abcdefghijklmnopqrstuuLWwnUiysqxaAvQXpJaPAch
 /// The authentication that a registry requires.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Login {
-    /// Nothing.
     #[default]
     None,
-    /// Name and password.
     Basic,
     /// A token of a service that requires name and password, or the identity token.
     Bearer,
@@ -31,7 +29,6 @@ pub enum Login {
 /// The options of a registry.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options {
-    /// The required authentication.
     pub login: Login,
     /// Whether it is read-only.
     pub is_read_only: bool,

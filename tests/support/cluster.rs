@@ -12,13 +12,11 @@ pub use crate::writer::while_writing;
 
 /// A member as etcd's own client reaches it.
 pub struct Member<'a> {
-    /// Where it runs.
     pub host: &'a Host,
     /// Name of the cluster.
     pub cluster: &'a str,
     /// Key of the node.
     pub key: &'a str,
-    /// Client port.
     pub port: u16,
     /// An alternative client port, for use while members change ports.
     pub other_port: Option<u16>,

@@ -1,6 +1,8 @@
 //! Shared test support: a site of real hosts, a working directory in which a CLI runs with the
 //! built provider, and a test implementation of Core that calls a provider without a CLI.
 
+#![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
+
 pub mod client;
 pub mod cluster;
 pub mod desk;

@@ -26,7 +26,6 @@ pub struct Newcomer<'a> {
     home: tempfile::TempDir,
     /// Whether the release pages of etcd and step-ca can be reached; a directory of the lab stands in for them.
     pub has_internet: Cell<bool>,
-    /// Where OpenTofu is.
     programs: PathBuf,
 }
 

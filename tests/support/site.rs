@@ -14,7 +14,6 @@ use crate::{Desk, cluster::Member};
 
 /// Hosts, and a working directory for the CLI.
 pub struct Site {
-    /// The hosts.
     pub lab: Lab,
     archives: PathBuf,
     desk: Desk,

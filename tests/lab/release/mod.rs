@@ -24,7 +24,6 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// A step of a release failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
     /// A required tool could not be installed.
@@ -38,23 +37,13 @@ pub enum Error {
     Run(#[from] command::Error),
     /// A file of the release or of the repository.
     #[error("use {}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// The cause.
-        source: io::Error,
-    },
+    File { path: PathBuf, source: io::Error },
     /// A binary that an earlier step builds is missing.
     #[error("{} is missing: build it as docs/releasing.md describes", .0.display())]
     MissingPart(PathBuf),
     /// A provider would not be able to manage hosts of one architecture.
     #[error("{} does not embed {}: rebuild the provider", provider.display(), helper.display())]
-    HelperNotEmbedded {
-        /// The provider's binary.
-        provider: PathBuf,
-        /// The helper's binary.
-        helper: PathBuf,
-    },
+    HelperNotEmbedded { provider: PathBuf, helper: PathBuf },
 }
 
 fn failed(path: &Path) -> impl FnOnce(io::Error) -> Error {

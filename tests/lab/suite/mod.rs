@@ -29,32 +29,20 @@ pub enum Error {
     Command(#[from] command::Error),
     /// The file for a test's notes, or the output of a command.
     #[error("failed to run `{argv}`")]
-    Run {
-        /// The command.
-        argv: String,
-        /// The cause.
-        source: io::Error,
-    },
+    Run { argv: String, source: io::Error },
     /// The command failed and printed the cause.
     #[error("`{argv}` failed with {status}")]
-    Failed {
-        /// The command.
-        argv: String,
-        /// Its exit status.
-        status: ExitStatus,
-    },
+    Failed { argv: String, status: ExitStatus },
 }
 
 /// The result of one test.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
-    /// It passed.
     Passed,
     /// It failed, then passed when retried alone.
     Flaky,
     /// It did not run in full, for this reason.
     Skipped(String),
-    /// It failed.
     Failed,
 }
 
@@ -65,7 +53,6 @@ pub struct Finished {
     pub name: String,
     /// The duration of its last attempt.
     pub time: Duration,
-    /// Its result.
     pub verdict: Verdict,
 }
 

@@ -33,7 +33,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A virtual machine could not be created, started or reached.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
     /// QEMU and the tools that build images.
@@ -47,21 +46,13 @@ pub enum Error {
     Command(#[from] command::Error),
     /// A file of the machine or of its image.
     #[error("failed to access {}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// The cause.
-        source: io::Error,
-    },
-    /// The QEMU process.
+    File { path: PathBuf, source: io::Error },
     #[error("failed to start or stop QEMU")]
     Qemu(#[source] io::Error),
     /// QEMU exited, or no login succeeded in time.
     #[error("virtual machine {address} is not up ({reason}); console output: {console}")]
     NotUp {
-        /// Its address.
         address: IpAddr,
-        /// The last failure.
         reason: String,
         /// The end of its console.
         console: String,

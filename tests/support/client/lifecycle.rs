@@ -15,18 +15,14 @@ use super::{
 pub struct Stored {
     /// The state; null if there is no object.
     pub state: Value,
-    /// The private state.
     pub private: Vec<u8>,
-    /// Its identity.
     pub identity: Option<ResourceIdentityData>,
 }
 
 /// A plan that Core would accept.
 #[derive(Debug, Clone)]
 pub struct Planned {
-    /// The answer.
     pub response: wire::plan_resource_change::Response,
-    /// The state after.
     pub state: Value,
 }
 
@@ -34,9 +30,7 @@ pub struct Planned {
 #[derive(Debug)]
 pub struct Lifecycle {
     calls: Calls,
-    /// Its type's name.
     pub type_name: String,
-    /// Its schema.
     pub block: Block,
     /// The type of its state.
     pub ty: Type,

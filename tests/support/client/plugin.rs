@@ -50,7 +50,6 @@ pub struct Plugin {
 /// The outcome of a provider process.
 #[derive(Debug)]
 pub struct Ended {
-    /// The exit status.
     pub status: ExitStatus,
     /// What it wrote to standard output after its first line.
     pub stdout: String,

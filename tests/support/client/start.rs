@@ -131,7 +131,6 @@ impl Start {
 /// The provider's handshake line.
 #[derive(Debug, Clone)]
 pub struct Line {
-    /// The whole line.
     pub text: String,
     /// `unix` or `tcp`.
     pub network: String,
