@@ -20,35 +20,22 @@ pub(crate) const LOGGING_IN: &str = "logging in";
 pub enum Error {
     /// The provider was asked to stop.
     #[error("connecting to {host} was cancelled")]
-    Stopped {
-        /// The host.
-        host: String,
-    },
+    Stopped { host: String },
     /// No address for the name.
     #[error("resolving the name {host} failed")]
     Resolve {
-        /// The name.
         host: String,
-        /// The cause.
         #[source]
         source: Arc<NetError>,
     },
     /// Nothing listens on the port.
     #[error("{host} refused the connection to port {port}")]
-    Refused {
-        /// The host.
-        host: String,
-        /// Its SSH port.
-        port: u16,
-    },
+    Refused { host: String, port: u16 },
     /// No answer in time.
     #[error("{host} port {port} did not answer within {seconds} s while {doing}")]
     Timeout {
-        /// The host.
         host: String,
-        /// Its SSH port.
         port: u16,
-        /// The limit.
         seconds: u64,
         /// The activity, "connecting".
         doing: &'static str,
@@ -56,22 +43,16 @@ pub enum Error {
     /// The TCP connection failed.
     #[error("connecting to {host} port {port} failed")]
     Connect {
-        /// The host.
         host: String,
-        /// Its SSH port.
         port: u16,
-        /// The cause.
         #[source]
         source: Arc<io::Error>,
     },
     /// The server is not a compatible SSH server, or it disconnected.
     #[error("the SSH handshake with {host} port {port} failed")]
     Handshake {
-        /// The host.
         host: String,
-        /// Its SSH port.
         port: u16,
-        /// The cause.
         #[source]
         source: Arc<russh::Error>,
     },
@@ -84,9 +65,7 @@ pub enum Error {
     /// Authentication failed.
     #[error("authentication as {user} on {host} failed; tried: {}", if .tried.is_empty() { "nothing".to_owned() } else { .tried.join("; ") })]
     Login {
-        /// The host.
         host: String,
-        /// The user.
         user: String,
         /// Each identity with its result.
         tried: Vec<String>,
@@ -100,7 +79,6 @@ pub enum Error {
     /// The proxy command did not lead to an SSH server.
     #[error("the proxy command for {host} failed: {reason}{}", quoted(.output))]
     Proxy {
-        /// The host.
         host: String,
         /// How it failed.
         reason: String,
@@ -116,18 +94,15 @@ pub enum Error {
         bastion: String,
         /// The host behind it.
         host: String,
-        /// The cause.
         #[source]
         source: Box<Self>,
     },
     /// The bastion did not open the connection.
     #[error("the jump host {bastion} could not connect to {host} port {port}: {why}")]
     Forward {
-        /// The hop.
         bastion: String,
         /// The host behind it.
         host: String,
-        /// Its SSH port.
         port: u16,
         /// The bastion's answer.
         why: String,
@@ -135,7 +110,6 @@ pub enum Error {
     /// The connection broke after the login and before the helper was ready.
     #[error("the connection to {host} was lost while {doing}")]
     Cut {
-        /// The host.
         host: String,
         /// The activity.
         doing: &'static str,
@@ -143,7 +117,6 @@ pub enum Error {
     /// The host did not start the helper.
     #[error("the helper did not start on {host}: {refusal}{}", quoted(.output))]
     Start {
-        /// The host.
         host: String,
         /// The login user.
         user: String,
@@ -155,7 +128,6 @@ pub enum Error {
     /// The provider has no helper for the host's architecture.
     #[error("this build of the provider has no helper for {host}, which is {machine}")]
     NoHelper {
-        /// The host.
         host: String,
         /// The output of `uname -m`.
         machine: String,
@@ -258,7 +230,6 @@ pub enum HostKeyError {
     Certificate {
         /// As in known hosts.
         host: String,
-        /// The cause.
         why: String,
     },
 }

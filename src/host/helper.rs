@@ -64,9 +64,7 @@ pub enum Error {
     /// The file could not be read.
     #[error("reading the helper {} failed", .path.display())]
     Read {
-        /// The file.
         path: PathBuf,
-        /// The cause.
         #[source]
         source: Arc<io::Error>,
     },

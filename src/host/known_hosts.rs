@@ -16,9 +16,7 @@ use crate::{host_key, profile, text};
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("reading the known hosts file {} failed", .path.display())]
 pub struct ReadError {
-    /// The file.
     pub path: PathBuf,
-    /// The cause.
     #[source]
     pub source: Arc<io::Error>,
 }

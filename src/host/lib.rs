@@ -7,6 +7,8 @@
 //! This crate knows nothing about etcd, runs no remote shell code except the constant launch script, and
 //! leaves it to the caller what to do about an unreachable host.
 
+#![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
+
 mod auth;
 mod carrier;
 mod codec;

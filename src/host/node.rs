@@ -399,11 +399,9 @@ pub fn failure(status: &Status) -> Option<Failure> {
 #[derive(Debug, thiserror::Error)]
 #[error("{} on {host} failed: {kind}", activity(.call))]
 pub struct NodeError {
-    /// The host.
     pub host: String,
     /// Name of the RPC, for logs. Messages describe the activity instead.
     pub call: &'static str,
-    /// The cause.
     pub kind: NodeErrorKind,
 }
 
@@ -461,10 +459,7 @@ pub enum NodeErrorKind {
         ending: Option<Ending>,
     },
     /// The helper is running but did not respond. The outcome of the call is unknown.
-    Silent {
-        /// The timeout.
-        seconds: u64,
-    },
+    Silent { seconds: u64 },
     /// The archive to be sent could not be read.
     Archive(io::Error),
     /// A status without failure details, which is a bug in the provider or the helper.

@@ -9,7 +9,6 @@ use crate::{FirstUse, HostKey, Secret};
 pub struct Target {
     /// Name or IP address, as the user wrote it.
     pub host: String,
-    /// SSH port.
     pub port: u16,
     /// Overrides the profile's user.
     pub user: Option<String>,
@@ -71,7 +70,6 @@ pub struct Profile {
     pub proxy_command: Option<String>,
     /// Password for sudo; without it sudo must not ask for one.
     pub sudo_password: Option<Secret>,
-    /// Deadlines.
     pub timing: Timing,
 }
 
@@ -99,7 +97,6 @@ pub enum Identity {
     KeyFile {
         /// The private key; without a leading `~`.
         path: PathBuf,
-        /// Its passphrase.
         passphrase: Option<Secret>,
         /// Its SSH certificate. Defaults to `<path>-cert.pub` if that exists.
         certificate_file: Option<PathBuf>,
@@ -108,7 +105,6 @@ pub enum Identity {
     Key {
         /// The private key in PEM.
         pem: Secret,
-        /// Its passphrase.
         passphrase: Option<Secret>,
         /// Its SSH certificate, as one line like that of `id_ed25519-cert.pub`.
         certificate: Option<String>,
@@ -147,7 +143,6 @@ pub enum KnownHosts {
 pub struct Bastion {
     /// Name or IP address.
     pub host: String,
-    /// SSH port.
     pub port: u16,
     /// The user that logs in there; needs no sudo.
     pub user: String,
