@@ -1,4 +1,4 @@
-//! A process of its own for a test that measures its process: beside others, it would measure them too.
+//! Runs a test in a dedicated process, so that its memory measurements exclude other tests.
 
 use std::env;
 use std::fs;
@@ -8,8 +8,7 @@ use crate::command::command;
 /// Signals to a test that it runs in its own process.
 const VARIABLE: &str = "ETCD_TEST_RUNS_ALONE";
 
-/// Whether this process runs one test alone. If not, it runs `test` in such a process, and fails if
-/// that fails.
+/// Whether this is the dedicated process. If not, runs `test` in one, and panics if it fails.
 ///
 /// `test` is the test's name as its binary lists it, such as `memory::an_upload_stays_flat`.
 pub fn is_alone(test: &str) -> bool {
@@ -22,15 +21,15 @@ pub fn is_alone(test: &str) -> bool {
         .env(VARIABLE, "1")
         .output()
         .expect("a test can be started again");
-    let said = String::from_utf8_lossy(&output.stdout);
+    let printed = String::from_utf8_lossy(&output.stdout);
     assert!(
-        output.status.success() && said.contains(" 1 passed"),
-        "{test} alone: {said}"
+        output.status.success() && printed.contains(" 1 passed"),
+        "{test} alone: {printed}"
     );
     false
 }
 
-/// The most memory that this process ever had, in bytes (`VmHWM`, proc(5)).
+/// The peak resident memory of this process, in bytes (`VmHWM`, proc(5)).
 pub fn peak_memory() -> u64 {
     let status = fs::read_to_string("/proc/self/status").expect("Linux has it");
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));

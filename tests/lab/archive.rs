@@ -20,7 +20,7 @@ use crate::program::{self, Program};
 use crate::progress;
 
 /// The file that records which binary an archive was built from.
-const MADE_FROM: &str = ".made-from";
+const SOURCE_FILE: &str = ".made-from";
 /// Changes when the layout does.
 const LAYOUT: &str = "3";
 
@@ -37,11 +37,10 @@ pub enum Error {
     Write { path: PathBuf, source: io::Error },
 }
 
-/// How upstream packs a program.
+/// The layout of an upstream release archive.
 struct Layout {
-    /// Name of the archive.
     archive: String,
-    /// Name of the file with its hash.
+    /// Name of the checksum file.
     checksums: &'static str,
     /// Path in the archive and name of the binary.
     binaries: Vec<(String, &'static str)>,
@@ -49,7 +48,8 @@ struct Layout {
     readme: String,
 }
 
-/// Name of the file with the checksums of all archives: they are built here, and no table knows them.
+/// Name of the checksum file for all archives. The provider's table does not list archives that the
+/// lab builds.
 const SHA256SUMS: &str = "SHA256SUMS";
 
 /// The checksums that the provider has to trust, if there are archives.
@@ -60,7 +60,7 @@ pub fn sha256sums(home: &Home) -> Option<PathBuf> {
 
 /// Binaries installed on hosts.
 const RELEASED: [&str; 3] = ["etcd", "step-ca", "step"];
-/// The line of etcd that a configuration gets that names no version.
+/// The etcd minor version of a configuration that sets no version.
 const DEFAULT_LINE: &str = "3.5.";
 
 /// Packs the archives of all versions of etcd, step and step-ca, and returns their directory.
@@ -110,17 +110,17 @@ fn make(home: &Home, program: &Program) -> Result<(), Error> {
         .archives()
         .join(&program.name)
         .join(format!("v{}", program.version));
-    let made_from = format!("{LAYOUT} {}\n", program.directory(home)?.display());
+    let source_file = format!("{LAYOUT} {}\n", program.directory(home)?.display());
     let marker = release.join(match program.architecture {
-        Architecture::NATIVE => MADE_FROM.to_owned(),
-        other => format!("{MADE_FROM}-{other}"),
+        Architecture::NATIVE => SOURCE_FILE.to_owned(),
+        other => format!("{SOURCE_FILE}-{other}"),
     });
-    let is_made = || fs::read_to_string(&marker).is_ok_and(|text| text == made_from);
-    if is_made() {
+    let is_created = || fs::read_to_string(&marker).is_ok_and(|text| text == source_file);
+    if is_created() {
         return Ok(());
     }
     let _lock = home.lock("archives")?;
-    if is_made() {
+    if is_created() {
         return Ok(());
     }
     progress::say(&format!("packing {} {}", program.name, program.version));
@@ -151,7 +151,7 @@ fn make(home: &Home, program: &Program) -> Result<(), Error> {
         fs::rename(unfinished.join(file), &path).map_err(|source| Error::Write { path, source })?;
     }
     list(home)?;
-    fs::write(&marker, &made_from).map_err(|source| Error::Write {
+    fs::write(&marker, &source_file).map_err(|source| Error::Write {
         path: marker.clone(),
         source,
     })
@@ -267,7 +267,7 @@ pub(crate) fn append(
     tar.append_data(&mut header, path, content)
 }
 
-/// A file whose hash is known when it is written.
+/// A writer that hashes what it writes.
 struct Hashing {
     file: File,
     hash: Sha256,

@@ -1,7 +1,9 @@
-//! Base roots: a Debian release as a directory, made once and shared by all hosts through overlay mounts.
+//! Base roots: a Debian release as a directory, created once and shared by all hosts through
+//! overlay mounts.
 //!
-//! Two layers: what debootstrap made, and over it a thin one with what makes it a host's root, so that a change of the
-//! latter costs no download. Hosts with more packages have a third one (`package.rs`).
+//! The lower layer is debootstrap's output. A thin layer above it has the host configuration, so
+//! changing that needs no download. Hosts with additional packages have a third layer
+//! (`package.rs`).
 
 use std::fmt;
 use std::fs;
@@ -24,9 +26,9 @@ pub const MIRROR_VARIABLE: &str = "ETCD_LAB_MIRROR";
 /// bases manually.
 const PACKAGES: &str =
     "systemd,systemd-sysv,dbus,openssh-server,iproute2,sudo,ca-certificates,curl";
-/// Changes when `prepare` does, so that a layer of another recipe is not taken for this one.
+/// Increment this when `prepare` changes, to invalidate cached layers.
 const RECIPE: &str = "3";
-/// Units that slow the start or change the host behind a test's back.
+/// Units that slow down the boot, or that modify the host during a test.
 const MASKED: [&str; 10] = [
     "apt-daily.timer",
     "apt-daily-upgrade.timer",
@@ -59,10 +61,8 @@ const MASKED_GENERATORS: [&str; 11] = [
 pub enum Error {
     #[error(transparent)]
     Home(#[from] home::Error),
-    /// The name is not one of the releases.
     #[error("unknown release {name:?}: bullseye, bookworm or trixie")]
     UnknownRelease { name: String },
-    /// apt could not be asked.
     #[error(
         "failed to find a Debian mirror in this machine's apt sources (or set {MIRROR_VARIABLE})"
     )]
@@ -72,30 +72,26 @@ pub enum Error {
         release: Release,
         source: command::Error,
     },
-    /// Packages that a host has more than the base.
     #[error("failed to install {packages} over the base of {release}")]
     Packages {
         release: Release,
         packages: String,
         source: command::Error,
     },
-    /// The overlay in which a base is prepared.
     #[error("failed to mount or unmount the layers of {release}")]
     Mount {
         release: Release,
         source: command::Error,
     },
-    /// A step after debootstrap.
     #[error("failed to prepare the base of {release}: {step}")]
     Prepare {
         release: Release,
-        /// What was to be done.
         step: String,
         source: io::Error,
     },
 }
 
-/// A Debian release that hosts can have.
+/// A Debian release for hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Release {
@@ -108,10 +104,10 @@ pub enum Release {
 }
 
 impl Release {
-    /// All of them, oldest first.
+    /// All releases, oldest first.
     pub const ALL: [Self; 3] = [Self::Bullseye, Self::Bookworm, Self::Trixie];
 
-    /// Debian's name for it.
+    /// The release's code name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Bullseye => "bullseye",
@@ -140,8 +136,7 @@ impl FromStr for Release {
     }
 }
 
-/// The read-only layers of the base root of `release`, uppermost first, created where they are
-/// missing.
+/// The read-only layers of the base root of `release`, top layer first. Missing layers are created.
 pub fn ensure(home: &Home, release: Release) -> Result<[PathBuf; 2], Error> {
     let plain = home.bases().join(release.name());
     let prepared = home.bases().join(format!("{release}-host-{}", recipe()));
@@ -182,7 +177,7 @@ pub(crate) fn with_packages(
 fn bootstrap(release: Release, packages: &str, root: &Path) -> Result<(), Error> {
     let mirror = mirror()?;
     progress::say(&format!(
-        "making a root of Debian {release} (once, about a minute)"
+        "creating a Debian {release} root (once, about a minute)"
     ));
     let unfinished = root.with_extension("unfinished");
     clear(release, &unfinished)?;
@@ -219,7 +214,7 @@ pub(crate) fn layer(
     work: impl FnOnce(&Path) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let root = unfinished.join("root");
-    // A killed run's mount, if there is one, is undone before its files are removed.
+    // A killed run may have left a mount, which must be unmounted before its files are removed.
     if run(&["mountpoint", "-q", &root.display().to_string()]).is_ok() {
         unmount(release, &root)?;
     }
@@ -260,7 +255,7 @@ fn unmount(release: Release, root: &Path) -> Result<(), Error> {
         .map_err(|source| Error::Mount { release, source })
 }
 
-/// Removes what a run that did not end well left; the release's lock is held.
+/// Removes the leftovers of a failed run. The caller holds the release's lock.
 fn clear(release: Release, path: &Path) -> Result<(), Error> {
     match fs::remove_dir_all(path) {
         Err(source) if source.kind() != io::ErrorKind::NotFound => Err(Error::Prepare {
@@ -280,7 +275,7 @@ fn into_place(release: Release, from: &Path, to: &Path) -> Result<(), Error> {
     })
 }
 
-/// Short hash of what the prepared layer is made from.
+/// A short hash of the prepared layer's inputs.
 fn recipe() -> String {
     let mut hash = Sha256::new();
     hash.update(RECIPE);

@@ -1,8 +1,9 @@
 //! The bridge of a lab, and the addresses on it.
 //!
-//! A lab is known by a number from 1 to 250, which is in the name of its bridge and in all its addresses. Making the
-//! bridge is what claims the number: the kernel lets one process win. The bridge's hardware address is a hash of whose it
-//! is, because that is the one mark that is set in the same moment; so one that is not ours is never removed.
+//! Each lab has a number from 1 to 250, which appears in its bridge's name and in its addresses.
+//! Creating the bridge claims the number, because the kernel lets only one process succeed. The MAC
+//! address is a hash of the owner: it is the only marker that can be set atomically with the
+//! creation, and a bridge without it is never removed.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -13,13 +14,12 @@ use sha2::{Digest, Sha256};
 
 use crate::command::{self, run};
 
-/// Hosts' last address byte begins after this; 1 is the machine that runs the lab.
+/// The offset of the last byte of a host's address. The machine that runs the lab has 1.
 const FIRST_HOST: u8 = 10;
 
 /// A bridge could not be created, found or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A step of creating the bridge.
     #[error("failed to create bridge {bridge}")]
     Make {
         bridge: String,
@@ -30,7 +30,7 @@ pub enum Error {
         "no free network: all bridges etcdlab1 to etcdlab250 exist or their addresses are routed elsewhere"
     )]
     NoneFree,
-    /// The bridge is there and does not carry the lab's mark.
+    /// The bridge exists, but does not belong to the lab.
     #[error("bridge {bridge} is not this lab's; it was left alone")]
     NotOurs { bridge: String },
     /// The bridge could not be removed.
@@ -47,7 +47,8 @@ pub enum Error {
     },
 }
 
-/// Which addresses a host has besides loopback: exactly one family, so that nothing works by the other one by accident.
+/// A host's address family. Each host has exactly one, so that no test passes by accident over the
+/// other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Family {

@@ -1,4 +1,4 @@
-//! A real S3 server with one bucket, for states and backups.
+//! A real S3 server with one bucket, for Terraform states and backups.
 
 use std::fs;
 use std::io;
@@ -14,9 +14,9 @@ use crate::command::command;
 use crate::home::{self, Home};
 use crate::program::{self, Program};
 
-/// Its access key.
+/// The access key ID.
 pub const KEY: &str = "ops";
-/// The secret part of it, for a server that lives as long as what uses it.
+/// The secret access key of this short-lived server.
 pub const SECRET: &str = "correct-horse-battery";
 const BUCKET: &str = "states";
 /// The parent directory for objects. They may be large, and `/tmp` may be in memory.
@@ -24,7 +24,7 @@ const LARGE_FILES: &str = "/var/tmp";
 /// Attempts to find a port that stays free until the server binds it.
 const TRIES: usize = 10;
 const LISTENS_WITHIN: Duration = Duration::from_secs(30);
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The server could not be started.
 #[derive(Debug, thiserror::Error)]
@@ -34,7 +34,6 @@ pub enum Error {
     /// The server binary is unavailable.
     #[error(transparent)]
     Program(#[from] program::Error),
-    /// Files, ports and processes of this machine.
     #[error("failed to start an S3 server")]
     Machine(#[from] io::Error),
     /// The server exited at once, or never listened.
@@ -52,25 +51,25 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// A server with an empty bucket. The bucket keeps no versions: with them, this server takes an object that was
-    /// removed for one that is there, and a lock could be taken once only.
+    /// Starts a server with an empty, unversioned bucket. With versioning, this server treats a
+    /// deleted object as existing, so a lock could be taken only once.
     pub fn start() -> Result<Self, Error> {
         Self::start_at(Ipv4Addr::LOCALHOST.into())
     }
 
-    /// The same at an address of this machine that hosts of the lab reach.
+    /// Starts such a server at an address that the lab's hosts can reach.
     pub fn start_at(address: IpAddr) -> Result<Self, Error> {
         let bucket = Self::bare(address, false, None)?;
         fs::create_dir(bucket.path(""))?;
         Ok(bucket)
     }
 
-    /// A server without any bucket, which would keep versions.
+    /// Starts a server with versioning and no bucket.
     pub fn absent() -> Result<Self, Error> {
         Self::bare(Ipv4Addr::LOCALHOST.into(), true, None)
     }
 
-    /// The same at another address, with TLS by the files of a certificate and its key.
+    /// Starts such a server at another address, with TLS.
     pub fn absent_with_tls(address: IpAddr, tls: [&Path; 2]) -> Result<Self, Error> {
         Self::bare(address, true, Some(tls))
     }
@@ -97,7 +96,7 @@ impl Bucket {
         Err(Error::Silent)
     }
 
-    /// Its name.
+    /// The bucket's name.
     pub fn name(&self) -> &'static str {
         BUCKET
     }
@@ -158,7 +157,7 @@ fn listens(child: &mut Child, address: SocketAddr) -> Result<bool, Error> {
             child.wait()?;
             return Err(Error::Silent);
         }
-        thread::sleep(LOOK_AGAIN);
+        thread::sleep(POLL_INTERVAL);
     }
     // The listener may belong to another process.
     Ok(!has_ended(child))

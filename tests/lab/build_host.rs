@@ -1,25 +1,26 @@
-//! A build host: containers in a container, and a stand-in for the imager's image.
+//! A build host: nested containers, and a stub of the imager's container image.
 //!
-//! The true image has hundreds of megabytes and comes from a registry that the lab cannot reach. The stand-in is made of
-//! busybox without a network and honours the same contract (`stand_in_imager.sh`).
+//! The real image has hundreds of megabytes and comes from a registry that the lab cannot reach.
+//! The stub is built from busybox and implements the same interface (`stand_in_imager.sh`).
 
 use crate::base::Release;
 use crate::host::{Error, Host};
 use crate::spec::HostSpec;
 
-/// Reference under which the stand-in is in the host's own store.
+/// The stub's reference in the host's image store.
 pub const IMAGE: &str = "registry.internal/stand-in/imager:v1.11.5";
 
-/// A directory in the OCI image layout. A build that is given it does not end as long as the file `hold` is in it.
+/// A directory in the OCI image layout. A build that uses it blocks while it contains the file
+/// `hold`.
 pub const GATE: &str = "/srv/gate";
 
 const STAND_IN: &str = include_str!("stand_in_imager.sh");
 
-/// Binaries available to the stand-in.
+/// Binaries available to the stub.
 const APPLETS: &str = "awk cat cut dd gzip mkdir mv rm sed sh sha256sum sleep tar tr";
 
-/// Containers without control groups, kernel keyring and network: a host of the lab is a container itself, and lets go of
-/// these.
+/// Disables control groups, the kernel keyring and networking, which a nested container cannot
+/// have.
 const CONTAINERS: &str = r#"[containers]
 cgroups = "disabled"
 keyring = false
@@ -38,12 +39,13 @@ graphroot = "/var/lib/containers/storage"
 runroot = "/run/containers/storage"
 "#;
 
-/// A host with what containers need.
+/// A host with a container engine.
 pub fn spec(release: Release) -> HostSpec {
     HostSpec::new(release).with_packages(&["busybox-static", "crun", "podman"])
 }
 
-/// Sets the engine up, loads the stand-in, which makes ISOs of `image_mib` MiB, and opens the gate.
+/// Configures the engine, loads the stub, which builds ISOs of `image_mib` MiB, and unblocks
+/// builds.
 pub fn prepare(host: &Host, image_mib: u32) -> Result<(), Error> {
     write(host, "/etc/containers/containers.conf", CONTAINERS)?;
     write(host, "/etc/containers/storage.conf", STORAGE)?;
@@ -67,8 +69,7 @@ pub fn prepare(host: &Host, image_mib: u32) -> Result<(), Error> {
     Ok(())
 }
 
-/// Moves the stand-in from the host's store to a registry that speaks plain HTTP; returns its
-/// reference there.
+/// Moves the stub from the host's store to a plain HTTP registry, and returns its new reference.
 pub fn publish(host: &Host, registry: &str) -> Result<String, Error> {
     let trust = format!("[[registry]]\nlocation = \"{registry}\"\ninsecure = true\n");
     write(host, "/etc/containers/registries.conf.d/lab.conf", &trust)?;
@@ -78,7 +79,7 @@ pub fn publish(host: &Host, registry: &str) -> Result<String, Error> {
     Ok(reference)
 }
 
-/// Lets builds begin and not end, or end.
+/// Blocks or unblocks the completion of builds.
 pub fn hold(host: &Host, held: bool) -> Result<(), Error> {
     let gate = format!("{GATE}/hold");
     let verb = if held { "touch" } else { "rm" };
@@ -86,12 +87,12 @@ pub fn hold(host: &Host, held: bool) -> Result<(), Error> {
     Ok(())
 }
 
-/// Names of the containers that are there, running or not.
+/// Names of the existing containers, running or not.
 pub fn containers(host: &Host) -> Result<Vec<String>, Error> {
     lines(host, &["podman", "ps", "--all", "--format", "{{.Names}}"])
 }
 
-/// Names of all containers that there ever were, by the engine's own account.
+/// Names of all containers in the engine's event log.
 pub fn containers_so_far(host: &Host) -> Result<Vec<String>, Error> {
     let argv = "podman events --stream=false --since 24h --filter event=create --filter type=container \
                 --format '{{.Name}}'";
@@ -104,7 +105,7 @@ pub fn images(host: &Host) -> Result<Vec<String>, Error> {
     lines(host, &["podman", "images", "--all", "--format", format])
 }
 
-/// Writes a file of root's.
+/// Writes a file as root.
 pub fn write(host: &Host, path: &str, text: &str) -> Result<(), Error> {
     let script = "mkdir -p \"$(dirname \"$1\")\"\nprintf %s \"$2\" >\"$1\"";
     host.root_text(&["sh", "-ceu", script, "sh", path, text])?;

@@ -1,8 +1,8 @@
-//! A control group of its own for each host.
+//! A dedicated control group for each host.
 //!
-//! Without it all containers started from one group share `payload` below it, and systemd in one host ends the
-//! processes of a unit of the same name in another. Where systemd runs the machine, it gives each container a scope and
-//! there is nothing to do.
+//! Otherwise all containers that were started from one group share its `payload` subgroup, and
+//! systemd in one host kills the processes of a unit with the same name in another. On a machine
+//! that runs systemd, each container already gets its own scope.
 
 use std::fs;
 use std::io;
@@ -14,10 +14,9 @@ const OURS: &str = "etcd-lab";
 /// A control group could not be created or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The directory of the group.
     #[error("failed to create control group {}", path.display())]
     Make { path: PathBuf, source: io::Error },
-    /// The group has processes still, or the kernel refused.
+    /// The group still has processes, or the kernel refused.
     #[error("failed to remove control group {}", path.display())]
     Remove { path: PathBuf, source: io::Error },
 }

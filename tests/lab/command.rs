@@ -12,7 +12,7 @@ use crate::progress;
 /// How many bytes of a failed command's output its error includes.
 const SHOWN_OUTPUT: usize = 2000;
 /// The interval between progress messages for a slow command.
-const SIGN_OF_LIFE: Duration = Duration::from_secs(15);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(15);
 
 /// A command failed.
 #[derive(Debug, thiserror::Error)]
@@ -25,7 +25,7 @@ pub enum Error {
     Failed {
         argv: String,
         status: ExitStatus,
-        /// The end of what it printed.
+        /// The end of its output.
         output: String,
     },
 }
@@ -85,12 +85,12 @@ pub(crate) fn output(command: &mut Command) -> Result<String, Error> {
 /// Runs a command that may take minutes. Its output is kept for the error, and progress is reported
 /// as `what`.
 pub(crate) fn long(what: &str, command: &mut Command) -> Result<String, Error> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let (done, waits) = mpsc::channel::<()>();
     thread::scope(|scope| {
         scope.spawn(move || {
-            while waits.recv_timeout(SIGN_OF_LIFE) == Err(mpsc::RecvTimeoutError::Timeout) {
-                progress::say(&format!("{what}: {} s so far", begun.elapsed().as_secs()));
+            while waits.recv_timeout(PROGRESS_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
+                progress::say(&format!("{what}: {} s so far", started.elapsed().as_secs()));
             }
         });
         let result = output(command);

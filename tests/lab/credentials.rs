@@ -1,4 +1,4 @@
-//! What a lab's hosts are reached with: one SSH key, and one password where sudo asks for it.
+//! A lab's credentials: one SSH key, and one password for sudo.
 
 use std::fs;
 use std::io;
@@ -10,18 +10,15 @@ use crate::root;
 /// A key or password could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The key that logs in.
     #[error("failed to create the lab's SSH key")]
     Key { source: command::Error },
-    /// The kernel's random numbers.
     #[error("failed to read {RANDOM}")]
     Random { source: io::Error },
-    /// The file of the password.
     #[error("failed to store the sudo password")]
     Password { source: root::Error },
 }
 
-/// 122 random bits as text.
+/// A source of 122 random bits as text.
 const RANDOM: &str = "/proc/sys/kernel/random/uuid";
 
 /// Private key in a lab's directory; the public one has `.pub` appended.
@@ -29,7 +26,7 @@ pub(crate) fn key_file(lab_directory: &Path) -> PathBuf {
     lab_directory.join("id_ed25519")
 }
 
-/// Password of sudo in a lab's directory.
+/// The file with the sudo password, in a lab's directory.
 pub(crate) fn password_file(lab_directory: &Path) -> PathBuf {
     lab_directory.join("sudo_password")
 }

@@ -1,4 +1,4 @@
-//! From a fresh clone to a healthy cluster on three hosts, and back.
+//! Creates and destroys the demo: a healthy cluster on three hosts.
 
 use std::fs;
 use std::io;
@@ -35,10 +35,8 @@ const NO_PANIC: &str = "preparing the demo does not panic";
 pub enum Error {
     #[error(transparent)]
     Home(#[from] home::Error),
-    /// What the machine lacks.
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
-    /// The base of the hosts.
     #[error(transparent)]
     Base(#[from] base::Error),
     /// An upstream binary is unavailable.
@@ -46,15 +44,12 @@ pub enum Error {
     Program(#[from] program::Error),
     #[error(transparent)]
     Archive(#[from] archive::Error),
-    /// The provider or the CLI.
     #[error(transparent)]
     Provider(#[from] provider::Error),
     #[error(transparent)]
     Lab(#[from] lab::Error),
-    /// A check on a host.
     #[error("failed to inspect the cluster from a host")]
     Look { source: host::Error },
-    /// A file of the demo's directory.
     #[error("failed to access {}", path.display())]
     File { path: PathBuf, source: io::Error },
     /// The CLI failed and has printed the reason.
@@ -78,7 +73,7 @@ pub struct Demo {
     pub lab: Lab,
     /// The tables that etcdctl prints on the first host over TLS.
     pub tables: Vec<String>,
-    /// What was done and how long it took, in order.
+    /// The stages and their durations, in order.
     pub times: Vec<(&'static str, Duration)>,
 }
 
@@ -105,7 +100,7 @@ struct ClientCertificate {
     key: String,
 }
 
-/// Creates the demo, or brings one that is there up to date.
+/// Creates the demo, or updates an existing one.
 pub fn make(home: &Home) -> Result<Demo, Error> {
     let programs = archive::defaults()?;
     let mut times = Vec::new();
@@ -149,7 +144,7 @@ pub fn make(home: &Home) -> Result<Demo, Error> {
         runner.run("apply", &["-auto-approve"])
     })?;
     let tables = timed(&mut times, "health by etcdctl over TLS", || {
-        look(&runner, &lab)
+        inspect(&runner, &lab)
     })?;
     timed(&mut times, "plan: no changes", || {
         runner.run("plan", &["-detailed-exitcode"])
@@ -163,7 +158,7 @@ pub fn make(home: &Home) -> Result<Demo, Error> {
     })
 }
 
-/// Removes the cluster by tofu, then the hosts with the directory. Nothing there is fine.
+/// Destroys the cluster, then removes the hosts and the directory. Succeeds if there is no demo.
 pub fn destroy(home: &Home) -> Result<(), Error> {
     let lab = match Lab::open(home, DEFAULT_LAB) {
         Ok(lab) => lab,
@@ -200,9 +195,9 @@ fn timed<T>(
     what: &'static str,
     act: impl FnOnce() -> Result<T, Error>,
 ) -> Result<T, Error> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let result = act()?;
-    times.push((what, begun.elapsed()));
+    times.push((what, started.elapsed()));
     Ok(result)
 }
 
@@ -284,8 +279,8 @@ impl Runner<'_> {
     }
 }
 
-/// Asks etcd itself, on a host, with the client certificate that the provider issued there.
-fn look(runner: &Runner<'_>, lab: &Lab) -> Result<Vec<String>, Error> {
+/// Queries etcd from a host, with the client certificate that the provider issued there.
+fn inspect(runner: &Runner<'_>, lab: &Lab) -> Result<Vec<String>, Error> {
     let text = command::output(runner.command().args(["output", "-json"])).map_err(|source| {
         Error::Tofu {
             step: "output",

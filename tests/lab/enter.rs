@@ -10,7 +10,8 @@ use crate::command::{NO_AWS_METADATA, command};
 /// Debian's default `PATH`.
 pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// Roots that were entered. Two with one name would clear away each other's directories below /run.
+/// Counts the containers, to name them uniquely. Two with the same name would delete each other's
+/// directories in /run.
 static ENTERED: AtomicU32 = AtomicU32::new(0);
 
 /// The parts of this machine that a command sees besides the root. The network is shared.
@@ -18,9 +19,9 @@ static ENTERED: AtomicU32 = AtomicU32::new(0);
 pub(crate) struct View {
     /// Writable directories, mounted at their original paths.
     pub(crate) shared: Vec<PathBuf>,
-    /// The same, which it may only read.
+    /// Read-only directories, mounted at their original paths.
     pub(crate) shown: Vec<PathBuf>,
-    /// Empty directories in place of what would be there.
+    /// Paths that are masked with empty directories.
     pub(crate) hidden: Vec<PathBuf>,
     /// Its environment.
     pub(crate) variables: Vec<(String, String)>,

@@ -11,11 +11,11 @@ use rustix::fs::{FlockOperation, flock};
 
 use crate::spec::DEFAULT_LAB;
 
-/// Environment variable that moves the lab's home.
+/// Overrides the lab's home directory.
 pub const HOME_VARIABLE: &str = "ETCD_LAB_HOME";
 const DEFAULT_HOME: &str = "/var/lib/etcd-lab";
 
-/// What can go wrong with the lab's own directory.
+/// An error in the lab's home directory.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A directory could not be created.
@@ -32,14 +32,14 @@ pub struct Home {
     root: PathBuf,
 }
 
-/// A lock across processes, held until it is dropped or its process ends.
+/// A cross-process lock, held until it is dropped or its process exits.
 #[derive(Debug)]
 pub struct Lock {
     _file: File,
 }
 
 impl Home {
-    /// Opens the home, creating it where it is missing.
+    /// Opens the home directory, creating it if necessary.
     pub fn open() -> Result<Self, Error> {
         let root = std::env::var_os(HOME_VARIABLE)
             .map_or_else(|| PathBuf::from(DEFAULT_HOME), PathBuf::from);
@@ -70,7 +70,7 @@ impl Home {
         self.root.join("labs")
     }
 
-    /// Release archives as upstream lays them out: what `download` of the provider points at.
+    /// Release archives in upstream's layout. The provider's `download` block points here.
     pub fn archives(&self) -> PathBuf {
         self.root.join("archives")
     }
@@ -90,7 +90,7 @@ impl Home {
         self.root.join("cross")
     }
 
-    /// Providers of others as a filesystem mirror, built from their sources.
+    /// A filesystem mirror of third-party providers, built from source.
     pub fn upstream_providers(&self) -> PathBuf {
         self.root.join("upstream-providers")
     }
@@ -126,7 +126,7 @@ impl Home {
     }
 }
 
-/// Creates `path` and its parents; an existing directory is fine.
+/// Creates `path` and its parents, unless it exists.
 pub(crate) fn make_directory(path: &Path) -> Result<(), Error> {
     fs::create_dir_all(path).map_err(|source| Error::MakeDirectory {
         path: path.to_owned(),

@@ -17,20 +17,19 @@ use crate::process::Process;
 use crate::root;
 use crate::spec::{Access, HostSpec};
 
-/// File with which [`Host::fill_disk`] takes the space.
+/// The file that [`Host::fill_disk`] creates.
 const FILLER: &str = "/var/lab-filler";
 /// `$1` bytes to leave, `$2` the file.
 const FILL: &str =
     r#"fallocate --length "$(( $(stat --file-system --format '%a * %S' /var) - $1 ))" "$2""#;
 
-/// Something could not be done to a host.
+/// An operation on a host failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
     Machine(#[from] machine::Error),
     #[error("root of host {host}")]
     Root { host: String, source: root::Error },
-    /// The mounts of its root.
     #[error("mounts of host {host}")]
     Mount {
         host: String,
@@ -46,15 +45,15 @@ pub enum Error {
         host: String,
         argv: String,
         status: std::process::ExitStatus,
-        /// The end of what it printed.
+        /// The end of its output.
         output: String,
     },
-    /// Filling the disk of a host whose disk is the machine's.
+    /// The host shares this machine's disk, which must not be filled.
     #[error("host {host} shares the machine's disk; only one with a disk of its own can be filled")]
     SharesDisk { host: String },
 }
 
-/// What is kept of a host.
+/// The stored record of a host.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Record {
     /// From 1.
@@ -62,7 +61,7 @@ pub(crate) struct Record {
     pub(crate) spec: HostSpec,
 }
 
-/// A host. It may be off: everything but [`Host::boot`] and the getters then fails.
+/// A host. While it is off, everything except [`Host::boot`] and the getters fails.
 #[derive(Debug, Clone)]
 pub struct Host {
     home: Home,
@@ -106,12 +105,12 @@ impl Host {
         self.record.number.to_string()
     }
 
-    /// What it was asked to be.
+    /// Its specification.
     pub fn spec(&self) -> &HostSpec {
         &self.record.spec
     }
 
-    /// Name that it calls itself: the lab's name and its own.
+    /// Its hostname, which combines the lab's name and its own.
     pub fn host_name(&self) -> &str {
         &self.machine.host_name
     }
@@ -121,12 +120,12 @@ impl Host {
         self.machine.address
     }
 
-    /// Who logs in.
+    /// The login user.
     pub fn user(&self) -> &str {
         self.record.spec.access.user()
     }
 
-    /// Key that logs in; the same for all hosts of a lab.
+    /// The private key for logins, which all hosts of a lab share.
     pub fn private_key_file(&self) -> PathBuf {
         credentials::key_file(&self.lab_directory)
     }
@@ -136,7 +135,7 @@ impl Host {
         self.lab_directory.join("known_hosts")
     }
 
-    /// File with the password that the user's sudo asks for, if it does.
+    /// The file with the user's sudo password, if sudo requires one.
     pub fn sudo_password_file(&self) -> Option<PathBuf> {
         matches!(self.record.spec.access, Access::SudoWithPassword(_)).then(|| self.password_file())
     }
@@ -146,7 +145,7 @@ impl Host {
         overlay::root(&self.machine.directory)
     }
 
-    /// What it printed while starting.
+    /// Its console output.
     pub fn console(&self) -> PathBuf {
         self.machine.console()
     }
@@ -156,15 +155,16 @@ impl Host {
         self.keeper().is_some()
     }
 
-    /// Runs `argv` as root on the host without SSH, whatever its outcome.
+    /// Runs `argv` as root on the host without SSH, and does not check the exit code.
     pub fn root(&self, argv: &[&str]) -> Result<Output, Error> {
         Ok(self.machine.inside(&self.init()?, argv)?)
     }
 
-    /// Runs `argv` as root on the host without SSH and gives what it printed, without the last line end.
+    /// Runs `argv` as root on the host without SSH, and returns its output without the final
+    /// newline.
     ///
     /// # Errors
-    /// [`Error::Failed`] with the end of the output if the program fails.
+    /// [`Error::Failed`] with the end of the output if the command fails.
     pub fn root_text(&self, argv: &[&str]) -> Result<String, Error> {
         let output = self.root(argv)?;
         let stdout = String::from_utf8_lossy(&output.stdout)
@@ -236,7 +236,7 @@ impl Host {
         Ok(self.machine.wait_up(&keeper, None, goal)?)
     }
 
-    /// Shuts the host down in order, and waits until it is up again.
+    /// Reboots the host gracefully, and waits until it is up.
     pub fn reboot(&self) -> Result<(), Error> {
         let keeper = self.keeper().ok_or_else(|| self.machine.off())?;
         let before = self.init()?;
@@ -244,7 +244,7 @@ impl Host {
         Ok(self.machine.wait_up(&keeper, Some(&before), Goal::Logins)?)
     }
 
-    /// Drops all frames from and to the host in silence; its link stays up.
+    /// Silently drops all frames from and to the host. Its link stays up.
     pub fn cut_network(&self) -> Result<(), Error> {
         Ok(self.network.set_port(self.record.number, false)?)
     }
@@ -254,10 +254,10 @@ impl Host {
         Ok(self.network.set_port(self.record.number, true)?)
     }
 
-    /// Takes the space on the host's own disk until `free_bytes` are left.
+    /// Fills the host's dedicated disk until `free_bytes` are left.
     ///
     /// # Errors
-    /// [`Error::SharesDisk`] if the host has no disk of its own.
+    /// [`Error::SharesDisk`] if the host has no dedicated disk.
     pub fn fill_disk(&self, free_bytes: u64) -> Result<(), Error> {
         if self.record.spec.disk_bytes.is_none() {
             return Err(Error::SharesDisk {

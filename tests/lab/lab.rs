@@ -1,8 +1,8 @@
-//! A lab: hosts on a bridge of their own, made, found again by another process, and taken down.
+//! A lab: hosts on a dedicated bridge. One process can create it, and another can use or remove it.
 //!
-//! Everything that exists outside the lab's directory (processes, mounts, the bridge, control groups) is found from that
-//! directory, and the directory is the first thing made and the last removed. So whatever a killed run left behind, a
-//! later one can remove.
+//! Everything outside the lab's directory (processes, mounts, the bridge, control groups) can be
+//! found from that directory, which is created first and removed last. A later run can therefore
+//! remove whatever a killed run left behind.
 
 use std::fs;
 use std::io;
@@ -22,74 +22,57 @@ use crate::progress;
 use crate::record::{self, FORMAT, Record};
 use crate::spec::{Access, HostSpec, Spec};
 
-/// The most hosts of a lab: their addresses share the last byte with the bridge's.
+/// The maximum number of hosts. Their addresses differ only in the last byte.
 const MOST_HOSTS: usize = 99;
 
-/// A lab could not be brought up, found or taken down.
+/// A lab could not be created, found or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
     Home(#[from] home::Error),
     #[error(transparent)]
     Bridge(#[from] bridge::Error),
-    /// The base of its hosts.
     #[error(transparent)]
     Base(#[from] base::Error),
-    /// Control groups of its hosts.
     #[error(transparent)]
     ControlGroup(#[from] cgroup::Error),
     /// Names become directory and host names.
-    #[error("lab name {name:?}: 1 to 32 of a-z, 0-9 and hyphen, not first or last")]
+    #[error("invalid lab name {name:?}: use 1 to 32 characters of a-z, 0-9 and inner hyphens")]
     InvalidName { name: String },
     /// No hosts, or too many.
     #[error("{hosts} hosts: a lab has 1 to {MOST_HOSTS}")]
-    InvalidSize {
-        /// How many were asked for.
-        hosts: usize,
-    },
-    /// A lab of this name is there.
+    InvalidSize { hosts: usize },
     #[error("lab {name} is already up (`cargo lab down --lab {name}` removes it)")]
     IsUp { name: String },
-    /// A lab of this name is not there.
     #[error("no lab {name}: `cargo lab up --lab {name}` creates one")]
     NotUp { name: String },
-    /// The lab has no such host.
     #[error("lab {lab} has no host {host}")]
-    NoHost {
-        lab: String,
-        /// The name asked for.
-        host: String,
-    },
-    /// A file of the lab's directory.
+    NoHost { lab: String, host: String },
     #[error("failed to access {}", path.display())]
     File { path: PathBuf, source: io::Error },
-    /// The record of the lab.
     #[error(transparent)]
     Record(#[from] record::Error),
     /// The directory was created by another version of the lab.
     #[error(
-        "lab {name} has format {format}, this lab knows {FORMAT}: take it down with the version that made it"
+        "lab {name} has format {format}, but this version supports {FORMAT}: remove it with the version that created it"
     )]
     Format { name: String, format: u32 },
-    /// The key that logs in, or the password of sudo.
     #[error(transparent)]
     Credentials(#[from] credentials::Error),
-    /// One of its hosts.
     #[error("host {host} of lab {lab}")]
     Host {
         lab: String,
         host: String,
         source: Box<host::Error>,
     },
-    /// Something of the lab is mounted still.
-    #[error("failed to unmount what lab {name} mounted")]
+    #[error("failed to unmount the file systems of lab {name}")]
     Unmount {
         name: String,
         source: overlay::Error,
     },
 }
 
-/// A lab that is up. Dropping it takes nothing down.
+/// A running lab. Dropping it does not stop the hosts.
 #[derive(Debug)]
 pub struct Lab {
     home: Home,
@@ -101,10 +84,11 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// Brings a lab up: hosts side by side, each until its systemd has finished starting and its sshd answers.
+    /// Creates a lab. Boots the hosts in parallel, and waits until systemd has started and sshd
+    /// responds on each.
     ///
     /// # Errors
-    /// If any host fails; what was made is removed then.
+    /// A host failed to start. The lab is then removed.
     pub fn up(home: &Home, spec: &Spec) -> Result<Self, Error> {
         check_name(&spec.name)?;
         check_size(spec.hosts.len())?;
@@ -140,7 +124,7 @@ impl Lab {
         }
     }
 
-    /// Finds a lab that is up.
+    /// Finds a running lab.
     pub fn open(home: &Home, name: &str) -> Result<Self, Error> {
         check_name(name)?;
         let directory = home.labs().join(name);
@@ -203,17 +187,17 @@ impl Lab {
         self.record.network
     }
 
-    /// Its hosts, in the order in which they were asked for.
+    /// Its hosts, in the order of their specifications.
     pub fn hosts(&self) -> &[Host] {
         &self.hosts
     }
 
-    /// Time that each host took until it was up, in the order of the hosts; empty for a lab that was found.
+    /// The boot time of each host. Empty if another process created the lab.
     pub fn times(&self) -> &[Duration] {
         &self.times
     }
 
-    /// The host of this name: its number or what it calls itself.
+    /// The host with this number or hostname.
     pub fn host(&self, name: &str) -> Result<&Host, Error> {
         self.hosts
             .iter()
@@ -224,11 +208,11 @@ impl Lab {
             })
     }
 
-    /// Brings up more hosts in a lab that is up. Those that are up before stay if one of the new ones fails.
+    /// Adds hosts to a running lab. If one fails to start, the existing hosts are kept.
     pub fn add(&mut self, specs: &[HostSpec]) -> Result<(), Error> {
         check_size(self.hosts.len() + specs.len())?;
         let _lock = self.home.lock(&format!("lab-{}", self.name))?;
-        self.make_hosts(specs)
+        self.create_hosts(specs)
     }
 
     /// Stops the lab's hosts and removes everything created for it.
@@ -238,19 +222,20 @@ impl Lab {
     }
 
     fn make(&mut self, specs: &[HostSpec]) -> Result<(), Error> {
-        // Bases take a minute each the first time: before the network is claimed, and one after another.
+        // Creating a base takes a minute, so do that sequentially and before the network is
+        // claimed.
         for spec in specs {
             base::ensure(&self.home, spec.release)?;
         }
         self.record.network = Some(Network::claim(&self.owner())?);
         self.save()?;
         credentials::make_key(&self.directory, &self.name)?;
-        self.make_hosts(specs)?;
+        self.create_hosts(specs)?;
         self.record.maker = None;
         self.save()
     }
 
-    fn make_hosts(&mut self, specs: &[HostSpec]) -> Result<(), Error> {
+    fn create_hosts(&mut self, specs: &[HostSpec]) -> Result<(), Error> {
         for spec in specs {
             let number = self.record.hosts.len() + 1;
             let number = u8::try_from(number).expect("a lab has at most 99 hosts");
@@ -265,14 +250,14 @@ impl Lab {
         {
             credentials::ensure_password(&self.directory)?;
         }
-        // Known before they are created, so that a killed run's hosts are found.
+        // Record the hosts before creating them, so that they can be found if this run is killed.
         self.save()?;
         let before = self.hosts.len();
         self.hosts = self.recorded_hosts();
         let key = self.directory.join("id_ed25519.pub");
         let public_key =
             fs::read_to_string(&key).map_err(|source| Error::File { path: key, source })?;
-        let begun = Instant::now();
+        let started = Instant::now();
         let results: Vec<Result<Duration, Error>> = thread::scope(|scope| {
             let makers: Vec<_> = self.hosts[before..]
                 .iter()
@@ -285,7 +270,7 @@ impl Lab {
                             host: host.name(),
                             source: Box::new(source),
                         })?;
-                        let time = begun.elapsed();
+                        let time = started.elapsed();
                         progress::say(&format!(
                             "host {} is up at {} (Debian {}, {:.1} s)",
                             host.host_name(),
@@ -327,7 +312,8 @@ impl Lab {
             host.end()
                 .map_err(|source| self.host_failed(&host, source))?;
         }
-        // Mounts of hosts that the record does not know do not exist, but removing files through one would be bad.
+        // An unrecorded host should have no mounts, but deleting files through one would damage
+        // the base.
         overlay::unmount(&self.directory).map_err(|source| Error::Unmount {
             name: self.name.clone(),
             source,
@@ -365,7 +351,7 @@ impl Lab {
         }
     }
 
-    /// What the bridge says of itself.
+    /// The owner that the bridge is marked with.
     fn owner(&self) -> String {
         self.directory.display().to_string()
     }
@@ -381,7 +367,9 @@ impl Lab {
 pub fn sweep(home: &Home) -> Result<(), Error> {
     for name in Lab::names(home)? {
         if let Err(error) = sweep_one(home, &name) {
-            progress::say(&format!("lab {name} may be a leftover and stays: {error}"));
+            progress::say(&format!(
+                "lab {name} may be a leftover, but could not be removed: {error}"
+            ));
         }
     }
     Ok(())
@@ -399,7 +387,8 @@ fn sweep_one(home: &Home, name: &str) -> Result<(), Error> {
         }
     };
     {
-        // Under this lock a directory without a record is not one that is being created.
+        // While this lock is held, no other process is creating a directory that has no record
+        // yet.
         let _all = home.lock("labs")?;
         if leftover()?.is_none() {
             return Ok(());

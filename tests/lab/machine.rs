@@ -15,14 +15,14 @@ use crate::overlay;
 use crate::process::{self, Process};
 use crate::root::MARKER;
 
-/// Time for a host to come up. It takes 2 s alone and 7 s beside others on a busy machine.
+/// The boot timeout. A host takes 2 s on an idle machine and 7 s on a busy one.
 const UP_WITHIN: Duration = Duration::from_secs(90);
-/// Time for the container's keeper to appear.
+/// The timeout for the container's supervisor to start.
 const STARTED_WITHIN: Duration = Duration::from_secs(10);
 /// The timeout for a killed process to exit. The kernel first kills everything in its namespace.
-pub(crate) const GONE_WITHIN: Duration = Duration::from_secs(20);
+pub(crate) const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// The polling interval for conditions that have no notification.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Leaves the caller's session and control groups, writes its PID, and keeps the container running
 /// through reboots. `$1` console, `$2` file for the PID, then control groups up to `--`, then the
@@ -57,29 +57,27 @@ done
 pub enum Error {
     #[error(transparent)]
     ControlGroup(#[from] cgroup::Error),
-    /// Its keeper could not be started.
     #[error("failed to start machine {machine}")]
     Start {
         machine: String,
         source: command::Error,
     },
-    /// A file of the machine's directory.
     #[error("failed to access {}", path.display())]
     File { path: PathBuf, source: io::Error },
     /// Its supervising process exited unexpectedly.
     #[error("machine {machine} exited during startup; console output: {console}")]
     Ended {
         machine: String,
-        /// The end of its console.
+        /// The end of its console output.
         console: String,
     },
     /// It did not come up in time.
-    #[error("machine {machine} is not up after {} s ({seen}); console output: {console}", UP_WITHIN.as_secs())]
+    #[error("machine {machine} is not up after {} s ({last_state}); console output: {console}", UP_WITHIN.as_secs())]
     NotUp {
         machine: String,
         /// The last observed state.
-        seen: String,
-        /// The end of its console.
+        last_state: String,
+        /// The end of its console output.
         console: String,
     },
     /// It is not running.
@@ -106,23 +104,21 @@ pub(crate) enum Goal {
     Logins,
 }
 
-/// A container's place: what is the same whether it runs or not.
+/// A container's identity and files, whether it is running or not.
 #[derive(Debug, Clone)]
 pub(crate) struct Machine {
     /// Name for systemd-nspawn.
     pub(crate) name: String,
-    /// Name that the host calls itself.
     pub(crate) host_name: String,
     pub(crate) bridge: String,
     pub(crate) address: IpAddr,
-    /// Directory of the host.
     pub(crate) directory: PathBuf,
-    /// Content of [`MARKER`], by which a process is known to be inside this host.
+    /// The content of [`MARKER`], which identifies the processes inside this host.
     pub(crate) marker: String,
 }
 
 impl Machine {
-    /// Starts the container; returns its keeper.
+    /// Starts the container, and returns its supervisor.
     pub(crate) fn start(&self) -> Result<Process, Error> {
         let groups = cgroup::make(&self.name)?;
         let console = self.console();
@@ -136,7 +132,7 @@ impl Machine {
             }
             _ => {}
         }
-        // The kernel takes the link of a container that was killed down some time later.
+        // The kernel removes the network link of a killed container asynchronously.
         let link = format!("vb-{}", self.name);
         if Path::new("/sys/class/net").join(&link).exists() {
             // It may have exited in the meantime.
@@ -165,7 +161,7 @@ impl Machine {
         if !cgroup::machine_has_systemd() {
             start.arg("--keep-unit");
         }
-        // Nothing of the caller's environment, which may hold secrets, reaches a host.
+        // The caller's environment may hold secrets, so none of it is passed on.
         start.env_clear().env(
             "PATH",
             "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -181,12 +177,12 @@ impl Machine {
             {
                 return Process::of(pid).ok_or_else(|| self.ended());
             }
-            thread::sleep(LOOK_AGAIN);
+            thread::sleep(POLL_INTERVAL);
         }
-        Err(self.not_up("its keeper has not said its number"))
+        Err(self.not_up("its supervisor has not written its PID"))
     }
 
-    /// The container's keeper, if it runs.
+    /// The container's supervisor, if it is running.
     pub(crate) fn keeper(&self) -> Option<Process> {
         let pid = fs::read_to_string(self.directory.join("pid"))
             .ok()?
@@ -194,7 +190,8 @@ impl Machine {
             .parse()
             .ok()?;
         let process = Process::of(pid)?;
-        // The number may belong to another process by now: only ours names the host's directory in its arguments.
+        // The PID may have been reused. Only the supervisor has the host's directory in its
+        // arguments.
         let arguments = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
         let directory = format!("{}/", self.directory.display());
         String::from_utf8_lossy(&arguments)
@@ -212,7 +209,7 @@ impl Machine {
         goal: Goal,
     ) -> Result<(), Error> {
         let end = Instant::now() + UP_WITHIN;
-        let mut seen = "its init has not started".to_owned();
+        let mut last_state = "its init has not started".to_owned();
         while Instant::now() < end {
             if !keeper.is_alive() {
                 return Err(self.ended());
@@ -225,17 +222,17 @@ impl Machine {
                     if answers_ssh(self.address, end) {
                         return Ok(());
                     }
-                    seen = format!(
-                        "systemd says {state}, but no SSH server answers at {}",
+                    last_state = format!(
+                        "systemd reports {state}, but no SSH server responds at {}",
                         self.address
                     );
                 } else if !state.is_empty() {
-                    seen = format!("systemd says {state}");
+                    last_state = format!("systemd reports {state}");
                 }
             }
-            thread::sleep(LOOK_AGAIN);
+            thread::sleep(POLL_INTERVAL);
         }
-        Err(self.not_up(&seen))
+        Err(self.not_up(&last_state))
     }
 
     fn takes_logins(&self, init: &Process) -> Result<bool, Error> {
@@ -286,14 +283,14 @@ impl Machine {
             machine: self.name.clone(),
             source,
         };
-        // The keeper first, so that it does not start the container again as after a reboot.
+        // Kill the supervisor first, or it would restart the container as after a reboot.
         let supervisor = keeper.only_child();
         let init = supervisor.as_ref().and_then(Process::only_child);
         for process in [Some(keeper), supervisor.as_ref(), init.as_ref()]
             .into_iter()
             .flatten()
         {
-            process.kill(GONE_WITHIN).map_err(failed)?;
+            process.kill(EXIT_TIMEOUT).map_err(failed)?;
         }
         cgroup::remove(&self.name)?;
         Ok(())
@@ -306,7 +303,7 @@ impl Machine {
         }
     }
 
-    /// File that holds what the container printed.
+    /// The file with the container's console output.
     pub(crate) fn console(&self) -> PathBuf {
         self.directory.join("console")
     }
@@ -318,10 +315,10 @@ impl Machine {
         }
     }
 
-    fn not_up(&self, seen: &str) -> Error {
+    fn not_up(&self, last_state: &str) -> Error {
         Error::NotUp {
             machine: self.name.clone(),
-            seen: seen.to_owned(),
+            last_state: last_state.to_owned(),
             console: last_of(&self.console()),
         }
     }
@@ -334,7 +331,7 @@ fn last_of(console: &Path) -> String {
     )
 }
 
-/// Whether a server that begins as SSH does (RFC 4253, section 4.2) answers before `end`.
+/// Whether a server sends an SSH identification string (RFC 4253, section 4.2) before `end`.
 fn answers_ssh(address: IpAddr, end: Instant) -> bool {
     while let Some(left) = end
         .checked_duration_since(Instant::now())
@@ -350,7 +347,7 @@ fn answers_ssh(address: IpAddr, end: Instant) -> bool {
                 return true;
             }
         }
-        thread::sleep(LOOK_AGAIN);
+        thread::sleep(POLL_INTERVAL);
     }
     false
 }

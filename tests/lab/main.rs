@@ -195,7 +195,7 @@ fn show_demo(home: &Home) -> Outcome {
     }
     say!("\nLook around");
     say!("  cargo lab ssh 1                               a shell on the first host");
-    say!("  cargo lab root 2 journalctl -u 'etcd-demo-*'  what a member says");
+    say!("  cargo lab root 2 journalctl -u 'etcd-demo-*'  the log of a member");
     say!("  cargo lab power-off 3; cargo lab boot 3       a power failure and its end");
     say!(
         "  cargo lab {} -chdir={} plan",
@@ -206,7 +206,7 @@ fn show_demo(home: &Home) -> Outcome {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Becomes the CLI, in the current directory.
+/// Replaces this process with the CLI, in the current directory.
 fn cli(home: &Home, cli: Cli, arguments: &[String]) -> Outcome {
     let provider = Provider::ensure(home)?;
     let directory = std::env::current_dir()?;
@@ -215,7 +215,7 @@ fn cli(home: &Home, cli: Cli, arguments: &[String]) -> Outcome {
         .find_map(|argument| argument.strip_prefix("-chdir="));
     let module = changed.map_or_else(|| directory.clone(), |inner| directory.join(inner));
     let is_init = arguments.iter().any(|argument| argument == "init");
-    // Terragrunt initialises by itself, with whatever command.
+    // Terragrunt runs `init` automatically for any command.
     if cli == Cli::Terragrunt || (is_init && upstream::is_used(&module)?) {
         upstream::ensure(home)?;
     }

@@ -1,7 +1,8 @@
-//! What is mounted for one host: an overlay on its base, a disk of its own, restrictions.
+//! The mounts of one host: an overlay on its base, an optional dedicated disk, and mount
+//! restrictions.
 //!
-//! Layout below the host's directory: `upper`, `work` and `root` of the overlay, `var.img` where the host has a disk of
-//! its own.
+//! The host's directory contains the overlay's `upper`, `work` and `root`, and `var.img` if the
+//! host has a dedicated disk.
 
 use std::fs;
 use std::io;
@@ -16,37 +17,32 @@ use crate::spec::HostSpec;
 /// A host's root could not be mounted or unmounted.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The base below it.
     #[error(transparent)]
     Base(#[from] base::Error),
     /// A command that mounts or creates a file system failed.
     #[error("{step}")]
     Mount {
-        /// What was to be done.
         step: &'static str,
         source: command::Error,
     },
-    /// A file or directory of the layout.
     #[error("failed to create {}", path.display())]
     Make { path: PathBuf, source: io::Error },
     /// A mount below a host's directory could not be undone.
     #[error("failed to unmount {}", path.display())]
     Unmount {
-        /// Where it is mounted.
         path: PathBuf,
         source: command::Error,
     },
-    /// The list of mounts.
     #[error("failed to read /proc/self/mountinfo")]
     Mounts { source: io::Error },
 }
 
-/// Directory that a host in `directory` has as `/`.
+/// The root directory of the host in `directory`.
 pub(crate) fn root(directory: &Path) -> PathBuf {
     directory.join("root")
 }
 
-/// Mounts the root of a host; all of it or nothing. One that is mounted is fine.
+/// Mounts the root of a host, unless it is mounted. A failure leaves nothing mounted.
 pub(crate) fn mount(home: &Home, spec: &HostSpec, directory: &Path) -> Result<(), Error> {
     if is_mounted(&root(directory))? {
         return Ok(());
@@ -153,7 +149,7 @@ fn mounts() -> Result<Vec<PathBuf>, Error> {
         .collect())
 }
 
-/// A disk of its own for `/var`, with the base's content.
+/// Mounts a dedicated disk at `/var`, with the base's content.
 fn disk(directory: &Path, root: &Path, bytes: u64) -> Result<(), Error> {
     let step = |step: &'static str, argv: &[&str]| {
         run(argv)

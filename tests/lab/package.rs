@@ -14,14 +14,13 @@ use crate::command::{self, command};
 use crate::home::Home;
 use crate::progress;
 
-/// Changes when [`install`] does, so that a layer of another recipe is not taken for this one.
+/// Increment this when [`install`] changes, to invalidate cached layers.
 const RECIPE: &str = "1";
 
-/// Keeps packages from starting what they install (invoke-rc.d(8)).
+/// Prevents packages from starting their services (invoke-rc.d(8)).
 const POLICY: &str = "usr/sbin/policy-rc.d";
 
-/// The read-only layers of `release` with `packages`, uppermost first, created where they are
-/// missing.
+/// The read-only layers of `release` with `packages`, top layer first. Missing layers are created.
 pub(crate) fn ensure(
     home: &Home,
     release: Release,
@@ -54,7 +53,7 @@ pub(crate) fn ensure(
     Ok(layers)
 }
 
-/// What is below counts too: a layer holds copies of its package lists.
+/// The hash includes the lower layers, because this layer holds copies of their package lists.
 fn name(release: Release, packages: &[String], below: &[&Path]) -> String {
     let mut hash = Sha256::new();
     hash.update(RECIPE);
@@ -80,7 +79,7 @@ fn install(release: Release, root: &Path, packages: &[String]) -> Result<(), Err
     let names = root.join("etc/resolv.conf");
     let policy = root.join(POLICY);
     step(
-        "lend it this machine's name servers",
+        "copy this machine's resolver configuration",
         fs::copy("/etc/resolv.conf", &names).map(drop),
     )?;
     step(
@@ -106,7 +105,7 @@ fn install(release: Release, root: &Path, packages: &[String]) -> Result<(), Err
     apt(&["update"])?;
     apt(&words)?;
     apt(&["clean"])?;
-    step("take the name servers back", fs::write(&names, ""))?;
+    step("restore the resolver configuration", fs::write(&names, ""))?;
     step("let services start", fs::remove_file(&policy))?;
     let lists = root.join("var/lib/apt/lists");
     step(

@@ -29,12 +29,7 @@ pub enum Error {
     File { path: PathBuf, source: io::Error },
     /// The archive is not the published one.
     #[error("the SHA-256 of {archive} is {actual}, which is not its published checksum")]
-    Checksum {
-        /// The name of the archive.
-        archive: String,
-        /// Its SHA-256.
-        actual: String,
-    },
+    Checksum { archive: String, actual: String },
 }
 
 /// A release archive on GitHub.
@@ -49,7 +44,7 @@ pub(crate) struct Download {
 }
 
 impl Download {
-    /// The upstream archive of a program, if the lab knows one.
+    /// The upstream archive of a binary, if the lab knows one.
     pub(crate) fn of(name: &str, version: &str, architecture: Architecture) -> Option<Self> {
         let origin = std::env::var(RELEASES_VARIABLE);
         let origin = origin.as_deref().unwrap_or("https://github.com");

@@ -1,4 +1,4 @@
-//! What the lab needs of the machine, installed by apt where it is missing.
+//! The lab's prerequisites. Missing packages are installed with apt.
 
 use crate::command::{self, command};
 use crate::home::{self, Home};
@@ -6,11 +6,10 @@ use crate::platform::Architecture;
 use crate::progress;
 use crate::repository;
 
-/// Pairs of a file that shows a package to be installed (a binary name or a full path) and the
-/// package.
+/// Pairs of a file (a binary name or a full path) and the package that provides it.
 type Prerequisite = (&'static str, &'static str);
 
-/// For hosts.
+/// Packages for running hosts.
 const HOSTS: [Prerequisite; 9] = [
     ("bridge", "iproute2"),
     ("curl", "curl"),
@@ -32,8 +31,9 @@ const VMS: [Prerequisite; 7] = [
     ("qemu-system-aarch64", "qemu-system-arm"),
     ("qemu-system-x86_64", "qemu-system-x86"),
 ];
-/// For building the provider and its helper: a linker and C compiler for the crypto library, and protoc with the
-/// types that it knows for the build script of etcd-client. Debian's protobuf-compiler only recommends the latter.
+/// Packages for building the provider and the helper: a linker and C compiler for the crypto
+/// library, and protoc with its well-known types for etcd-client's build script. Debian's
+/// protobuf-compiler only recommends those types.
 const BUILDS: [Prerequisite; 3] = [
     ("cc", "build-essential"),
     ("protoc", "protobuf-compiler"),
@@ -46,8 +46,8 @@ const BUILDS: [Prerequisite; 3] = [
 const RELEASES: [Prerequisite; 3] = [("gpg", "gnupg"), ("unzip", "unzip"), ("zip", "zip")];
 /// For the commands in the examples and their guides.
 const EXAMPLES: [Prerequisite; 1] = [("jq", "jq")];
-/// For tests of the workspace that need no host: some log in to an SSH server of their own. They run in a root that has
-/// these packages, and the machine is left without them.
+/// Packages for the tests that need no host, some of which start their own SSH server. They are
+/// installed in the test root, not on this machine.
 const TESTS: [Prerequisite; 3] = [
     ("curl", "curl"),
     ("ssh-keygen", "openssh-client"),
@@ -65,17 +65,13 @@ pub enum Error {
     /// A binary that apt does not provide is missing.
     #[error("{program} is missing: {hint}")]
     Missing {
-        /// The name of the binary.
         program: &'static str,
-        /// Where to get it.
         hint: &'static str,
     },
-    /// No apt here.
-    #[error("this machine has no apt-get: install {packages} by its own means")]
+    #[error("this machine has no apt-get: install {packages} with its package manager")]
     NoApt { packages: String },
     #[error("failed to install {packages}")]
     Install {
-        /// What was to be installed.
         packages: String,
         source: command::Error,
     },
@@ -146,7 +142,7 @@ pub fn for_programs() -> Result<(), Error> {
     })
 }
 
-/// Refuses to go on without root.
+/// Fails unless this process runs as root.
 pub fn root() -> Result<(), Error> {
     if rustix::process::geteuid().is_root() {
         Ok(())

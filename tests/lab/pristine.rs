@@ -1,8 +1,9 @@
-//! A Debian root with the Rust toolchain and the packages that the lab installs for builds and tests, and nothing else.
+//! A Debian root with only the Rust toolchain and the packages that the lab installs for builds and
+//! tests.
 //!
-//! The workspace is compiled and its tests run there, so that a package that only this machine happens to have is missed
-//! here and not on a new user's machine. Repository and results lie where they lie outside: what was compiled in the root
-//! is current for cargo on the machine too.
+//! The workspace is compiled and tested there, so an undeclared dependency fails here and not on a
+//! new user's machine. The repository and the build output keep their paths, so cargo can reuse the
+//! results outside the root.
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
@@ -15,7 +16,7 @@ use crate::home::Home;
 use crate::prerequisite;
 use crate::repository;
 
-/// Variables that control tests, and so reach them in the root.
+/// Variables that control tests, and are therefore passed into the root.
 const PASSED_ON: [&str; 5] = [
     "FREEZE",
     "RUST_BACKTRACE",
@@ -29,12 +30,11 @@ const PASSED_ON: [&str; 5] = [
 pub enum Error {
     #[error(transparent)]
     Base(#[from] base::Error),
-    /// What the machine needs for it.
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
     #[error("failed to find the Rust toolchain")]
     Toolchain { source: command::Error },
-    /// Crates are downloaded before, outside: the root has no certificates and needs no network.
+    /// Crates are downloaded outside the root, which has no CA certificates.
     #[error("failed to download the crates of Cargo.lock")]
     Fetch { source: command::Error },
 }
@@ -48,7 +48,7 @@ pub(crate) struct Pristine {
 }
 
 impl Pristine {
-    /// Creates the root where it is missing, and downloads crates.
+    /// Creates the root if necessary, and downloads crates.
     pub(crate) fn ensure(home: &Home) -> Result<Self, Error> {
         prerequisite::for_hosts(home)?;
         let root = base::with_packages(home, Release::Bookworm, &prerequisite::of_tests())?;
@@ -64,7 +64,8 @@ impl Pristine {
         })
     }
 
-    /// The same command in the root: it keeps its directory, the variables that were set for it, and [`PASSED_ON`].
+    /// Wraps a command to run in the root, with its directory, its explicitly set variables, and
+    /// [`PASSED_ON`].
     pub(crate) fn inside(&self, outside: &Command) -> Command {
         let repository = repository::root();
         let own = [

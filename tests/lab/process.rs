@@ -9,22 +9,18 @@ use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use serde::{Deserialize, Serialize};
 
-/// A signal could not be sent, or its process did not end.
+/// A signal could not be sent, or the process did not exit.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The kernel refused.
     #[error("failed to stop process {pid}")]
     Signal { pid: i32, source: io::Error },
-    /// The process is still there after the deadline.
+    /// The process was still running at the deadline.
     #[error("process {pid} did not exit within {} s of a kill", deadline.as_secs())]
-    StillThere {
-        pid: i32,
-        /// How long it was waited for.
-        deadline: Duration,
-    },
+    StillThere { pid: i32, deadline: Duration },
 }
 
-/// A process by number, start time and boot, so that another one with the same number is never taken for it.
+/// A process, identified by PID, start time and boot ID.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Process {
     pid: i32,
@@ -51,7 +47,7 @@ impl Process {
         Self::of(pid).expect("a process that runs is in /proc")
     }
 
-    /// The process's number.
+    /// The process ID.
     pub fn pid(&self) -> i32 {
         self.pid
     }
@@ -72,7 +68,7 @@ impl Process {
         Self::of(child)
     }
 
-    /// Ends the process at once and waits until it is gone; one that has ended already is fine.
+    /// Kills the process, unless it has exited, and waits for its exit.
     ///
     /// # Errors
     /// [`Error::Signal`] if the kernel refuses, [`Error::StillThere`] after `deadline`.
@@ -84,7 +80,8 @@ impl Process {
         let Some(pid) = Pid::from_raw(self.pid) else {
             return Ok(());
         };
-        // The descriptor is taken before the identity is checked: from here on the number cannot change its owner.
+        // Open the pidfd before checking the identity, so that the PID cannot be reused in
+        // between.
         let descriptor = match pidfd_open(pid, PidfdFlags::empty()) {
             Ok(descriptor) => descriptor,
             Err(Errno::SRCH) => return Ok(()),
@@ -119,10 +116,11 @@ impl Process {
     }
 }
 
-/// Start time of a process that runs; `None` for none and for a zombie.
+/// The start time of a running process; `None` if it does not exist or is a zombie.
 fn start_ticks(pid: i32) -> Option<u64> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The name, field 2, is in parentheses and may hold anything: fields are counted from the last one.
+    // Field 2, the name, is in parentheses and may contain anything, so count from the last
+    // parenthesis.
     let (_, rest) = stat.rsplit_once(')')?;
     let mut fields = rest.split_whitespace();
     if fields.next()? == "Z" {

@@ -28,17 +28,11 @@ pub enum Error {
     Home(#[from] home::Error),
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
-    /// A file of the module or of its build output.
     #[error("failed to access {}", path.display())]
     File { path: PathBuf, source: io::Error },
     /// There is no such module.
     #[error("no program {name} below {}", directory.display())]
-    Unknown {
-        /// The name asked for.
-        name: String,
-        /// The directory of the modules.
-        directory: PathBuf,
-    },
+    Unknown { name: String, directory: PathBuf },
     /// The module names no tool.
     #[error("{} names no tool", path.display())]
     NoTool {
@@ -140,7 +134,7 @@ impl Program {
         Ok(directory.join("bin"))
     }
 
-    /// The same, but conda-forge's version is preferred to a build from source.
+    /// Like the exact version, but prefers conda-forge's version to a build from source.
     pub fn ensure_any(&self, home: &Home) -> Result<PathBuf, Error> {
         let Some(package) = self.beside("conda-forge")? else {
             return self.ensure(home);
@@ -236,7 +230,7 @@ impl Program {
         }
     }
 
-    /// Content of a file that not every module has.
+    /// The content of an optional file of the module.
     fn beside(&self, file: &str) -> Result<Option<String>, Error> {
         if self.module.join(file).exists() {
             self.read(file).map(Some)

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-/// Starts the clock; without it the first line does.
+/// Starts the clock. Otherwise, the first message starts it.
 pub fn start() {
     LazyLock::force(&START);
 }

@@ -1,4 +1,5 @@
-//! The provider as users get it: built with its helper inside, and installed in a filesystem mirror for both CLIs.
+//! The provider as users get it: built with the helper embedded, and installed in a filesystem
+//! mirror for both CLIs.
 
 use std::fs;
 use std::io;
@@ -28,9 +29,10 @@ const PROVIDER_VARIABLE: &str = "ETCD_PROVIDER_PATH";
 const CLI_CONFIG: &str = "cli.tfrc";
 /// Part of the provider's source address that the user writes.
 const SOURCE: &str = "etcd-fleet/etcd";
-/// Registry hosts that the CLIs put before it: OpenTofu's and Terraform's.
+/// The default registry hosts of OpenTofu and Terraform.
 pub(crate) const REGISTRIES: [&str; 2] = ["registry.opentofu.org", "registry.terraform.io"];
-/// Built providers that are kept; working directories initialised with one of them go on working.
+/// The number of built providers to keep, so that working directories that were initialised with
+/// them keep working.
 const KEPT: usize = 8;
 
 /// The provider could not be built or installed, or a CLI is missing.
@@ -46,7 +48,6 @@ pub enum Error {
     /// The provider or its helper does not compile.
     #[error(transparent)]
     Compile(#[from] workspace::Error),
-    /// A file of the mirror or of a working directory.
     #[error("failed to access {}", path.display())]
     File { path: PathBuf, source: io::Error },
 }
@@ -57,7 +58,7 @@ pub struct Provider {
     pub binary: PathBuf,
     /// The helper for this machine's architecture that it embeds.
     pub helper: PathBuf,
-    /// Configuration file of the CLI that makes it find this provider and no other.
+    /// A CLI configuration file that selects this build of the provider.
     pub cli_config: PathBuf,
 }
 
@@ -146,7 +147,7 @@ impl Provider {
         Ok(command)
     }
 
-    /// The same for the binary of any OpenTofu or Terraform.
+    /// A command that runs any OpenTofu or Terraform binary with this provider.
     pub fn command_of(&self, home: &Home, binary: &Path, directory: &Path) -> Command {
         let mut command = command(&[binary]);
         command
@@ -168,7 +169,7 @@ fn install(home: &Home, built: &Path) -> Result<Provider, Error> {
     };
     let mut content = Sha256::new();
     content.update(fs::read(built).map_err(failed(built))?);
-    // The place is part of what is written there.
+    // The files contain the mirror's path, so the hash includes it.
     content.update(cli_config(Path::new(""), &home.upstream_providers()));
     let mirror = home
         .providers()
@@ -216,9 +217,10 @@ fn install(home: &Home, built: &Path) -> Result<Provider, Error> {
     Ok(provider)
 }
 
-/// Our provider from `mirror`, those of others that the lab builds from `upstream`, all else from where it is published.
+/// Installs this provider from `mirror`, third-party providers that the lab builds from `upstream`,
+/// and all others from their registries.
 fn cli_config(mirror: &Path, upstream: &Path) -> String {
-    // A wildcard for the registry alone is refused: each is named.
+    // The CLIs reject a wildcard for only the registry host, so each host is listed.
     let named = |sources: &[&str]| {
         let names: Vec<_> = REGISTRIES
             .iter()
@@ -264,8 +266,8 @@ fn prune(providers: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-/// Takes our provider out of a dependency lock file, whose hashes are of an earlier build: `init` then records this one.
-/// A directory without lock file is fine.
+/// Removes this provider from the dependency lock file, if there is one. Its hashes are of an
+/// earlier build, and `init` records the new ones.
 pub fn forget_lock(directory: &Path) -> Result<(), Error> {
     let path = directory.join(".terraform.lock.hcl");
     let text = match fs::read_to_string(&path) {
@@ -276,7 +278,7 @@ pub fn forget_lock(directory: &Path) -> Result<(), Error> {
     fs::write(&path, without_our_lock(&text)).map_err(|source| Error::File { path, source })
 }
 
-/// The same for every unit below `directory`, as Terragrunt lays them out.
+/// Does so for every Terragrunt unit below `directory`.
 pub fn forget_locks_below(directory: &Path) -> Result<(), Error> {
     forget_lock(directory)?;
     let failed = |source| Error::File {
@@ -285,8 +287,8 @@ pub fn forget_locks_below(directory: &Path) -> Result<(), Error> {
     };
     for entry in fs::read_dir(directory).map_err(failed)? {
         let entry = entry.map_err(failed)?;
-        // A cache holds links to other directories, among them the providers themselves: the type of the entry is that
-        // of the link.
+        // A cache holds symlinks to other directories, including providers. The entry's type does
+        // not follow them.
         if entry.file_type().map_err(failed)?.is_dir() && entry.file_name() != ".terraform" {
             forget_locks_below(&entry.path())?;
         }

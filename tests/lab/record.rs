@@ -1,4 +1,4 @@
-//! What is kept of a lab in its directory: enough for another process to use it or to remove it.
+//! The record of a lab in its directory, which lets another process use or remove the lab.
 
 use std::fs;
 use std::io;
@@ -18,10 +18,9 @@ pub(crate) const FORMAT: u32 = 1;
 /// The record could not be read, written or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A file of the lab's directory.
     #[error("failed to access {}", path.display())]
     File { path: PathBuf, source: io::Error },
-    /// The record is not one.
+    /// The record is malformed.
     #[error("failed to read the record {}", path.display())]
     Parse {
         path: PathBuf,
@@ -72,7 +71,8 @@ impl Record {
         write_whole(&path, &text)
     }
 
-    /// Removes `directory`, its record first: without it the rest is a leftover that the next sweep removes.
+    /// Removes `directory`, starting with its record. The next cleanup removes any directory
+    /// without one.
     pub(crate) fn remove(directory: &Path) -> Result<(), Error> {
         for result in [
             fs::remove_file(directory.join(FILE)),
@@ -100,7 +100,7 @@ impl Record {
     }
 }
 
-/// Writes a file so that readers see the old one or the new one.
+/// Replaces a file atomically.
 pub(crate) fn write_whole(path: &Path, content: &[u8]) -> Result<(), Error> {
     let new = path.with_extension("new");
     fs::write(&new, content)

@@ -14,40 +14,35 @@ use crate::spec::{Access, HostSpec};
 
 /// A file that identifies each test host. Acceptance tests refuse hosts without it.
 pub const MARKER: &str = "/etc/etcd-lab-host";
-/// The kernel's random numbers.
 const RANDOM_UUID: &str = "/proc/sys/kernel/random/uuid";
 
 /// A host's root could not be created or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The mounts below it.
     #[error(transparent)]
     Overlay(#[from] overlay::Error),
     /// A command that modifies the root failed.
     #[error("{step}")]
     Run {
-        /// What was to be done.
         step: &'static str,
         source: command::Error,
     },
-    /// A file of the root.
     #[error("failed to write {}", path.display())]
     Write { path: PathBuf, source: io::Error },
 }
 
-/// What a root is created for.
+/// The settings of a host's root.
 pub(crate) struct Options<'a> {
     pub(crate) spec: &'a HostSpec,
-    /// Directory of the host.
     pub(crate) directory: &'a Path,
     /// Content of [`MARKER`].
     pub(crate) marker: &'a str,
     pub(crate) host_name: &'a str,
     pub(crate) network: Network,
     pub(crate) number: u8,
-    /// Public key that may log in.
+    /// The authorized public key.
     pub(crate) public_key: &'a str,
-    /// Password of the user, where its sudo asks for one.
+    /// The user's password, if sudo requires one.
     pub(crate) password_file: &'a Path,
 }
 
@@ -81,7 +76,8 @@ pub(crate) fn make(home: &Home, options: &Options<'_>) -> Result<(), Error> {
 fn network(root: &Path, options: &Options<'_>) -> Result<(), Error> {
     let address = options.network.host(options.spec.family, options.number);
     let length = Network::prefix_length(options.spec.family);
-    // Duplicate address detection would hold an IPv6 address back for a second or two; the lab gives each out once.
+    // Duplicate address detection would delay an IPv6 address by a second or two, and the lab
+    // assigns each only once.
     let (link_local, detection) = match options.spec.family {
         Family::V4 => ("no", ""),
         Family::V6 => ("ipv6", "DuplicateAddressDetection=none\n"),
@@ -104,7 +100,7 @@ fn network(root: &Path, options: &Options<'_>) -> Result<(), Error> {
 }
 
 fn identity(root: &Path, options: &Options<'_>) -> Result<(), Error> {
-    // Left to itself, systemd takes it from the hardware, which all hosts share.
+    // By default systemd derives it from the hardware, which all hosts share.
     let random = fs::read_to_string(RANDOM_UUID).map_err(|source| Error::Write {
         path: PathBuf::from(RANDOM_UUID),
         source,
@@ -144,7 +140,7 @@ fn identity(root: &Path, options: &Options<'_>) -> Result<(), Error> {
         &key,
     ])
     .map_err(|source| Error::Run {
-        step: "make the host key",
+        step: "generate the host key",
         source,
     })?;
     Ok(())
@@ -181,7 +177,7 @@ fn login(root: &Path, options: &Options<'_>) -> Result<(), Error> {
     let owner = format!("{user}:{user}");
     inside(
         root,
-        "give the user its key",
+        "authorize the user's key",
         &["chown", "-R", &owner, &format!("/{home}/.ssh")],
     )?;
     match access {

@@ -1,4 +1,4 @@
-//! What a lab's user asks for.
+//! Specifications of labs and hosts.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,7 @@ use crate::bridge::Family;
 /// Name of the lab when none is given.
 pub const DEFAULT_LAB: &str = "demo";
 
-/// A lab to bring up.
+/// The specification of a lab.
 #[derive(Debug, Clone)]
 pub struct Spec {
     /// Its name: `[a-z0-9-]{1,32}`.
@@ -31,22 +31,22 @@ impl Spec {
     }
 }
 
-/// How the lab's key gets onto a host and what it may do there.
+/// The login user of a host, and that user's sudo access.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "login", content = "user")]
 pub enum Access {
     /// As root.
     Root,
-    /// As this user, who may run everything by sudo without a password.
+    /// As this user, with passwordless sudo.
     Sudo(String),
-    /// As this user, whose sudo asks for a password.
+    /// As this user, with a sudo password.
     SudoWithPassword(String),
-    /// As this user, whom sudo does not know.
+    /// As this user, without sudo access.
     WithoutSudo(String),
 }
 
 impl Access {
-    /// Name to log in with.
+    /// The login name.
     pub fn user(&self) -> &str {
         match self {
             Self::Root => "root",
@@ -55,13 +55,14 @@ impl Access {
     }
 }
 
-/// One host to bring up.
+/// The specification of a host.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct HostSpec {
     pub release: Release,
     pub family: Family,
     pub access: Access,
-    /// Size of a disk of its own for `/var` in bytes; `None` shares the machine's disk, which cannot be filled.
+    /// The size of a dedicated disk for `/var` in bytes. `None` shares the machine's disk, which
+    /// cannot be filled.
     pub disk_bytes: Option<u64>,
     /// `/tmp`, `/var/tmp` and `/home` are mounted noexec.
     pub is_noexec: bool,
@@ -69,7 +70,7 @@ pub struct HostSpec {
     pub has_read_only_usr: bool,
     /// Packages of the base that are removed, by Debian name.
     pub without_packages: Vec<String>,
-    /// Packages that it has more than the base, by Debian name.
+    /// Additional packages, by Debian name.
     #[serde(default)]
     pub with_packages: Vec<String>,
 }
@@ -114,7 +115,7 @@ impl HostSpec {
         }
     }
 
-    /// The same host with a disk of its own for `/var`.
+    /// The same host with a dedicated disk for `/var`.
     #[must_use]
     pub fn disk(self, bytes: u64) -> Self {
         Self {

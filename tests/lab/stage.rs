@@ -34,7 +34,7 @@ const PROXMOX_PROVIDER_VARIABLE: &str = "PROXMOX_PROVIDER_PATH";
 /// Names the OpenTofu binary for tests that do not link the lab.
 const TOFU_VARIABLE: &str = "ETCD_LAB_TOFU";
 
-/// The test target that has a stage of its own.
+/// The test target that has its own stage.
 const ACCEPTANCE: &str = "acceptance";
 /// The test target whose long run needs an optimised build.
 const SIMULATION: &str = "simulation";
@@ -63,12 +63,10 @@ const WORKERS_PER_CORE: NonZero<usize> = NonZero::new(2).expect("it is not zero"
 pub enum Error {
     #[error(transparent)]
     Home(#[from] home::Error),
-    /// What the stage needs of the machine.
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
     #[error(transparent)]
     Base(#[from] base::Error),
-    /// The root in which everything is compiled.
     #[error(transparent)]
     Pristine(#[from] pristine::Error),
     /// An upstream binary is unavailable.
@@ -78,22 +76,19 @@ pub enum Error {
     Archive(#[from] archive::Error),
     #[error(transparent)]
     Provider(#[from] provider::Error),
-    /// A provider of others.
     #[error(transparent)]
     Upstream(#[from] upstream::Error),
-    /// What an earlier run left.
     #[error(transparent)]
     Lab(#[from] lab::Error),
     #[error(transparent)]
     Compile(#[from] workspace::Error),
-    /// The tests, or a linter.
     #[error(transparent)]
     Suite(#[from] suite::Error),
     #[error(transparent)]
     Times(#[from] times::Error),
 }
 
-/// A part of the tests.
+/// A stage of a test run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
     Format,

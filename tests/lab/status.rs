@@ -66,7 +66,7 @@ pub(crate) fn print(home: &Home, lab: Option<&str>, json: bool) -> Outcome {
         return Ok(ExitCode::SUCCESS);
     }
     if status.labs.is_empty() {
-        crate::say!("no lab is up (`cargo lab up` makes one)");
+        crate::say!("no lab is running (`cargo lab up` creates one)");
     }
     for lab in &status.labs {
         crate::say!(
@@ -79,7 +79,7 @@ pub(crate) fn print(home: &Home, lab: Option<&str>, json: bool) -> Outcome {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Prints a lab's hosts, one a line.
+/// Prints a lab's hosts, one per line.
 pub(crate) fn print_hosts(lab: &Lab) {
     show(&lab.hosts().iter().map(host_status).collect::<Vec<_>>());
 }

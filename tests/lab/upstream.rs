@@ -1,4 +1,5 @@
-//! Providers of others that the examples use, built from their sources and laid out as a filesystem mirror for both CLIs.
+//! Third-party providers that the examples use, built from source into a filesystem mirror for both
+//! CLIs.
 
 use std::fs;
 use std::io;
@@ -21,7 +22,6 @@ pub enum Error {
     Home(#[from] home::Error),
     #[error(transparent)]
     Program(#[from] program::Error),
-    /// A file of the mirror.
     #[error("failed to access {}", path.display())]
     File { path: PathBuf, source: io::Error },
 }
@@ -73,7 +73,7 @@ pub fn is_used(directory: &Path) -> Result<bool, Error> {
     Ok(false)
 }
 
-/// Makes `path` a link to `target`, whatever it was; readers see the old one or the new one.
+/// Atomically replaces `path` with a symlink to `target`.
 fn link(target: &Path, path: &Path) -> Result<(), Error> {
     if fs::read_link(path).is_ok_and(|there| there == target) {
         return Ok(());

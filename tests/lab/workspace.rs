@@ -1,4 +1,5 @@
-//! Cargo on this workspace: everything is compiled with the same flags and one set of features, so nothing twice.
+//! Runs cargo on this workspace. All builds use the same flags and features, so that nothing is
+//! compiled twice.
 
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
@@ -17,27 +18,26 @@ const EMBED_VARIABLE: &str = "ETCD_NODE_EMBED";
 pub(crate) const HELPER: &str = "etcd-node";
 /// The binary of the provider.
 pub(crate) const PROVIDER: &str = "terraform-provider-etcd";
-/// Static: the helper runs on hosts with an older glibc, the provider in images without one.
+/// Links statically, because the helper runs on hosts with an older glibc, and the provider in
+/// images without one.
 const FLAGS: &str = "-C target-feature=+crt-static";
-/// The profile of Cargo.toml in which the lab compiles all but what it gives to users.
+/// The Cargo profile for everything except release builds.
 pub(crate) const PROFILE: &str = "lab";
 const MESSAGE_FORMAT: &str = "--message-format=json-render-diagnostics";
-/// An example that is built with every binary. Cargo takes the features that tests want into
-/// account only where a test or an example is built: without it, a quarter of all crates would be
-/// compiled twice.
+/// An example that is built with every binary. Cargo enables the features of dev-dependencies only
+/// when it builds a test or an example, so without it a quarter of all crates would be compiled
+/// twice.
 const ONE_FEATURE_SET: [&str; 2] = ["--example", "sample_helper"];
 
 /// Something does not compile, or cargo cannot be run.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The compiler's own description.
-    #[error("ask rustc for this machine's target")]
+    #[error("failed to query rustc for this machine's target")]
     Target { source: command::Error },
     /// rustc printed unexpected output.
-    #[error("rustc does not say for which target it compiles")]
+    #[error("the output of rustc does not name the host target")]
     NoTarget,
-    /// The list of test targets.
-    #[error("list the workspace's test targets")]
+    #[error("failed to list the workspace's test targets")]
     List { source: command::Error },
     /// Cargo's output does not match its documented format.
     #[error("failed to read the workspace's test targets")]
@@ -45,18 +45,14 @@ pub enum Error {
     /// Cargo did not start.
     #[error("compile {what}")]
     Start {
-        /// What was to be compiled.
         what: String,
         source: command::Error,
     },
     /// The compiler failed and has printed the reason.
-    #[error("{what}: does not compile")]
-    Compile {
-        /// What was to be compiled.
-        what: String,
-    },
+    #[error("failed to compile {what}")]
+    Compile { what: String },
     /// The build succeeded without the binary.
-    #[error("the build of {binary} gave no such binary")]
+    #[error("the build did not produce the binary {binary}")]
     NoBinary { binary: &'static str },
 }
 
@@ -152,7 +148,7 @@ fn for_architecture(cargo: &mut Command, architecture: Architecture) -> &mut Com
     cargo
 }
 
-/// The binary of a test target that only computes, optimised like a release.
+/// The binary of a CPU-bound test target, optimised like a release.
 pub(crate) fn optimised_tests(target: &str) -> Result<Vec<TestProgram>, Error> {
     let cargo = build("release", &["test", "--no-run", "--test", target], None)?;
     Ok(test_programs(artifacts(target, without_paths(cargo))?))
@@ -285,7 +281,7 @@ fn build(profile: &str, arguments: &[&str], helper: Option<&Path>) -> Result<Com
     Ok(cargo)
 }
 
-/// A line of cargo's JSON messages, as far as it matters here.
+/// The relevant fields of a line of cargo's JSON messages.
 #[derive(Deserialize)]
 struct Artifact {
     manifest_path: PathBuf,

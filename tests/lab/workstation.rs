@@ -17,19 +17,18 @@ const PACKAGES: [&str; 2] = ["openssh-client", "unzip"];
 pub enum Error {
     #[error(transparent)]
     Base(#[from] base::Error),
-    /// What this machine needs for it.
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
 }
 
-/// Such a machine, on which only the home directory lasts.
+/// The machine. Only its home directory persists between commands.
 #[derive(Debug)]
 pub struct Workstation {
     root: PathBuf,
 }
 
 impl Workstation {
-    /// The machine, created where it is missing.
+    /// Creates the machine if necessary.
     pub fn ensure(home: &Home) -> Result<Self, Error> {
         prerequisite::for_hosts(home)?;
         let root = base::with_packages(home, Release::Bookworm, &PACKAGES)?;

@@ -1,4 +1,4 @@
-//! Backups of a small store and of a large one, and the way back from them.
+//! Benchmarks backups and restores of a small and a large database.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -15,7 +15,7 @@ use crate::host::Host;
 use crate::program::Program;
 use crate::provider::Provider;
 
-/// Members of the cluster. As many hosts more are there for the way back.
+/// The cluster size. The restore uses as many additional hosts.
 const MEMBERS: usize = 3;
 /// The helper, run from the command line.
 const HELPER: &str = "/opt/etcd-node/current/etcd-node";
@@ -27,16 +27,16 @@ const SAVE: &str = "etcdctl snapshot save /root/plain.db > /dev/null 2>&1
 sha256sum /root/plain.db > /root/plain.sum
 $CURL --upload-file /root/plain.db $URL/plain.db
 rm /root/plain.db";
-/// The way back by the same means.
+/// The baseline of a restore.
 const FETCH: &str = "$CURL --output /root/plain.db $URL/plain.db
 etcdutl snapshot restore /root/plain.db --data-dir /root/restored > /dev/null 2>&1
 rm -r /root/plain.db /root/restored";
-/// How long 200 writes take, each in ms on a line.
+/// Prints the duration of each of 200 writes, in milliseconds.
 const WRITE: &str = "for number in $(seq 200); do
   begun=$(date +%s%N); etcdctl put small \"$number\" > /dev/null; echo $((($(date +%s%N) - begun) / 1000000))
 done";
 
-/// Measures on hosts of its own.
+/// Runs the benchmark on dedicated hosts.
 pub(super) fn measure(
     home: &Home,
     provider: &Provider,
@@ -86,7 +86,7 @@ pub(super) fn measure(
     let (large, peak) = memory::watched(&helper(host)?, take);
     let baseline = ("etcdctl, sha256sum and curl, not encrypted", plain);
     let what = "Backup of 2 GB, encrypted";
-    figures.seconds(what, "1.25 times the floor", large?, Some(baseline));
+    figures.seconds(what, "1.25 times the baseline", large?, Some(baseline));
     let what = "Resident memory of the helper meanwhile";
     figures.add((what, "MiB", peak), "64 MiB", None);
 
@@ -123,7 +123,7 @@ pub(super) fn measure(
     Ok(lab.down()?)
 }
 
-/// A new identity of `age`, and its recipient.
+/// A new age identity and its recipient.
 pub(super) fn key(home: &Home) -> Result<[String; 2], Error> {
     let program = Program::newest("age")?.ensure(home)?.join("age-keygen");
     let what = "a key for backups";
@@ -135,7 +135,7 @@ pub(super) fn key(home: &Home) -> Result<[String; 2], Error> {
     Ok([identity, recipient])
 }
 
-/// Milliseconds, the shortest first.
+/// Durations in milliseconds, in ascending order.
 fn times(text: &str) -> Vec<f64> {
     let mut times: Vec<f64> = text.lines().filter_map(|line| line.parse().ok()).collect();
     times.sort_by(f64::total_cmp);

@@ -14,7 +14,7 @@ use crate::provider::{Cli, Provider};
 
 /// Time for etcd alone to become healthy; it takes about 2 s.
 const HEALTHY_WITHIN: Duration = Duration::from_mins(1);
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The line of etcd that users get by default.
 const ETCD: &str = "3.5.35";
 
@@ -125,7 +125,7 @@ pub(super) fn bare_etcd(home: &Home, lab: &Lab) -> Result<f64, Error> {
             {
                 return Ok(());
             }
-            thread::sleep(LOOK_AGAIN);
+            thread::sleep(POLL_INTERVAL);
         }
         Err(Error::TooLong {
             what,

@@ -1,4 +1,4 @@
-//! The work of a renewal, and a CA that comes back from its backup.
+//! Benchmarks certificate renewal, and restoring a CA from its backup.
 
 use std::{path::Path, process::Command};
 
@@ -7,16 +7,18 @@ use serde_json::json;
 use super::{Error, Figures, backup, place, timed};
 use crate::{command, home::Home, program::Program, provider::Provider};
 
-/// What the timer of a member starts, ten times.
+/// Runs a member's renewal service ten times.
 const RENEW: &str =
     "renew=$(sed -n 's/^ExecStart=//p' /etc/systemd/system/step-renew-first-server.service)
 for number in $(seq 10); do $renew --force; done";
-/// With the directory of age, an identity, and the roots of the former and the next host.
+/// Arguments: the directory of `age`, an identity, and the root directories of the old and the new
+/// host.
 const UNPACK: &str = r#"umask 077; mkdir "$4/etc/step-ca"
 newest=$(ls "$3"/srv/backups/ca-main/*/*/*.db.age | tail -n 1)
 echo "$2" | "$1/age" --decrypt --identity - "$newest" | tar -x -C "$4/etc/step-ca""#;
 
-/// Measures on hosts of its own: three for members, one for the CA, and one for its restore.
+/// Runs the benchmark on dedicated hosts: three for members, one for the CA, and one to restore it
+/// on.
 pub(super) fn measure(
     home: &Home,
     provider: &Provider,
@@ -34,8 +36,8 @@ pub(super) fn measure(
         &variables,
     )?;
     let [identity, recipient] = backup::key(home)?;
-    let wanted = json!({ "ca_nodes": ["4"], "active_node": "4", "ca_recipient": recipient });
-    place.apply("a CA with a backup", &[&format!("-var=desired={wanted}")])?;
+    let expected = json!({ "ca_nodes": ["4"], "active_node": "4", "ca_recipient": recipient });
+    place.apply("a CA with a backup", &[&format!("-var=desired={expected}")])?;
     let renew = || Ok(hosts[0].root_text(&["sh", "-ec", RENEW]).map(drop)?);
     let what = "Renewal of a certificate on its host";
     figures.add((what, "ms", timed(renew)? * 1000.0 / 10.0), "300 ms", None);
@@ -54,8 +56,8 @@ pub(super) fn measure(
     })?;
     hosts[3].kill()?;
     place.tofu(what, &["state", "rm", "etcd_backup_schedule.ca"])?;
-    let wanted = json!({ "ca_nodes": ["4", "5"], "active_node": "5" });
-    let applied = place.apply(what, &[&format!("-var=desired={wanted}")])?;
+    let expected = json!({ "ca_nodes": ["4", "5"], "active_node": "5" });
+    let applied = place.apply(what, &[&format!("-var=desired={expected}")])?;
     renew()?;
     figures.seconds(what, "60 s", unpacked + applied, None);
     Ok(lab.down()?)

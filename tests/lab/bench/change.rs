@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use super::{Error, Figures, place, timed};
 use crate::{home::Home, provider::Provider};
 
-/// Measures on hosts of its own.
+/// Runs the benchmark on dedicated hosts.
 pub(super) fn measure(
     home: &Home,
     provider: &Provider,
@@ -23,11 +23,11 @@ pub(super) fn measure(
         "clusters.tf",
         &variables,
     )?;
-    let mut wanted = json!({ "ca_nodes": ["1", "2"] });
-    // Each change stays for those after it.
+    let mut expected = json!({ "ca_nodes": ["1", "2"] });
+    // The changes are cumulative.
     let mut with = |name: &str, value: Json| {
-        wanted[name] = value;
-        format!("-var=desired={wanted}")
+        expected[name] = value;
+        format!("-var=desired={expected}")
     };
     place.apply("a cluster", &[&with("version", json!("3.5.21"))])?;
     let restarts = timed(|| {
@@ -54,7 +54,7 @@ pub(super) fn measure(
         ),
         (
             "An option rolled through 3 members",
-            "the floor and 5 s",
+            "the baseline plus 5 s",
             restarts,
             "snapshot_count",
             json!(20_000),

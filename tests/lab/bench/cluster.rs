@@ -82,11 +82,11 @@ fn handshake(binary: &Path) -> Result<f64, Error> {
         .env(COOKIE.0, COOKIE.1)
         .env("PLUGIN_PROTOCOL_VERSIONS", "5");
     provider.stdout(Stdio::piped()).stderr(Stdio::null());
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut child = provider.spawn().map_err(failed)?;
     let stdout = child.stdout.take().expect("the provider's output is piped");
     let read = BufReader::new(stdout).read_line(&mut String::new());
-    let seconds = begun.elapsed().as_secs_f64();
+    let seconds = started.elapsed().as_secs_f64();
     child.kill().and_then(|()| child.wait()).map_err(failed)?;
     read.map_err(failed)?;
     Ok(seconds)

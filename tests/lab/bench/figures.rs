@@ -1,16 +1,16 @@
-//! The table of what was measured, each figure beside its floor.
+//! The table of results, each beside its baseline.
 
-/// One figure of all runs.
+/// One figure over all runs.
 #[derive(Debug)]
 struct Figure {
     what: &'static str,
     unit: &'static str,
-    /// One value a run.
+    /// One value per run.
     values: Vec<f64>,
 }
 
 impl Figure {
-    /// The middle value; of an even number the lower of the two in the middle.
+    /// The median; the lower of the two middle values if their number is even.
     fn median(&self) -> Option<f64> {
         let mut values = self.values.clone();
         values.sort_by(f64::total_cmp);
@@ -26,7 +26,7 @@ impl Figure {
 #[derive(Debug)]
 struct Row {
     figure: Figure,
-    /// What is to be reached, as text with its unit.
+    /// The target, with its unit.
     goal: &'static str,
     baseline: Option<Figure>,
 }
@@ -36,7 +36,7 @@ struct Row {
 pub struct Figures(Vec<Row>);
 
 impl Figures {
-    /// One more value of a figure, in seconds, and of what nothing can go below.
+    /// Records one run of a figure and of its baseline, in seconds.
     pub(super) fn seconds(
         &mut self,
         what: &'static str,
@@ -47,7 +47,7 @@ impl Figures {
         self.add((what, "s", value), goal, baseline);
     }
 
-    /// The same of a figure in another unit, as `(what, unit, value)`.
+    /// Records a figure in another unit, as `(what, unit, value)`.
     pub(super) fn add(
         &mut self,
         (what, unit, value): (&'static str, &'static str, f64),
@@ -75,14 +75,14 @@ impl Figures {
         }
     }
 
-    /// The table as Markdown, with what it was measured on.
+    /// The table as Markdown, with a description of the hardware.
     pub fn markdown(&self) -> String {
         let cores = std::thread::available_parallelism().map_or(0, std::num::NonZero::get);
         let runs = self.0.iter().map(|row| row.figure.values.len()).max();
         let head = format!(
             "# Performance\n\nWritten by `cargo lab bench`: medians of {} runs on {cores} cores, Debian 12 hosts, OpenTofu, \
-             the release build of the provider.\nThe floor is what nothing on the same machine can go below.\n\n\
-             | What | Measured | Goal | Floor | The floor is |\n|---|---|---|---|---|\n",
+             the release build of the provider.\nThe baseline is the same work, or a part of it, done with standard tools on the same machine.\n\n\
+             | What | Measured | Goal | Baseline | The baseline is |\n|---|---|---|---|---|\n",
             runs.unwrap_or_default()
         );
         head + &self.0.iter().map(line).collect::<String>()

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::{Error, Figures, memory, place};
 use crate::{home::Home, provider::Provider};
 
-/// Measures on hosts of its own.
+/// Runs the benchmark on dedicated hosts.
 pub(super) fn measure(
     home: &Home,
     provider: &Provider,

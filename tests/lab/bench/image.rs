@@ -1,4 +1,5 @@
-//! An image of 1 GiB on its way from the real factory to three storages of a Proxmox server of ours, all on this machine.
+//! Benchmarks a 1 GiB image from a real Image Factory to three storages of the mock Proxmox server,
+//! all on this machine.
 
 use std::fs;
 use std::io::{self, BufReader, Write};
@@ -19,17 +20,16 @@ use crate::workspace;
 
 /// Size of the image, in bytes.
 const SIZE: u64 = 1 << 30;
-/// `/tmp` may be memory.
+/// `/tmp` may be a tmpfs.
 const LARGE_FILES: &str = "/var/tmp";
-/// Id of a schematic without anything in it.
+/// The ID of the empty schematic.
 const ID: &str = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// For three copies of the image on a slow disk.
 const COPIED_WITHIN: Duration = Duration::from_mins(5);
 /// The environment variable that gives the factory the directory of the upstream binaries.
 const PROGRAMS_VARIABLE: &str = "ETCD_LAB_PROGRAMS";
 
-/// The servers' binaries.
 #[derive(Debug)]
 pub(super) struct Servers {
     proxmox: PathBuf,
@@ -51,7 +51,7 @@ impl Servers {
     }
 }
 
-/// A server that runs; it is killed when this is dropped.
+/// A running server, which is killed on drop.
 struct Server {
     child: Child,
     /// The factory exits when this closes, and stops its child processes.
@@ -63,7 +63,7 @@ struct Server {
         Json,
     >,
     binary: PathBuf,
-    /// What it says of itself.
+    /// The connection details that it printed.
     about: Json,
 }
 
@@ -103,15 +103,15 @@ impl Server {
 
     fn answer(&mut self) -> Result<Json, Error> {
         let ended = || io::Error::from(io::ErrorKind::UnexpectedEof);
-        let said = self.output.next().ok_or_else(ended);
-        let said = said.and_then(|said| said.map_err(io::Error::from));
-        said.map_err(|source| Error::File {
+        let printed = self.output.next().ok_or_else(ended);
+        let printed = printed.and_then(|printed| printed.map_err(io::Error::from));
+        printed.map_err(|source| Error::File {
             path: self.binary.clone(),
             source,
         })
     }
 
-    /// What it did so far.
+    /// Its activity so far.
     fn ask(&mut self) -> Result<Json, Error> {
         let input = self
             .input
@@ -183,22 +183,27 @@ pub(super) fn measure(
     figures.seconds(what, "0.5 s", plan, Some(baseline));
     let baseline = "curl and sha256sum: fetch it, send it to 3 nodes at once";
     let what = "An image of 1 GiB from the factory to 3 storages";
-    figures.seconds(what, "1.25 times the floor", apply, Some((baseline, curl)));
+    figures.seconds(
+        what,
+        "1.25 times the baseline",
+        apply,
+        Some((baseline, curl)),
+    );
     figures.add(("Resident memory of that", "MiB", peak), "64 MiB", None);
     let what = "Builds and uploads for a second cluster on that image";
     figures.add((what, "", f64::from(after - before)), "0", None);
     Ok(())
 }
 
-fn sent(said: &Json) -> u32 {
-    said["sent"]
+fn sent(printed: &Json) -> u32 {
+    printed["sent"]
         .as_u64()
         .and_then(|sent| u32::try_from(sent).ok())
         .unwrap_or_default()
 }
 
-fn builds(said: &Json) -> u32 {
-    let builds = said["builds"].as_array().map_or(0, Vec::len);
+fn builds(printed: &Json) -> u32 {
+    let builds = printed["builds"].as_array().map_or(0, Vec::len);
     u32::try_from(builds).unwrap_or_default()
 }
 
@@ -210,7 +215,7 @@ fn nodes(proxmox: &Json) -> Vec<&Json> {
     proxmox["nodes"].as_array().into_iter().flatten().collect()
 }
 
-/// What `images.tf` needs to know of the servers.
+/// The input variables of `images.tf`.
 fn variables(proxmox: &Json, factory: &Json) -> Json {
     let nodes = nodes(proxmox);
     let endpoints = nodes
@@ -251,7 +256,7 @@ fn by_curl(proxmox: &Json, factory: &Json, directory: &Path) -> Result<f64, Erro
             text(node, "endpoint"),
             text(node, "node")
         );
-        let said = curl(&[
+        let printed = curl(&[
             "-H",
             &login,
             "-F",
@@ -264,16 +269,16 @@ fn by_curl(proxmox: &Json, factory: &Json, directory: &Path) -> Result<f64, Erro
             &format!("filename=@{path};filename=baseline.iso"),
             &format!("{base}/storage/local/upload"),
         ])?;
-        let said: Json = serde_json::from_str(&said).unwrap_or_default();
-        let task = format!("{base}/tasks/{}/status", text(&said, "data"));
+        let printed: Json = serde_json::from_str(&printed).unwrap_or_default();
+        let task = format!("{base}/tasks/{}/status", text(&printed, "data"));
         let end = Instant::now() + COPIED_WITHIN;
         while Instant::now() < end {
-            let said: Json =
+            let printed: Json =
                 serde_json::from_str(&curl(&["-H", &login, &task])?).unwrap_or_default();
-            if said["data"]["status"] == "stopped" {
+            if printed["data"]["status"] == "stopped" {
                 return Ok(());
             }
-            thread::sleep(LOOK_AGAIN);
+            thread::sleep(POLL_INTERVAL);
         }
         Err(Error::TooLong {
             what,
@@ -282,8 +287,8 @@ fn by_curl(proxmox: &Json, factory: &Json, directory: &Path) -> Result<f64, Erro
     };
     let seconds = timed(|| {
         curl(&["-o", &path, &url])?;
-        let said = command::output(command(&["sha256sum"]).arg(&path)).map_err(failed)?;
-        let checksum = said.split_whitespace().next().unwrap_or_default();
+        let printed = command::output(command(&["sha256sum"]).arg(&path)).map_err(failed)?;
+        let checksum = printed.split_whitespace().next().unwrap_or_default();
         thread::scope(|scope| {
             let sent: Vec<_> = nodes(proxmox)
                 .into_iter()

@@ -1,4 +1,4 @@
-//! Resident memory of a process that another one starts.
+//! Measures the resident memory of a process that another process starts.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 /// The sampling interval. The kernel tracks the peak, so only growth after the last sample is
 /// missed.
-const LOOK_AGAIN: Duration = Duration::from_millis(25);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Runs `act`; returns its result and the highest peak, in MiB, of all processes that run `binary`
 /// meanwhile.
@@ -19,7 +19,7 @@ pub(super) fn watched<T>(binary: &Path, act: impl FnOnce() -> T) -> (T, f64) {
             let mut peak = 0;
             while !is_done.load(Ordering::Relaxed) {
                 peak = peak.max(peak_kib(binary));
-                thread::sleep(LOOK_AGAIN);
+                thread::sleep(POLL_INTERVAL);
             }
             peak
         });
@@ -54,7 +54,7 @@ mod tests {
     #[test]
     fn measures_the_memory_of_this_process() {
         let binary = std::env::current_exe().expect("a test has a binary");
-        let ((), peak) = watched(&binary, || thread::sleep(LOOK_AGAIN * 4));
+        let ((), peak) = watched(&binary, || thread::sleep(POLL_INTERVAL * 4));
         assert!(peak > 0.5, "{peak} MiB");
     }
 }

@@ -37,63 +37,45 @@ use crate::workspace;
 /// A figure could not be measured.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
-    /// What the machine lacks.
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
-    /// The release archives.
     #[error(transparent)]
     Archive(#[from] archive::Error),
     /// An upstream binary is unavailable.
     #[error(transparent)]
     Program(#[from] program::Error),
-    /// The provider or the CLI.
     #[error(transparent)]
     Provider(#[from] provider::Error),
-    /// The mock servers.
     #[error(transparent)]
     Compile(#[from] workspace::Error),
-    /// The S3 server.
     #[error(transparent)]
     Bucket(#[from] bucket::Error),
-    /// The hosts.
     #[error(transparent)]
     Lab(#[from] lab::Error),
-    /// Something on a host.
     #[error(transparent)]
     Host(#[from] host::Error),
     /// A measured process failed.
     #[error("failed to measure {what}")]
     Measure {
-        /// The figure.
         what: &'static str,
-        /// What failed.
         source: command::Error,
     },
-    /// A condition that is measured did not come about.
+    /// An awaited condition did not occur.
     #[error("failed to measure {what}: not within {} s", deadline.as_secs())]
     TooLong {
-        /// The figure.
         what: &'static str,
-        /// How long it was waited for.
         deadline: Duration,
     },
     /// The slow link or the mirror could not be started.
     #[error("failed to start the slow link or the mirror")]
     Network(#[source] io::Error),
-    /// A file.
     #[error("failed to access {}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    File { path: PathBuf, source: io::Error },
 }
 
-/// What can be measured by itself.
+/// A benchmark that can run on its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Part {
     /// CAs and clusters.
@@ -104,9 +86,9 @@ pub enum Part {
     Changes,
     /// Forty clusters on eight hosts.
     Fleet,
-    /// Backups and restores, of clusters that are created for it.
+    /// Backups and restores, on dedicated clusters.
     Backups,
-    /// Images of Talos.
+    /// Talos images.
     Images,
 }
 
@@ -144,7 +126,7 @@ pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
 }
 
 fn timed(act: impl FnOnce() -> Result<(), Error>) -> Result<f64, Error> {
-    let begun = Instant::now();
+    let started = Instant::now();
     act()?;
-    Ok(begun.elapsed().as_secs_f64())
+    Ok(started.elapsed().as_secs_f64())
 }

@@ -22,7 +22,7 @@ pub(super) fn lab(home: &Home, hosts: usize) -> Result<Lab, Error> {
     Ok(Lab::up(home, &Spec::ephemeral(&name, hosts))?)
 }
 
-/// What `clusters.tf` needs to know of hosts.
+/// The input variables of `clusters.tf`.
 pub(super) fn variables(hosts: &[Host], archives: &Path) -> Json {
     json!({
         "hosts": hosts.iter().map(|host| host.address().to_string()).collect::<Vec<_>>(),
@@ -32,7 +32,7 @@ pub(super) fn variables(hosts: &[Host], archives: &Path) -> Json {
     })
 }
 
-/// A configuration in a directory of its own.
+/// A configuration in its own directory.
 pub(super) struct Place<'a> {
     home: &'a Home,
     provider: &'a Provider,
@@ -64,12 +64,12 @@ impl<'a> Place<'a> {
         Ok(place)
     }
 
-    /// Seconds of an apply.
+    /// Times an apply, in seconds.
     pub(super) fn apply(&self, what: &'static str, variables: &[&str]) -> Result<f64, Error> {
         self.tofu(what, &[&["apply", "-auto-approve"], variables].concat())
     }
 
-    /// Seconds of a plan without change; one with a change fails.
+    /// Times a plan in seconds, and fails if it has changes.
     pub(super) fn plan(&self, what: &'static str, variables: &[&str]) -> Result<f64, Error> {
         self.tofu(what, &[&["plan", "-detailed-exitcode"], variables].concat())
     }
@@ -99,7 +99,7 @@ impl<'a> Place<'a> {
         once().or_else(|_| once())
     }
 
-    /// Seconds of any command.
+    /// Times a command, in seconds.
     pub(super) fn tofu(&self, what: &'static str, arguments: &[&str]) -> Result<f64, Error> {
         let mut tofu = self
             .provider

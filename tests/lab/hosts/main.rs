@@ -1,4 +1,4 @@
-//! The lab's own promises, kept on real hosts. Needs root; run by `cargo lab test real`.
+//! Tests of the lab itself, on real hosts. They need root, and run in `cargo lab test real`.
 
 use std::error::Error;
 use std::fs;
@@ -12,7 +12,7 @@ use lab::{Access, Home, HostSpec, Lab, Release, Spec};
 
 type Outcome = Result<(), Box<dyn Error>>;
 
-/// Names of this run's labs differ from those of another that runs at the same time.
+/// A lab name that does not collide with a concurrent run.
 fn name(test: &str) -> String {
     format!("{test}-{}", std::process::id())
 }
@@ -60,7 +60,7 @@ fn hosts_of_all_releases_answer_at_their_only_address() -> Outcome {
             ""
         );
         let routes = host.root_text(&["ip", "route", "show", "default"])?;
-        assert_eq!(routes, "", "a host has no way out");
+        assert_eq!(routes, "", "a host must have no uplink");
     }
     // Hosts of one lab reach each other.
     let [first, second, ..] = lab.hosts() else {
@@ -257,7 +257,7 @@ fn removes_only_the_leftovers_of_a_killed_run() -> Outcome {
     sweep(&home)?;
     assert!(
         found.hosts()[0].is_on(),
-        "a lab whose owner lives is no leftover"
+        "a lab with a running owner is not a leftover"
     );
 
     other.kill()?;
@@ -266,7 +266,7 @@ fn removes_only_the_leftovers_of_a_killed_run() -> Outcome {
 
     assert!(!directory.exists());
     assert!(!Path::new("/sys/class/net").join(bridge).exists());
-    until("its keeper has ended", || {
+    until("its supervisor has exited", || {
         fs::read_to_string(format!("/proc/{keeper}/stat")).map_or(true, |stat| stat.contains(") Z"))
     });
     let mounts = fs::read_to_string("/proc/self/mountinfo")?;
@@ -287,7 +287,7 @@ fn bring_a_lab_up_and_wait(name: &str) -> Outcome {
         &Spec::ephemeral(name, vec![HostSpec::new(Release::Bookworm)]),
     )?;
     fs::write(lab.directory().join("ready"), "")?;
-    // Until it is killed, or the test that started it has ended.
+    // Waits until it is killed, or until the parent test exits.
     std::io::stdin().read_line(&mut String::new())?;
     Ok(())
 }

@@ -35,7 +35,6 @@ pub enum Error {
     /// `zip`, `gpg`, `git` or another tool failed.
     #[error(transparent)]
     Run(#[from] command::Error),
-    /// A file of the release or of the repository.
     #[error("use {}", path.display())]
     File { path: PathBuf, source: io::Error },
     /// A binary that an earlier step builds is missing.

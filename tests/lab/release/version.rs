@@ -23,14 +23,15 @@ pub fn prepare(version: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// The workspace's manifest with another version, which is its first.
+/// The workspace manifest with its first `version` replaced.
 fn with_version(manifest: &str, version: &str) -> String {
     let is_version = |line: &&str| line.starts_with("version = ");
     let line = manifest.lines().find(is_version).unwrap_or_default();
     manifest.replacen(line, &format!("version = \"{version}\""), 1)
 }
 
-/// The changelog with all that is unreleased in the section of `version`; unchanged if it has one.
+/// The changelog with the unreleased entries moved to a section for `version`. Unchanged if that
+/// section exists.
 fn with_section(changelog: &str, version: &str, date: &str) -> String {
     const UNRELEASED: &str = "\n## Unreleased\n";
     if changelog.contains(&format!("\n## {version} - ")) {
@@ -49,15 +50,15 @@ mod tests {
         let changelog =
             "# Changelog\n\n## Unreleased\n\n### Added\n\n- A.\n\n## 0.1.0 - 2026-01-01\n";
         let cut = with_section(changelog, "0.2.0", "2026-02-01");
-        let wanted = "# Changelog\n\n## Unreleased\n\n## 0.2.0 - 2026-02-01\n\n### Added\n\n- A.\n\n## 0.1.0 - 2026-01-01\n";
-        assert_eq!(cut, wanted);
-        assert_eq!(with_section(&cut, "0.2.0", "2026-03-01"), wanted);
+        let expected = "# Changelog\n\n## Unreleased\n\n## 0.2.0 - 2026-02-01\n\n### Added\n\n- A.\n\n## 0.1.0 - 2026-01-01\n";
+        assert_eq!(cut, expected);
+        assert_eq!(with_section(&cut, "0.2.0", "2026-03-01"), expected);
     }
 
     #[test]
     fn the_workspace_gets_the_version_and_no_dependency_does() {
         let manifest = "[workspace.package]\nversion = \"0.1.0\"\n\n[workspace.dependencies]\nx = { version = \"0.1.0\" }\n";
-        let wanted = manifest.replacen("0.1.0", "0.2.0", 1);
-        assert_eq!(with_version(manifest, "0.2.0"), wanted);
+        let expected = manifest.replacen("0.1.0", "0.2.0", 1);
+        assert_eq!(with_version(manifest, "0.2.0"), expected);
     }
 }

@@ -59,7 +59,7 @@ pub struct Finished {
 /// Adapts the command of a test binary to the place where it runs.
 pub(crate) type Prepare<'a> = &'a (dyn Fn(Command) -> Command + Sync);
 
-/// A test that runs in a process of its own.
+/// A test that runs in its own process.
 #[derive(Debug)]
 pub(crate) struct Test<'a> {
     program: &'a TestProgram,
@@ -182,8 +182,8 @@ pub(crate) fn run_together(
     }
 }
 
-/// Runs each test in a process of its own, in the given order, `workers` at a time. A single test shows its output and is
-/// not retried: it is being debugged.
+/// Runs each test in its own process, in the given order, `workers` at a time. A single test shows
+/// its output and is not retried, because it is being debugged.
 pub(crate) fn run_each(
     tests: &[Test<'_>],
     workers: NonZero<usize>,

@@ -19,7 +19,7 @@ impl Selection {
         }
     }
 
-    /// The same for `cargo lab soak`.
+    /// Tests of `cargo lab soak`, filtered in the same way.
     pub fn soak(filters: Vec<String>) -> Self {
         Self {
             is_soak: true,
