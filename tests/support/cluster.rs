@@ -10,7 +10,7 @@ use lab::Host;
 
 pub use crate::writer::while_writing;
 
-/// A member as etcd's own client reaches it.
+/// A member, as etcdctl connects to it.
 pub struct Member<'a> {
     pub host: &'a Host,
     /// Name of the cluster.
@@ -60,7 +60,8 @@ impl Member<'_> {
 /// Waits until a condition holds.
 ///
 /// # Errors
-/// What was waited for, after two minutes: machines of CI are slow, and several tests run at once.
+/// The condition did not hold within two minutes. CI machines are slow, and several tests run at
+/// once.
 pub fn until(what: &str, mut condition: impl FnMut() -> bool) -> Result<(), Box<dyn Error>> {
     let end = Instant::now() + Duration::from_mins(2);
     while !condition() {

@@ -22,7 +22,7 @@ pub struct Desk {
     directory: tempfile::TempDir,
     /// The CLI that runs.
     pub cli: Cli,
-    /// Variables of the environment of all later runs.
+    /// Environment variables for all later runs.
     pub environment: Vec<(&'static str, PathBuf)>,
 }
 
@@ -31,7 +31,7 @@ pub struct Desk {
 pub struct Run {
     /// Exit code; -1 if it was killed.
     pub code: i32,
-    /// What it printed, both streams, without frames and line breaks of its own.
+    /// Its standard output and standard error, without the CLI's frames and line wrapping.
     pub text: String,
 }
 
@@ -69,7 +69,7 @@ impl Run {
     pub fn expect_says(&self, words: &str) {
         assert!(
             flat(&self.text).contains(&flat(words)),
-            "it does not say {words:?}: {self}"
+            "the output does not contain {words:?}: {self}"
         );
     }
 
@@ -78,38 +78,40 @@ impl Run {
     #[track_caller]
     pub fn expect_says_at(&self, words: &str, line: &str) {
         let (words, line) = (flat(words), flat(line));
-        let told = diagnostics(&self.text);
-        let is_it = |told: &String| told.contains(&words) && is_at(told, &line);
+        let reported = diagnostics(&self.text);
+        let is_it = |reported: &String| reported.contains(&words) && is_at(reported, &line);
         assert!(
-            told.iter().any(is_it),
-            "it does not say {words:?} at {line:?}: {self}"
+            reported.iter().any(is_it),
+            "no diagnostic at {line:?} contains {words:?}: {self}"
         );
     }
 }
 
 /// The errors and warnings in what a CLI printed, each as [`flat`] text.
 fn diagnostics(text: &str) -> Vec<String> {
-    let mut told: Vec<String> = Vec::new();
+    let mut reported: Vec<String> = Vec::new();
     for line in text.lines().map(flat) {
         if line.starts_with("Error: ") || line.starts_with("Warning: ") {
-            told.push(line);
-        } else if let Some(last) = told.last_mut().filter(|_| !line.is_empty()) {
+            reported.push(line);
+        } else if let Some(last) = reported.last_mut().filter(|_| !line.is_empty()) {
             *last = format!("{last} {line}");
         }
     }
-    told
+    reported
 }
 
 /// Whether a diagnostic, as [`flat`] text, shows this line of the configuration.
-fn is_at(told: &str, line: &str) -> bool {
-    let shown = told.split_once("on main.tf line ").and_then(|(_, rest)| {
-        let (number, rest) = rest.split_once([',', ':'])?;
-        rest.split_once(&format!(" {number}: "))
-    });
+fn is_at(reported: &str, line: &str) -> bool {
+    let shown = reported
+        .split_once("on main.tf line ")
+        .and_then(|(_, rest)| {
+            let (number, rest) = rest.split_once([',', ':'])?;
+            rest.split_once(&format!(" {number}: "))
+        });
     shown.is_some_and(|(_, text)| text.starts_with(line))
 }
 
-/// Text without the frames of diagnostics and with single blanks.
+/// The text without diagnostic frames, and with whitespace collapsed.
 fn flat(text: &str) -> String {
     let bare: String = text
         .chars()
@@ -156,7 +158,7 @@ impl Desk {
         self.directory.path()
     }
 
-    /// The helper that the provider carries.
+    /// The helper that the provider embeds.
     pub fn helper(&self) -> &Path {
         &self.provider.helper
     }
@@ -210,7 +212,7 @@ impl Desk {
         Ok(())
     }
 
-    /// `apply` without asking.
+    /// Runs `apply -auto-approve`.
     pub fn apply(&self) -> Result<Run, Box<dyn Error>> {
         self.run(&["apply", "-auto-approve", "-no-color"])
     }
@@ -220,7 +222,7 @@ impl Desk {
         self.run(&["plan", "-detailed-exitcode", "-no-color"])
     }
 
-    /// `destroy` without asking.
+    /// Runs `destroy -auto-approve`.
     pub fn destroy(&self) -> Result<Run, Box<dyn Error>> {
         self.run(&["destroy", "-auto-approve", "-no-color"])
     }
@@ -229,7 +231,7 @@ impl Desk {
     #[track_caller]
     pub fn expect_no_change(&self) -> Result<(), Box<dyn Error>> {
         let plan = self.plan()?;
-        assert_eq!(plan.code, 0, "a plan after an apply is empty: {plan}");
+        assert_eq!(plan.code, 0, "the plan after an apply is not empty: {plan}");
         Ok(())
     }
 
@@ -254,13 +256,13 @@ mod tests {
 
     #[test]
     fn a_diagnostic_is_located_by_its_source_snippet() {
-        let told = diagnostics(
+        let reported = diagnostics(
             "\nError: no\n\n  with x.y,\n  on main.tf line 7, in resource \"x\" \"y\":\n   7:   a = 1\n\nIt is \
              wrong.\n╷\n│ Warning: b\n│ \n│   on main.tf line 8:\n│    8: b = 1\n╵\n",
         );
-        assert_eq!(told.len(), 2, "{told:?}");
-        assert!(is_at(&told[0], "a = 1") && told[0].ends_with("It is wrong."));
-        assert!(is_at(&told[1], "b = 1") && !is_at(&told[1], "a = 1"));
+        assert_eq!(reported.len(), 2, "{reported:?}");
+        assert!(is_at(&reported[0], "a = 1") && reported[0].ends_with("It is wrong."));
+        assert!(is_at(&reported[1], "b = 1") && !is_at(&reported[1], "a = 1"));
         assert!(!is_at("a = 1", "a = 1"));
     }
 }

@@ -8,7 +8,7 @@ use lab::Host;
 ///
 /// What the system itself writes at any time is left out: logs, caches, clocks, and the backups and
 /// lock files that `useradd` and `userdel` keep of accounts.
-const LOOK: &str = r"
+const SCRIPT: &str = r"
 cd /
 find . -xdev \( -path ./proc -o -path ./sys -o -path ./dev -o -path ./tmp -o -path ./var/tmp \
   -o -path ./var/log -o -path ./var/cache -o -path ./var/lib/systemd -o -path ./var/lib/private \
@@ -22,16 +22,16 @@ systemctl list-units --all --no-legend --no-pager --plain --type=service,timer \
 ps -eo comm= | grep -E 'etcd|step' || true
 ";
 
-/// What is on the host now.
+/// Records the current footprint of a host.
 pub fn footprint(host: &Host) -> Result<Vec<String>, Box<dyn Error>> {
     Ok(host
-        .root_text(&["sh", "-c", LOOK])?
+        .root_text(&["sh", "-c", SCRIPT])?
         .lines()
         .map(str::to_owned)
         .collect())
 }
 
-/// Lines that one has and the other has not.
+/// The lines that differ between two footprints.
 pub fn difference(before: &[String], after: &[String]) -> Vec<String> {
     let only_in = |one: &[String], other: &[String], sign: char| {
         let other: HashSet<&String> = other.iter().collect();

@@ -11,7 +11,7 @@ use lab::{Home, prerequisite, release, workstation::Workstation};
 
 use crate::{Run, Site, desk};
 
-/// What the hosts are called in pages and examples.
+/// The host addresses that the docs and examples use.
 const CALLED: [&[&str]; 4] = [
     &["10.0.1.10", "2001:db8::10", "203.0.113.5"],
     &["10.0.1.11", "2001:db8::11"],
@@ -24,7 +24,8 @@ pub struct Newcomer<'a> {
     site: &'a Site,
     machine: Workstation,
     home: tempfile::TempDir,
-    /// Whether the release pages of etcd and step-ca can be reached; a directory of the lab stands in for them.
+    /// Whether the release pages of etcd and step-ca are available. A directory of the lab replaces
+    /// them.
     pub has_internet: Cell<bool>,
     programs: PathBuf,
 }
@@ -65,7 +66,7 @@ impl<'a> Newcomer<'a> {
         Ok(())
     }
 
-    /// What a page says, with the addresses of these hosts.
+    /// The text of a page, with the addresses of these hosts substituted.
     pub fn read(&self, text: &str) -> String {
         let mut text = text.to_owned();
         for (host, names) in self.site.hosts().iter().zip(CALLED) {

@@ -17,10 +17,10 @@ pub fn providers(cli: &Child) -> Vec<String> {
     found
 }
 
-/// Kills the provider that this CLI started, without a word.
+/// Kills the provider process of this CLI with SIGKILL.
 ///
 /// # Errors
-/// There is none, or it cannot be killed.
+/// There is no such process, or it cannot be killed.
 pub fn kill_provider(cli: &Child) -> Result<(), Box<dyn Error>> {
     let providers = providers(cli);
     if providers.is_empty() {

@@ -58,7 +58,7 @@ impl Site {
         &self.archives
     }
 
-    /// Starts all hosts side by side: what runs on them may wait for each other.
+    /// Boots all hosts in parallel, because their services may wait for each other.
     pub fn boot_all(&self) -> Result<(), Box<dyn Error>> {
         std::thread::scope(|scope| {
             let boots: Vec<_> = self
@@ -73,7 +73,7 @@ impl Site {
         })
     }
 
-    /// Takes the hosts down.
+    /// Stops and removes the hosts.
     pub fn down(self) -> Result<(), Box<dyn Error>> {
         Ok(self.lab.down()?)
     }
@@ -139,7 +139,7 @@ impl Site {
         })
     }
 
-    /// The head of a configuration of its own: provider and login for these hosts.
+    /// The provider and SSH settings for these hosts, to start a configuration with.
     pub fn head(&self) -> String {
         let first = &self.hosts()[0];
         format!(

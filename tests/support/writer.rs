@@ -1,4 +1,4 @@
-//! A client that writes and reads while something is done to its cluster, and checks every answer.
+//! A client that writes and reads during an operation on its cluster, and checks every response.
 
 use std::{
     collections::BTreeSet,
@@ -27,13 +27,13 @@ const LIMIT: Duration = Duration::from_secs(5);
 /// The responses that the client received.
 #[derive(Debug, Default)]
 pub struct History {
-    /// What all its keys begin with.
+    /// The prefix of its keys.
     prefix: String,
     /// Keys whose writes were acknowledged.
     pub written: Vec<String>,
-    /// The highest revision in any answer.
+    /// The highest revision in any response.
     revision: i64,
-    /// Reads that missed what was acknowledged before they began.
+    /// Stale reads, which missed a write that was acknowledged before they began.
     pub stale: Vec<String>,
     /// The longest time in which no write was acknowledged.
     pub longest_pause: Duration,
@@ -51,18 +51,18 @@ impl History {
     }
 }
 
-/// How one request ended.
+/// The outcome of one request.
 enum Answer {
     Written(String, i64),
     Read(i64),
     Stale(String),
 }
 
-/// Writes to a cluster by these members in turns while something is done to it. Proves that no read goes back, and that every
-/// acknowledged write is there afterwards. Prints the longest time in which no write was acknowledged.
+/// Writes through these members in turn during an operation. Checks that no read is stale and no
+/// acknowledged write is lost, and prints the longest time without an acknowledged write.
 ///
 /// # Errors
-/// That of the work, a write is lost, or a read was stale.
+/// The operation failed, a write was lost, or a read was stale.
 pub fn while_writing(
     members: &[Member<'_>],
     work: impl FnOnce() -> Result<(), Box<dyn Error>>,
@@ -103,7 +103,7 @@ pub fn record<T>(
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    // Keys of an earlier writer must not stand in for lost ones.
+    // Keys of an earlier writer must not mask lost ones.
     let prefix = format!("written/{}/", std::time::UNIX_EPOCH.elapsed()?.as_nanos());
     Ok(thread::scope(|scope| {
         // It is also dropped if the work panics.

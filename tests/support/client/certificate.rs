@@ -14,7 +14,7 @@ use rustls::{
 
 use super::Failure;
 
-/// A certificate of a Core and its key.
+/// Core's client certificate and its key.
 #[derive(Debug)]
 pub struct ClientCertificate {
     pem: String,
@@ -23,7 +23,7 @@ pub struct ClientCertificate {
 }
 
 impl ClientCertificate {
-    /// A new one.
+    /// Generates a certificate.
     pub fn new() -> Result<Self, Failure> {
         let key = KeyPair::generate_for(&PKCS_ECDSA_P521_SHA512)?;
         let mut params = CertificateParams::new(vec!["localhost".to_owned()])?;
@@ -53,7 +53,7 @@ impl ClientCertificate {
         })
     }
 
-    /// As the environment carries it.
+    /// The certificate as Core passes it in the environment.
     pub fn pem(&self) -> &str {
         &self.pem
     }

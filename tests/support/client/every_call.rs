@@ -5,7 +5,8 @@ use tokio_stream::StreamExt;
 
 use super::{Failure, Plugin, errors};
 
-/// Calls and the errors that each was answered with. Fails on an answer that is a gRPC status.
+/// Sends each call, and returns the diagnostics of its response. Fails if a response is a gRPC
+/// error.
 pub async fn every_call(
     plugin: &Plugin,
     name: &str,
@@ -16,16 +17,16 @@ pub async fn every_call(
         msgpack: vec![0xc1, 0xff],
         json: Vec::new(),
     });
-    let mut said = Vec::new();
+    let mut printed = Vec::new();
     macro_rules! ask {
         ($call:ident { $($field:ident $(: $value:expr)?),* $(; $rest:expr)? }) => {{
-            // Some requests have more fields than these, some have not.
+            // Only some requests have more fields than these.
             let request = wire::$call::Request {
                 $($field: ask!(@ $field $($value)?).clone(),)*
                 $(..$rest)?
             };
             let answer = calls.$call(request).await?.into_inner();
-            said.push((stringify!($call), errors(&answer.diagnostics)));
+            printed.push((stringify!($call), errors(&answer.diagnostics)));
         }};
         (@ $field:ident $value:expr) => { $value };
         (@ $field:ident) => { $field };
@@ -65,7 +66,7 @@ pub async fn every_call(
     let diagnostics = diagnostics
         .collect::<Result<Vec<_>, tonic::Status>>()?
         .concat();
-    said.push(("list_resource", errors(&diagnostics)));
+    printed.push(("list_resource", errors(&diagnostics)));
 
     let request = wire::invoke_action::Request {
         action_type: type_name,
@@ -79,8 +80,8 @@ pub async fn every_call(
         .await;
     for event in events {
         if let Some(wire::invoke_action::event::Type::Completed(end)) = event?.r#type {
-            said.push(("invoke_action", errors(&end.diagnostics)));
+            printed.push(("invoke_action", errors(&end.diagnostics)));
         }
     }
-    Ok(said)
+    Ok(printed)
 }

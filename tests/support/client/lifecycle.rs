@@ -94,7 +94,7 @@ impl Lifecycle {
         &mut self,
         config: &Value,
     ) -> Result<wire::plan_resource_change::Response, Failure> {
-        let wanted = if config.is_null() {
+        let expected = if config.is_null() {
             Value::Null
         } else {
             proposed(&self.block, &self.stored.state, config)
@@ -102,7 +102,7 @@ impl Lifecycle {
         let request = wire::plan_resource_change::Request {
             type_name: self.type_name.clone(),
             prior_state: Some(write(&self.stored.state, &self.ty)),
-            proposed_new_state: Some(write(&wanted, &self.ty)),
+            proposed_new_state: Some(write(&expected, &self.ty)),
             config: Some(write(config, &self.ty)),
             prior_private: self.stored.private.clone(),
             provider_meta: None,

@@ -10,7 +10,8 @@ use tf_plugin::{
 
 const NULL: Value = Value::Null;
 
-/// What Core proposes: the configuration, and prior values of computed attributes that it leaves open.
+/// Core's proposed new state: the configuration, with the prior values of computed attributes that
+/// it does not set.
 pub fn proposed(block: &Block, prior: &Value, config: &Value) -> Value {
     let attributes = block.attributes.iter().map(|attribute| {
         let name = attribute.name.as_str();
@@ -48,7 +49,7 @@ fn proposed_block(nested: &NestedBlock, prior: &Value, config: &Value) -> Value 
     }
 }
 
-/// Why Core would say "Provider produced invalid plan"; empty if it would not.
+/// The reasons for Core's error "Provider produced invalid plan"; empty if the plan is valid.
 pub fn valid_plan(block: &Block, prior: &Value, config: &Value, planned: &Value) -> Vec<String> {
     let mut found = Vec::new();
     check_plan(block, "", prior, config, planned, &mut found);
@@ -65,60 +66,62 @@ fn check_plan(
 ) {
     for attribute in &block.attributes {
         let name = attribute.name.as_str();
-        let (before, wanted, after) = (prior.get(name), config.get(name), planned.get(name));
+        let (before, expected, after) = (prior.get(name), config.get(name), planned.get(name));
         let fits = if attribute.write_only {
             after.is_null()
         } else {
-            let is_given = attribute.computed && wanted.is_null();
-            let is_settled = after == before && !before.is_null() && !wanted.is_null();
-            after == wanted || is_given || is_settled
+            let is_given = attribute.computed && expected.is_null();
+            let is_settled = after == before && !before.is_null() && !expected.is_null();
+            after == expected || is_given || is_settled
         };
         if !fits {
             found.push(format!(
-                "{place}{name}: planned {after:?} for {wanted:?}, before {before:?}"
+                "{place}{name}: planned {after:?} for {expected:?}, before {before:?}"
             ));
         }
     }
     for nested in &block.block_types {
         let name = nested.type_name.as_str();
-        let (before, wanted, after) = (prior.get(name), config.get(name), planned.get(name));
+        let (before, expected, after) = (prior.get(name), config.get(name), planned.get(name));
         let place = format!("{place}{name}.");
-        let (Some(block), false) = (&nested.block, wanted.is_null() || wanted.is_unknown()) else {
-            if wanted != after {
-                found.push(format!("{place}: planned {after:?} for {wanted:?}"));
+        let (Some(block), false) = (&nested.block, expected.is_null() || expected.is_unknown())
+        else {
+            if expected != after {
+                found.push(format!("{place}: planned {after:?} for {expected:?}"));
             }
             continue;
         };
-        match (wanted, after) {
-            (Value::List(wanted), Value::List(after)) if wanted.len() == after.len() => {
+        match (expected, after) {
+            (Value::List(expected), Value::List(after)) if expected.len() == after.len() => {
                 let before = before.as_list().unwrap_or_default();
-                for (index, (wanted, after)) in wanted.iter().zip(after).enumerate() {
+                for (index, (expected, after)) in expected.iter().zip(after).enumerate() {
                     let before = before.get(index).unwrap_or(&NULL);
-                    check_plan(block, &place, before, wanted, after, found);
+                    check_plan(block, &place, before, expected, after, found);
                 }
             }
-            (Value::Map(wanted), Value::Map(after)) if nested.nesting() == NestingMode::Map => {
-                if !wanted.keys().eq(after.keys()) {
-                    found.push(format!("{place}: planned other labels"));
+            (Value::Map(expected), Value::Map(after)) if nested.nesting() == NestingMode::Map => {
+                if !expected.keys().eq(after.keys()) {
+                    found.push(format!("{place}: the planned block labels differ"));
                 }
-                for (label, wanted) in wanted {
+                for (label, expected) in expected {
                     let after = after.get(label).unwrap_or(&NULL);
-                    check_plan(block, &place, before.get(label), wanted, after, found);
+                    check_plan(block, &place, before.get(label), expected, after, found);
                 }
             }
             (Value::Map(_), Value::Map(_)) => {
-                check_plan(block, &place, before, wanted, after, found);
+                check_plan(block, &place, before, expected, after, found);
             }
-            _ => found.push(format!("{place}: planned {after:?} for {wanted:?}")),
+            _ => found.push(format!("{place}: planned {after:?} for {expected:?}")),
         }
     }
 }
 
-/// Why Core would say "Provider produced inconsistent result after apply"; empty if it would not.
+/// The reasons for Core's error "Provider produced inconsistent result after apply"; empty if the
+/// result is consistent.
 pub fn conforms_to_plan(planned: &Value, actual: &Value) -> Vec<String> {
     let mut found = Vec::new();
     if !actual.is_wholly_known() {
-        found.push("something is still unknown".to_owned());
+        found.push("a value is still unknown".to_owned());
     }
     check_result("", planned, actual, &mut found);
     found

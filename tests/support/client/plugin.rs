@@ -29,13 +29,13 @@ use tonic::transport::{Channel, Endpoint, Uri};
 use super::Failure;
 use super::{ClientCertificate, DEADLINE, Line};
 
-/// The provider's calls.
+/// The provider's gRPC client.
 pub type Calls = ProviderClient<Channel>;
 
 /// Core's maximum message size.
 const MESSAGE_LIMIT: usize = 256 << 20;
 
-/// A provider that runs and is connected. Killed when dropped.
+/// A running, connected provider, which is killed on drop.
 #[derive(Debug)]
 pub struct Plugin {
     child: Child,
@@ -51,7 +51,7 @@ pub struct Plugin {
 #[derive(Debug)]
 pub struct Ended {
     pub status: ExitStatus,
-    /// What it wrote to standard output after its first line.
+    /// Its standard output after the handshake line.
     pub stdout: String,
     /// All lines of standard error.
     pub log: Vec<String>,
@@ -101,7 +101,7 @@ impl Plugin {
         Ok(())
     }
 
-    /// A connection to what `line` names, as a Core with the certificate `client`.
+    /// Connects to the address in `line`, as Core would with the certificate `client`.
     pub async fn channel(
         line: &Line,
         client: Option<&ClientCertificate>,
@@ -127,7 +127,7 @@ impl Plugin {
         Ok(self.channel.clone().ok_or("the connection is closed")?)
     }
 
-    /// The provider's calls.
+    /// The provider's gRPC client.
     pub fn calls(&self) -> Result<Calls, Failure> {
         Ok(ProviderClient::new(self.connection()?)
             .max_decoding_message_size(MESSAGE_LIMIT)
@@ -145,13 +145,13 @@ impl Plugin {
         self.log.lines()
     }
 
-    /// Waits for a line of standard error that `wanted` accepts.
-    pub async fn logged(&mut self, wanted: impl Fn(&str) -> bool) -> Result<String, Failure> {
+    /// Waits for a line of standard error that `expected` accepts.
+    pub async fn logged(&mut self, expected: impl Fn(&str) -> bool) -> Result<String, Failure> {
         let mut count = self.log.count.subscribe();
         timeout(DEADLINE, async {
             loop {
                 count.borrow_and_update();
-                if let Some(line) = self.log.lines().into_iter().find(|line| wanted(line)) {
+                if let Some(line) = self.log.lines().into_iter().find(|line| expected(line)) {
                     return Ok(line);
                 }
                 count.changed().await?;
@@ -162,7 +162,7 @@ impl Plugin {
 
     /// Sends it a signal.
     pub fn signal(&self, signal: Signal) -> Result<(), Failure> {
-        let pid = i32::try_from(self.child.id().ok_or("it has ended")?)?;
+        let pid = i32::try_from(self.child.id().ok_or("the process has exited")?)?;
         let pid = Pid::from_raw(pid).ok_or("a process has an id")?;
         Ok(kill_process(pid, signal)?)
     }
@@ -214,12 +214,12 @@ async fn open(line: &Line, tls: Option<TlsConnector>) -> io::Result<Box<dyn Stre
     let stream = tls.connect(name, plain).await?;
     // grpc-go refuses a peer that has not chosen a protocol.
     if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
-        return Err(io::Error::other("the provider does not choose HTTP/2"));
+        return Err(io::Error::other("the provider did not negotiate HTTP/2"));
     }
     Ok(Box::new(stream))
 }
 
-/// Standard error, read as it comes.
+/// Standard error, collected as it is written.
 #[derive(Debug)]
 struct Log {
     lines: Arc<Mutex<Vec<String>>>,
@@ -231,14 +231,14 @@ impl Log {
     fn follow(stderr: ChildStderr) -> Self {
         let lines = Arc::new(Mutex::new(Vec::new()));
         let count = watch::Sender::new(0);
-        let (kept, told) = (Arc::clone(&lines), count.clone());
+        let (kept, reported) = (Arc::clone(&lines), count.clone());
         let task = tokio::spawn(async move {
             let mut reader = BufReader::new(stderr).lines();
             while let Ok(Some(line)) = reader.next_line().await {
                 kept.lock()
                     .unwrap_or_else(PoisonError::into_inner)
                     .push(line);
-                told.send_modify(|count| *count += 1);
+                reported.send_modify(|count| *count += 1);
             }
         });
         Self { lines, count, task }

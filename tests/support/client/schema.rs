@@ -68,7 +68,8 @@ fn without_optional(ty: Type) -> Type {
     }
 }
 
-/// What Core would refuse in a provider's schemas; any of it breaks every command of a user.
+/// The errors that Core would report for a provider's schemas. Any one of them breaks every
+/// command.
 pub fn problems(schemas: &wire::get_provider_schema::Response) -> Vec<String> {
     const OF_PROVIDERS: [&str; 9] = [
         "alias",
@@ -134,7 +135,7 @@ fn check(block: &Block, place: &str, in_collection: bool, found: &mut Vec<String
     for name in names(block) {
         let fits = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
         if name.is_empty() || !name.bytes().all(fits) || !seen.insert(name) {
-            found.push(format!("{place}.{name} is no name or stands twice"));
+            found.push(format!("{place}.{name} is an invalid or duplicate name"));
         }
     }
     for attribute in &block.attributes {
@@ -142,7 +143,7 @@ fn check(block: &Block, place: &str, in_collection: bool, found: &mut Vec<String
         let (required, optional) = (attribute.required, attribute.optional);
         if required == (optional || attribute.computed) {
             found.push(format!(
-                "{place} is not either required or optional or computed"
+                "{place} has an invalid combination of required, optional and computed"
             ));
         }
         if attribute.write_only && attribute.computed {
@@ -173,7 +174,9 @@ fn check(block: &Block, place: &str, in_collection: bool, found: &mut Vec<String
             NestingMode::Invalid => false,
         };
         if !counts {
-            found.push(format!("{place} has a nesting or counts that are refused"));
+            found.push(format!(
+                "{place} has an invalid nesting mode or item limits"
+            ));
         }
         let repeats = !matches!(nested.nesting(), NestingMode::Single | NestingMode::Group);
         match &nested.block {

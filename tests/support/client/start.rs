@@ -24,7 +24,7 @@ pub const COOKIE: (&str, &str) = (
 );
 
 /// Variables of the caller that would change what a provider does.
-const FOREIGN: [&str; 6] = [
+const INHERITED: [&str; 6] = [
     "TF_LOG",
     "TF_LOG_PROVIDER",
     "PLUGIN_CLIENT_CERT",
@@ -36,7 +36,7 @@ const FOREIGN: [&str; 6] = [
 /// How the connection is secured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Trust {
-    /// Mutual TLS, as always.
+    /// Mutual TLS, which is the default.
     Mutual,
     /// As with `TF_DISABLE_PLUGIN_TLS`.
     Plaintext,
@@ -51,7 +51,7 @@ pub struct Start {
 }
 
 impl Start {
-    /// `binary`, started as Core starts it, with a directory for temporary files of its own.
+    /// Prepares to start `binary` as Core does, with its own temporary directory.
     pub fn new(binary: &Path, trust: Trust) -> Result<Self, Failure> {
         let temporary = tempfile::Builder::new().prefix("tf").tempdir()?;
         let client = match trust {
@@ -60,7 +60,7 @@ impl Start {
         };
         let mut command = Command::new(binary);
         lab::command::isolate_from_aws(command.as_std_mut());
-        for name in FOREIGN {
+        for name in INHERITED {
             command.env_remove(name);
         }
         command
@@ -114,7 +114,7 @@ impl Start {
         Ok(timeout(DEADLINE, self.command.output()).await??)
     }
 
-    /// Starts it, reads its line and connects.
+    /// Starts the provider, reads its handshake line and connects.
     pub async fn plugin(mut self) -> Result<Plugin, Failure> {
         let mut child = self.command.spawn()?;
         let stdout = child.stdout.take().ok_or("standard output is piped")?;
@@ -136,18 +136,18 @@ pub struct Line {
     pub network: String,
     /// Path of the socket, or host and port.
     pub address: String,
-    /// The provider's certificate, if it speaks TLS.
+    /// The provider's certificate, if it uses TLS.
     pub certificate: Option<CertificateDer<'static>>,
     /// A seventh field, which only a caller that asks for multiplexing gets.
     pub multiplex: Option<String>,
 }
 
 impl Line {
-    /// Reads it as strictly as go-plugin does.
+    /// Parses the line as strictly as go-plugin does.
     pub fn parse(text: &str) -> Result<Self, Failure> {
         let line = text
             .strip_suffix('\n')
-            .ok_or_else(|| format!("no whole line: {text:?}"))?;
+            .ok_or_else(|| format!("incomplete line: {text:?}"))?;
         let fields: Vec<_> = line.split('|').collect();
         let [
             core,
@@ -181,7 +181,7 @@ impl Line {
         })
     }
 
-    /// The socket, if it is one.
+    /// The socket path, if the provider listens on a Unix socket.
     pub fn socket(&self) -> Option<PathBuf> {
         (self.network == "unix").then(|| PathBuf::from(&self.address))
     }

@@ -7,7 +7,7 @@ use tf_plugin::{
 
 use super::Failure;
 
-/// As Core sends it.
+/// Encodes a value as Core does.
 pub fn write(value: &Value, ty: &Type) -> DynamicValue {
     DynamicValue {
         msgpack: msgpack::encode(value, ty),
@@ -15,15 +15,15 @@ pub fn write(value: &Value, ty: &Type) -> DynamicValue {
     }
 }
 
-/// As Core reads it: nothing is null.
+/// Decodes a value as Core does. An absent value is null.
 pub fn read(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Failure> {
     Ok(value.map_or(Ok(Value::Null), |value| msgpack::decode(&value.msgpack, ty))?)
 }
 
-/// Summaries and details of errors, each with the place that it names.
+/// The summary, detail and attribute path of each error.
 pub fn errors(diagnostics: &[wire::Diagnostic]) -> Vec<String> {
     use wire::attribute_path::step::Selector;
-    let wanted = wire::diagnostic::Severity::Error;
+    let expected = wire::diagnostic::Severity::Error;
     let place = |path: &wire::AttributePath| {
         let step = |step: &wire::attribute_path::Step| match &step.selector {
             Some(Selector::AttributeName(name)) => format!(".{name}"),
@@ -35,7 +35,7 @@ pub fn errors(diagnostics: &[wire::Diagnostic]) -> Vec<String> {
     };
     diagnostics
         .iter()
-        .filter(|diagnostic| diagnostic.severity() == wanted)
+        .filter(|diagnostic| diagnostic.severity() == expected)
         .map(|diagnostic| {
             let place = diagnostic.attribute.as_ref().map(place).unwrap_or_default();
             format!("{place}: {}: {}", diagnostic.summary, diagnostic.detail)
@@ -66,7 +66,7 @@ pub fn configuration<const N: usize>(
     config
 }
 
-/// A configuration in which all that may be written is unknown, as root variables are at `validate`.
+/// A configuration in which every argument is unknown, as root variables are during `validate`.
 pub fn unknown_everywhere(block: &wire::schema::Block) -> Value {
     use wire::schema::nested_block::NestingMode;
     let attributes = block.attributes.iter().map(|attribute| {
