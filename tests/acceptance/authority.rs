@@ -10,7 +10,7 @@ const CLUSTER: &str = "etcd_cluster.demo";
 const COPY: &str = "mkdir -p /root/kept; cp -a /etc/step-ca /etc/etcd-node /root/kept/";
 
 /// The first host as after a reinstallation, with a new machine ID.
-const INSTALL_ANEW: &str = "
+const REINSTALL: &str = "
 systemctl disable --now step-ca etcd-demo-1 step-renew-demo-peer.timer step-renew-demo-server.timer \
   step-renew-demo-client.timer
 rm -rf /etc/systemd/system/step-ca.service /etc/systemd/system/etcd-demo-1.service \
@@ -42,7 +42,7 @@ fn a_lost_ca_is_not_silently_recreated_and_can_be_restored_or_destroyed() -> Out
     let root = site.state(CA)?["root_fingerprint"].clone();
     site.member(2).etcdctl(&["put", "key", "value"])?;
     run(COPY)?;
-    run(INSTALL_ANEW)?;
+    run(REINSTALL)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_says("the CA in /etc/step-ca is missing");
@@ -60,7 +60,7 @@ fn a_lost_ca_is_not_silently_recreated_and_can_be_restored_or_destroyed() -> Out
     site.expect_no_change()?;
 
     // Without them, everything can be destroyed and recreated.
-    run(INSTALL_ANEW)?;
+    run(REINSTALL)?;
     site.destroy()?.expect_ok();
     for host in site.hosts() {
         host.root_text(&["test", "!", "-e", "/var/lib/etcd-node"])?;
@@ -155,15 +155,15 @@ resource "etcd_cluster" "demo" {{
             site.hosts()[0].address()
         );
         let port = |verb: &str| third.root_text(&["sh", "-ec", &format!("ip rule {verb} {rule}")]);
-        let says = format!("node 3 ({}) cannot reach the CA main", third.address());
+        let messages = format!("node 3 ({}) cannot reach the CA main", third.address());
         port("add")?;
         let plan = site.plan()?;
-        assert_eq!(plan.code, 0, "no apply opens a port: {plan}");
-        plan.expect_says(&says);
+        assert_eq!(plan.code, 0, "an apply cannot open a port: {plan}");
+        plan.expect_says(&messages);
         // The timer checks daily that it can reach the CA. A failure is not reported after only an
         // hour.
         let timer = third.root_text(&["systemctl", "start", "step-renew-demo-peer"]);
-        assert!(timer.is_err(), "its trial fails");
+        assert!(timer.is_err(), "its dry run fails");
         third.root_text(&["sh", "-ec", "sed -i 's/\"fails_since_ms\": [0-9]*/\"fails_since_ms\": 1/' /var/lib/etcd-node/renew/*peer*.proof.json"])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
@@ -177,8 +177,8 @@ resource "etcd_cluster" "demo" {{
         port("add")?;
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
-        apply.expect_says(&says);
-        assert!(site.state(CLUSTER).is_err(), "it is in no state");
+        apply.expect_says(&messages);
+        assert!(site.state(CLUSTER).is_err(), "it is not in the state");
         let register = ["grep", "-q", "demo", "/etc/step-ca/consumers.json"];
         site.hosts()[0].root_text(&register)?;
         let destroy = site.destroy()?;

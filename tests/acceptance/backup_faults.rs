@@ -26,7 +26,7 @@ fn schedule(age: &Age, lines: &str) -> String {
     )
 }
 
-fn asked(cloud: &Cloud, start: &str) -> usize {
+fn requests(cloud: &Cloud, start: &str) -> usize {
     cloud
         .log()
         .iter()
@@ -36,7 +36,7 @@ fn asked(cloud: &Cloud, start: &str) -> usize {
 
 /// Takes a backup, and runs a command on the host while the upload is stalled.
 fn disturbed(cloud: &Cloud, host: &Host, command: &[&str]) -> Result<Output, Box<dyn Error>> {
-    let before = asked(cloud, "UploadPart");
+    let before = requests(cloud, "UploadPart");
     cloud.fail("UploadPart", Fault::Stall);
     let take = [
         &["sh", "-c", "echo $$ > /run/backup.pid; exec \"$@\"", "sh"],
@@ -45,12 +45,12 @@ fn disturbed(cloud: &Cloud, host: &Host, command: &[&str]) -> Result<Output, Box
     .concat();
     thread::scope(|scope| {
         let backup = scope.spawn(|| host.root(&take));
-        let begun = until("the upload has started", || {
-            asked(cloud, "UploadPart") > before
+        let started = until("the upload has started", || {
+            requests(cloud, "UploadPart") > before
         });
         let done = host.root_text(command);
         cloud.heal();
-        begun?;
+        started?;
         done?;
         Ok(backup.join().expect("a command does not panic")?)
     })
@@ -78,14 +78,14 @@ fn member_helper_and_disk_failures_fail_the_backup() -> Outcome {
         &(cluster + &schedule(&Age::new(site.directory())?, &lines)),
     )?;
     site.apply()?.expect_ok();
-    // Backups, and calls of both URLs.
+    // The number of backups, and of calls to both ping URLs.
     let counts = || {
         let objects = cloud.objects();
         let manifests = objects.iter().filter(|path| path.contains(".json"));
         (
             manifests.count(),
-            asked(&cloud, "GetObject ping/success"),
-            asked(&cloud, "GetObject ping/failure"),
+            requests(&cloud, "GetObject ping/success"),
+            requests(&cloud, "GetObject ping/failure"),
         )
     };
     assert_eq!(counts(), (1, 1, 0));

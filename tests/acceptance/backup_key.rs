@@ -35,8 +35,8 @@ fn a_backup_key_is_generated_protected_and_imported() -> Outcome {
         &key("deletion_protection = false\n deletion_days = 7"),
     )?;
     site.apply()?.expect_ok();
-    let gone = site.destroy()?;
-    gone.expect_ok();
-    gone.expect_says("Backup key etcd-backup will be deleted in 7 days");
+    let removed = site.destroy()?;
+    removed.expect_ok();
+    removed.expect_says("Backup key etcd-backup will be deleted in 7 days");
     Ok(())
 }

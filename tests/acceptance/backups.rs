@@ -27,7 +27,7 @@ use crate::nodes::on;
 
 pub(crate) const GUIDE: &str = "docs/guides/backup-and-restore.md";
 const SCHEDULE: &str = "etcd_backup_schedule.demo";
-/// Takes a backup at once.
+/// Takes a backup immediately.
 pub(crate) const TAKE: [&str; 4] = [
     "/opt/etcd-node/current/etcd-node",
     "backup",
@@ -36,7 +36,7 @@ pub(crate) const TAKE: [&str; 4] = [
 ];
 const SERVICE: &str = "etcd-backup-demo.service";
 
-/// The stock `age`, with an identity of its own.
+/// The stock `age` tool, with a new identity.
 pub(crate) struct Age {
     pub(crate) programs: PathBuf,
     pub(crate) recipient: String,
@@ -46,11 +46,11 @@ impl Age {
     pub(crate) fn new(directory: &Path) -> Result<Self, Box<dyn Error>> {
         let programs = Program::newest("age")?.ensure(&Home::open()?)?;
         let identity = directory.join("identity.txt");
-        let made = Command::new(programs.join("age-keygen"))
+        let generated = Command::new(programs.join("age-keygen"))
             .arg("-o")
             .arg(&identity)
             .output()?;
-        assert!(made.status.success());
+        assert!(generated.status.success());
         let text = fs::read_to_string(&identity)?;
         let recipient = text
             .lines()
@@ -112,7 +112,7 @@ impl Age {
     }
 }
 
-/// The code of a section of the guide, with our bucket, recipient and cluster in it.
+/// The code in a section of the guide, with this test's bucket, recipient and cluster substituted.
 pub(crate) fn guide(heading: &str, bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Error>> {
     let text = code(GUIDE, heading, "terraform")?.concat();
     let ours = format!(
@@ -143,7 +143,7 @@ fn backups(bucket: &Bucket, ending: &str) -> Vec<PathBuf> {
     found(&bucket.path("etcd/demo"), ending)
 }
 
-/// The same in any directory.
+/// The backup files in any directory.
 pub(crate) fn found(directory: &Path, ending: &str) -> Vec<PathBuf> {
     let (mut found, mut open) = (Vec::new(), vec![directory.to_owned()]);
     while let Some(directory) = open.pop() {
@@ -223,15 +223,15 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     plan.expect_says("revision_at_least = 1");
     let only = |ending| backups(&bucket, ending).pop().ok_or("a backup");
     let (backup, manifest) = (only(".db.age")?, only(".json")?);
-    let (sealed, said) = (fs::read(&backup)?, fs::read_to_string(&manifest)?);
+    let (sealed, logged) = (fs::read(&backup)?, fs::read_to_string(&manifest)?);
     let mut flipped = sealed.clone();
     flipped[sealed.len() / 2] ^= 1;
     let id = site.state("etcd_cluster.demo")?["id"].clone();
-    let of_another = said.replace(id.as_str().ok_or("an id")?, "fedcba9876543210");
-    let with_more_keys = said.replace("\"keys\": 0", "\"keys\": 7");
+    let of_another = logged.replace(id.as_str().ok_or("an id")?, "fedcba9876543210");
+    let with_more_keys = logged.replace("\"keys\": 0", "\"keys\": 7");
     let rehearse = ["systemctl", "start", "etcd-rehearsal-demo.service"];
-    let good = (sealed.as_slice(), said.as_str());
-    for ((sealed, said), why) in [
+    let good = (sealed.as_slice(), logged.as_str());
+    for ((sealed, logged), why) in [
         ((flipped.as_slice(), good.1), "decrypt"),
         ((&sealed[..sealed.len() / 2], good.1), ""),
         (
@@ -248,7 +248,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
         ),
     ] {
         fs::write(&backup, sealed)?;
-        fs::write(&manifest, said)?;
+        fs::write(&manifest, logged)?;
         assert!(hosts[0].root_text(&rehearse).is_err());
         let plan = site.plan()?;
         plan.expect_says("the newest backup cannot be restored: ");
@@ -362,9 +362,9 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     // destroyed.
     let kept = backups(&bucket, ".json").len();
     site.write("main.tf", &cluster)?;
-    let gone = site.apply()?;
-    gone.expect_ok();
-    gone.expect_says("Backups of cluster demo are kept");
+    let removed = site.apply()?;
+    removed.expect_ok();
+    removed.expect_says("Backups of cluster demo are kept");
     assert_eq!(backups(&bucket, ".json").len(), kept);
     let left = "ls -d /etc/systemd/system/etcd-[br]* /etc/etcd-node/backup* /etc/etcd-node/secrets /var/log/etcd-backups \
                 2>/dev/null || true";
@@ -456,7 +456,7 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
         .ok_or("a revision")?;
     assert!(
         revision > 1_000_000_000,
-        "watchers must learn of it: {revision}"
+        "the revision must be bumped for watchers: {revision}"
     );
     let watched = member
         .etcdctl(&["watch", "color", "--rev=5"])
@@ -488,16 +488,16 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
         ..member
     };
     site.write("main.tf", &backed_up)?;
-    let anew = site.with(&restore.replace("trigger ", "# trigger "))?;
+    let recreated = site.with(&restore.replace("trigger ", "# trigger "))?;
     site.write(
         "main.tf",
-        &anew.replace("# trigger ", "gone_nodes = [\"3\"] #"),
+        &recreated.replace("# trigger ", "gone_nodes = [\"3\"] #"),
     )?;
     site.plan()?
         .expect_says("The CA main serves another cluster named demo");
     site.write(
         "main.tf",
-        &anew.replace("# trigger ", "gone_nodes = [\"1\", \"2\", \"3\"] #"),
+        &recreated.replace("# trigger ", "gone_nodes = [\"1\", \"2\", \"3\"] #"),
     )?;
     let created = site.apply()?;
     created.expect_ok();
@@ -611,10 +611,10 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     site.write("main.tf", &site.with(&last("kept"))?)?;
     site.apply()?.expect_ok();
     assert!(member.etcdctl(&["get", "color"])?.ends_with("blue"));
-    let gone = site.destroy()?;
-    gone.expect_ok();
-    gone.expect_says("The final snapshot of cluster demo was saved");
-    gone.expect_says("It is stored in /");
+    let removed = site.destroy()?;
+    removed.expect_ok();
+    removed.expect_says("The final snapshot of cluster demo was saved");
+    removed.expect_says("It is stored in /");
     let kept = found(&site.directory().join("kept"), ".db.age")
         .pop()
         .ok_or("a snapshot")?;

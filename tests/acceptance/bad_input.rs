@@ -12,7 +12,7 @@ use tests::{
 struct Case {
     from: &'static str,
     to: &'static str,
-    says: &'static [&'static str],
+    messages: &'static [&'static str],
     /// The start of the line that the diagnostic must point to.
     at: &'static str,
 }
@@ -36,10 +36,15 @@ impl Case {
 const fn case(
     from: &'static str,
     to: &'static str,
-    says: &'static [&'static str],
+    messages: &'static [&'static str],
     at: &'static str,
 ) -> Case {
-    Case { from, to, says, at }
+    Case {
+        from,
+        to,
+        messages,
+        at,
+    }
 }
 
 const ERRORS: [Case; 20] = [
@@ -221,7 +226,7 @@ fn invalid_input_is_reported_offline_at_its_attribute() -> Outcome {
         site.write("main.tf", &text)?;
         let run = site.run(&["validate", "-no-color"])?;
         assert_eq!(run.code, code, "{}: {run}", case.to);
-        for words in case.says {
+        for words in case.messages {
             run.expect_says(words);
         }
         run.expect_says(&case.place(&text));

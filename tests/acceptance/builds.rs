@@ -10,10 +10,10 @@ use tests::{Outcome, Site};
 pub(crate) fn running(hosts: &[Host]) -> Result<Vec<String>, Box<dyn std::error::Error>> {
     let script = "for unit in etcd-demo-1 etcd-demo-2 etcd-demo-3 step-ca; do \
                   systemctl show -P MainPID -P NRestarts $unit; done; readlink /opt/etcd-node/current";
-    let seen = hosts
+    let captured = hosts
         .iter()
         .map(|host| Ok(host.root_text(&["sh", "-ec", script])?));
-    seen.collect()
+    captured.collect()
 }
 
 #[test]
@@ -36,9 +36,13 @@ fn another_provider_build_plans_no_changes_and_repairs_drift() -> Outcome {
     site.expect_no_change()?;
     assert_eq!(running(site.hosts())?, before, "a plan changes nothing");
     let cached = site.hosts()[0].root_text(&["sh", "-ec", "ls /opt/etcd-node/cache | wc -l"])?;
-    assert_eq!(cached.trim(), "2", "the other build was really there");
+    assert_eq!(cached.trim(), "2", "the other build was used");
     site.apply()?.expect_ok();
-    assert_eq!(running(site.hosts())?, before, "nor does an empty apply");
+    assert_eq!(
+        running(site.hosts())?,
+        before,
+        "an empty apply changes nothing"
+    );
 
     // It repairs the previous build's resources, and touches only the drifted host.
     site.hosts()[1].root_text(&["systemctl", "stop", "etcd-demo-2"])?;

@@ -18,8 +18,8 @@ fn shell(host: &Host, user: &str, script: &str) -> Result<String, Box<dyn Error>
 
 #[track_caller]
 fn expect_refused(host: &Host, user: &str, script: &str, words: &str) {
-    let told = shell(host, user, script).expect_err(script).to_string();
-    assert!(told.contains(words), "{told}");
+    let reported = shell(host, user, script).expect_err(script).to_string();
+    assert!(reported.contains(words), "{reported}");
 }
 
 #[test]
@@ -181,10 +181,10 @@ fn meets_faults_at_renewal(host: &Host) -> Outcome {
     let script = format!(
         "{FULL} before=$({files}); if {renew} 2>&1; then exit 1; fi; test \"$({files})\" = \"$before\"; rm /mnt/filler; {renew}"
     );
-    let told = host.root_text(&["unshare", "--mount", "sh", "-ec", &script])?;
+    let reported = host.root_text(&["unshare", "--mount", "sh", "-ec", &script])?;
     assert!(
-        told.contains("No space left") && told.contains("\nrenewed "),
-        "{told}"
+        reported.contains("No space left") && reported.contains("\nrenewed "),
+        "{reported}"
     );
 
     // A power cut before the rename leaves this, from a process that cannot exist.

@@ -90,9 +90,9 @@ mod soak {
         let lost = "systemctl stop etcd-demo-3; mount -t tmpfs data /srv/etcd/etcd-demo-3; touch /srv/etcd/etcd-demo-3/junk; \
                 ! systemctl start etcd-demo-3";
         members[2].host.root_text(&["sh", "-ec", lost])?;
-        let mended = site.apply()?;
-        mended.expect_ok();
-        mended.expect_says("of node 3, whose data is lost");
+        let repaired = site.apply()?;
+        repaired.expect_ok();
+        repaired.expect_says("of node 3, whose data is lost");
 
         members[0].etcdctl(&["put", "color", "red"])?;
         fs::copy(

@@ -16,7 +16,7 @@ use tests::{Outcome, Site};
 /// A fault that the mirror injects for paths that contain a substring.
 #[derive(Clone, Copy)]
 enum Fault {
-    /// It is overloaded.
+    /// It responds with 503.
     Unavailable,
     /// It closes the connection in the middle of the file.
     Cut,
@@ -179,7 +179,7 @@ fn archives_are_fetched_once_by_http_and_sent_once_to_a_host() -> Outcome {
     // Errors include the URL, and leave no file that a later apply could mistake for a valid one.
     let archive = "/step-ca/v0.30.2/step-ca_linux_0.30.2_amd64.tar.gz";
     let url = format!("{}{archive}", mirror.url());
-    for (words, fault, says) in [
+    for (words, fault, messages) in [
         (
             "step-ca_linux",
             Fault::Unavailable,
@@ -200,10 +200,10 @@ fn archives_are_fetched_once_by_http_and_sent_once_to_a_host() -> Outcome {
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
         // Core wraps lines anywhere except inside a URL.
-        apply.expect_says(&says);
+        apply.expect_says(&messages);
         apply.expect_says("Hint: ");
         let kept: Vec<PathBuf> = archives_below(&cache);
-        assert_eq!(kept, Vec::<PathBuf>::new(), "after {says}");
+        assert_eq!(kept, Vec::<PathBuf>::new(), "after {messages}");
     }
     mirror.fetched();
 
@@ -224,8 +224,8 @@ fn archives_are_fetched_once_by_http_and_sent_once_to_a_host() -> Outcome {
     };
     for apply in [apply(".")?, apply("b")?] {
         let output = apply.wait_with_output()?;
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{said}");
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{printed}");
     }
     let once = |names: &[&str]| -> BTreeMap<String, usize> {
         names.iter().map(|name| ((*name).to_owned(), 1)).collect()
@@ -254,7 +254,7 @@ fn archives_are_fetched_once_by_http_and_sent_once_to_a_host() -> Outcome {
     second.root_text(&["sh", "-ec", "printf x >> /opt/etcd/3.5.35/etcdctl"])?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;
-    assert_eq!(mirror.fetched(), BTreeMap::new(), "all is in the cache");
+    assert_eq!(mirror.fetched(), BTreeMap::new(), "all archives are cached");
     site.down()
 }
 

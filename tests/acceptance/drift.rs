@@ -11,48 +11,48 @@ const CLUSTER: &str = "etcd_cluster.demo";
 /// One manual change on the second host, and what the plan must report.
 struct Case {
     script: &'static str,
-    says: &'static [&'static str],
+    messages: &'static [&'static str],
 }
 
 const CASES: [Case; 22] = [
     Case {
         script: "sed -i 's/heartbeat-interval: 250/heartbeat-interval: 300/' /etc/etcd/etcd-demo-2-conf.yaml",
-        says: &["heartbeat-interval is 300, expected 250"],
+        messages: &["heartbeat-interval is 300, expected 250"],
     },
     Case {
         script: "sed -i 's/heartbeat-interval: 250/heartbeat-interval: 300/' /etc/etcd/etcd-demo-2-conf.yaml \
                  && systemctl restart etcd-demo-2",
-        says: &[
+        messages: &[
             "heartbeat-interval is 300, expected 250",
             "restart node 2; ",
         ],
     },
     Case {
         script: "echo '# mine' >> /etc/systemd/system/etcd-demo-2.service && systemctl daemon-reload",
-        says: &["/etc/systemd/system/etcd-demo-2.service was edited"],
+        messages: &["/etc/systemd/system/etcd-demo-2.service was edited"],
     },
     Case {
         script: "systemctl stop etcd-demo-2",
-        says: &["unit etcd-demo-2.service is stopped", "start node 2"],
+        messages: &["unit etcd-demo-2.service is stopped", "start node 2"],
     },
     Case {
         script: "systemctl disable --now etcd-demo-2",
-        says: &[
+        messages: &[
             "unit etcd-demo-2.service is disabled",
             "unit etcd-demo-2.service is stopped",
         ],
     },
     Case {
         script: "systemctl disable --now step-renew-demo-server.timer",
-        says: &["timer step-renew-demo-server.timer is stopped"],
+        messages: &["timer step-renew-demo-server.timer is stopped"],
     },
     Case {
         script: "printf x >> /opt/etcd/3.5.35/etcdctl",
-        says: &["/opt/etcd/3.5.35/etcdctl differs from the binary that was installed"],
+        messages: &["/opt/etcd/3.5.35/etcdctl differs from the binary that was installed"],
     },
     Case {
         script: "cp /opt/etcd/3.5.35/etcd /root/other && printf x >> /root/other && mv /root/other /opt/etcd/3.5.35/etcd && systemctl restart etcd-demo-2",
-        says: &[
+        messages: &[
             "/opt/etcd/3.5.35/etcd differs from the binary that was installed",
             "etcd-demo-2.service is not running the installed binary",
             "restart node 2; ",
@@ -60,22 +60,22 @@ const CASES: [Case; 22] = [
     },
     Case {
         script: "rm /etc/etcd/ssl/etcd-demo-2-client.crt",
-        says: &["client certificate is missing"],
+        messages: &["client certificate is missing"],
     },
     Case {
         script: "chmod 0644 /etc/etcd/ssl/etcd-demo-2-peer.key",
-        says: &["etcd-demo-2-peer.key has mode 0644"],
+        messages: &["etcd-demo-2-peer.key has mode 0644"],
     },
     Case {
         script: "rm /etc/etcd/issuers/main.json",
-        says: &["/etc/etcd/issuers/main.json is missing"],
+        messages: &["/etc/etcd/issuers/main.json is missing"],
     },
     Case {
         script: "cd /etc/etcd/ssl && for role in server peer; do \
                  /opt/bin/step certificate create demo.$role.etcd.internal /tmp/foreign.crt \
                  --key etcd-demo-2-$role.key --profile self-signed --subtle --force \
                  --san demo.$role.etcd.internal && cat /tmp/foreign.crt > etcd-demo-2-$role.crt; done",
-        says: &[
+        messages: &[
             "etcd-demo-2-server.crt was not issued by main",
             "etcd-demo-2-peer.crt was not issued by main",
             "issue the server certificate of node 2",
@@ -83,51 +83,51 @@ const CASES: [Case; 22] = [
     },
     Case {
         script: "cd /etc/etcd/ssl && chmod 0600 main-root_ca.crt && chown nobody main-root_ca.crt",
-        says: &["main-root_ca.crt has mode 0600 and owner nobody, expected 0644 and root"],
+        messages: &["main-root_ca.crt has mode 0600 and owner nobody, expected 0644 and root"],
     },
     Case {
         script: "chmod 0 /etc/etcd/ssl/etcd-demo-2-server.crt /etc/etcd/issuers/main.json",
-        says: &[
+        messages: &[
             "etcd-demo-2-server.crt has mode 0000",
             "main.json has mode 0000",
         ],
     },
     Case {
         script: "chgrp root /etc/etcd/etcd-demo-2-conf.yaml",
-        says: &["etcd-demo-2-conf.yaml has group root, expected etcd"],
+        messages: &["etcd-demo-2-conf.yaml has group root, expected etcd"],
     },
     Case {
         script: "rm -rf /opt/etcd-node",
-        says: &[
+        messages: &[
             "which renews certificates, is missing",
             "prepare the host of node 2",
         ],
     },
     Case {
         script: "rm /opt/bin/etcd-3.5.35 && chmod 0700 /opt/bin",
-        says: &["/opt/bin/etcd-3.5.35 is missing", "/opt/bin has mode 0700"],
+        messages: &["/opt/bin/etcd-3.5.35 is missing", "/opt/bin has mode 0700"],
     },
     Case {
         script: "ln -sfn /bin/true /opt/bin/etcd-3.5.35",
-        says: &["/opt/bin/etcd-3.5.35 does not lead to /opt/etcd/3.5.35/etcd"],
+        messages: &["/opt/bin/etcd-3.5.35 does not lead to /opt/etcd/3.5.35/etcd"],
     },
     // As after a restore by root.
     Case {
         script: "systemctl stop etcd-demo-2 && chown -R root:root /var/lib/etcd/etcd-demo-2",
-        says: &[
+        messages: &[
             "/var/lib/etcd/etcd-demo-2 has mode 0700 and owner root, expected 0700 and etcd",
             "start node 2",
         ],
     },
     Case {
         script: "chown root:root /var/lib/etcd/etcd-demo-2/member/wal && systemctl kill -s KILL etcd-demo-2",
-        says: &["/var/lib/etcd/etcd-demo-2/member/wal is not owned by etcd"],
+        messages: &["/var/lib/etcd/etcd-demo-2/member/wal is not owned by etcd"],
     },
     // It causes a crash only at the next start. Until then this is the only sign.
     Case {
         script: "chmod 0 /opt/etcd/3.5.35/etcd && chmod 0700 /opt/etcd /etc/etcd /etc/etcd/ssl && \
                  chown nobody /var/lib/etcd",
-        says: &[
+        messages: &[
             "/opt/etcd/3.5.35/etcd has mode 0000 and owner root, expected 0755 and root",
             "/opt/etcd has mode 0700",
             "/etc/etcd has mode 0700",
@@ -138,7 +138,7 @@ const CASES: [Case; 22] = [
     Case {
         script: "chmod 0 /opt/etcd/3.5.35/etcd && chmod 0700 /etc/etcd && \
                  systemctl kill -s KILL etcd-demo-2",
-        says: &[
+        messages: &[
             "/opt/etcd/3.5.35/etcd has mode 0000",
             "/etc/etcd has mode 0700",
         ],
@@ -162,12 +162,12 @@ fn manual_changes_are_reported_and_repaired() -> Outcome {
         return Err("three hosts".into());
     };
     let others = [pid(first, "1")?, pid(third, "3")?];
-    for Case { script, says } in CASES {
+    for Case { script, messages } in CASES {
         second.root_text(&["sh", "-ec", script])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "after `{script}`: {plan}");
         plan.expect_says("node 2 (");
-        for words in says {
+        for words in messages {
             plan.expect_says(words);
         }
         site.apply()?.expect_ok();
@@ -258,7 +258,7 @@ fn manual_changes_to_a_ca_are_reported_and_repaired() -> Outcome {
     const CA: &str = "etcd_step_ca.main";
     let site = Site::running("authority")?;
     let host = &site.hosts()[0];
-    for (script, says) in [
+    for (script, messages) in [
         (
             "systemctl disable --now step-ca",
             &["unit step-ca.service is stopped"][..],
@@ -301,7 +301,7 @@ fn manual_changes_to_a_ca_are_reported_and_repaired() -> Outcome {
         host.root_text(&["sh", "-ec", script])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "after `{script}`: {plan}");
-        for words in says {
+        for words in messages {
             plan.expect_says(words);
         }
         site.apply()?.expect_ok();
@@ -408,7 +408,7 @@ fn a_member_with_a_missing_or_outdated_ledger_is_recoverable() -> Outcome {
     assert_eq!(plan.code, 1, "{plan}");
     run(&command(&plan, "systemctl disable --now "))?;
     back()?;
-    // A ledger of another incarnation: the same.
+    // The same applies to a ledger of an earlier cluster with this name.
     run(
         "sed -i 's/\"id\": *\"[0-9a-f]*\"/\"id\": \"00000000deadbeef\"/' \
          /var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json",
@@ -494,7 +494,7 @@ fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
         run.expect_says("could not be observed, so its changes are still pending");
     }
     let sans = &site.state(CLUSTER)?["server_sans"];
-    assert_ne!(*sans, json!(["etcd.example"]), "it stands in no state");
+    assert_ne!(*sans, json!(["etcd.example"]), "it is not in the state");
     site.write("main.tf", &with)?;
     // The others are still repaired.
     site.hosts()[1].root_text(&[
@@ -512,7 +512,7 @@ fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
     assert_eq!(timer, "active");
     site.hosts()[2].boot()?;
     let member = site.member(3);
-    until("the member answers again", || {
+    until("the member responds again", || {
         member.etcdctl(&["endpoint", "health"]).is_ok()
     })?;
     site.apply()?.expect_ok();

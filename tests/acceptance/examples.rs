@@ -80,7 +80,7 @@ fn every_example_is_valid() -> Outcome {
     assert_eq!(
         configurations.len(),
         configured,
-        "but for the provider's own block, each is tried"
+        "every example except the provider block is tested"
     );
     let desk = Desk::new(Home::open()?)?;
     for (name, text) in configurations {

@@ -17,14 +17,14 @@ fn three() -> Vec<HostSpec> {
 fn fails_then_completes(
     site: &Site,
     failed: &Run,
-    says: &[&str],
-    mend: impl FnOnce() -> Outcome,
+    messages: &[&str],
+    repair: impl FnOnce() -> Outcome,
 ) -> Outcome {
     assert_ne!(failed.code, 0, "{failed}");
-    for words in says {
+    for words in messages {
         failed.expect_says(words);
     }
-    mend()?;
+    repair()?;
     let plan = site.plan()?;
     assert!(
         !plan.text.contains("tainted") && !plan.text.contains("replaced"),
@@ -66,7 +66,7 @@ fn an_archive_with_another_checksum_is_not_installed() -> Outcome {
         || {
             assert!(
                 site.hosts()[0].root_text(&["ls", "/opt/etcd"]).is_err(),
-                "nothing was laid down"
+                "nothing was installed"
             );
             Ok(fs::write(&archive, right)?)
         },
@@ -147,8 +147,8 @@ fn a_full_disk_leaves_nothing_half_done() -> Outcome {
 fn between_plan_and_apply(
     name: &str,
     happens: impl FnOnce(&Host) -> Outcome,
-    says: &[&str],
-    mend: impl FnOnce(&Host) -> Outcome,
+    messages: &[&str],
+    repair: impl FnOnce(&Host) -> Outcome,
 ) -> Outcome {
     let spec = HostSpec::new(Release::Bookworm)
         .disk(1 << 30)
@@ -159,7 +159,7 @@ fn between_plan_and_apply(
     happens(host)?;
     let failed = site.run(&["apply", "-no-color", "saved"])?;
     failed.expect_says(&host.address().to_string());
-    fails_then_completes(&site, &failed, says, || mend(host))?;
+    fails_then_completes(&site, &failed, messages, || repair(host))?;
     site.down()
 }
 

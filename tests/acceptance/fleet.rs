@@ -73,8 +73,9 @@ mod soak {
             Ok(())
         })?;
 
-        let mended = "rm -r /etc/systemd/system/etcd-events-1.service.d && systemctl daemon-reload";
-        site.hosts()[0].root_text(&["sh", "-c", mended])?;
+        let repaired =
+            "rm -r /etc/systemd/system/etcd-events-1.service.d && systemctl daemon-reload";
+        site.hosts()[0].root_text(&["sh", "-c", repaired])?;
         site.write("map.tf", &map.replace("wave = 2", "wave = 3"))?;
         site.write("moved.tf", &code(GUIDE, "## Waves", "hcl")?.concat())?;
         unnoticed(&config, || {

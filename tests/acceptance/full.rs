@@ -1,4 +1,4 @@
-//! A database that reached its quota takes writes again.
+//! A database that reached its quota accepts writes again.
 
 use lab::{HostSpec, Release};
 use tests::{Outcome, Site};
@@ -12,7 +12,7 @@ fn a_cluster_accepts_writes_again_after_its_database_was_full() -> Outcome {
     let member = site.member(1);
     let value = "0".repeat(100_000);
     let is_full = (0..400).any(|_| member.etcdctl(&["put", "large", &value]).is_err());
-    assert!(is_full, "it takes more than its quota");
+    assert!(is_full, "it accepts more than its quota");
 
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
@@ -47,20 +47,20 @@ mod soak {
         )?;
         site.apply()?.expect_ok();
         hosts[0].root_text(&["sh", "-ec", FRAGMENT])?;
-        let says = |host: &lab::Host, words: &str| {
+        let messages = |host: &lab::Host, words: &str| {
             let run = "systemctl reset-failed; systemctl start defragment-etcd-demo; tail -n 1 /var/lib/etcd-node/log.jsonl";
             until(words, || {
                 host.root_text(&["sh", "-ec", run])
-                    .is_ok_and(|said| said.contains(words))
+                    .is_ok_and(|printed| printed.contains(words))
             })
         };
         while_writing(&[site.member(1), site.member(2)], || {
             hosts[2].root_text(&["systemctl", "stop", "etcd-demo-3"])?;
-            says(&hosts[0], "postponed: etcd-demo-3 is not healthy")?;
+            messages(&hosts[0], "postponed: etcd-demo-3 is not healthy")?;
             hosts[2].root_text(&["systemctl", "start", "etcd-demo-3"])?;
             hosts
                 .iter()
-                .try_for_each(|host| says(host, "defragmented from "))
+                .try_for_each(|host| messages(host, "defragmented from "))
         })?;
         site.write("main.tf", &without)?;
         site.apply()?.expect_ok();

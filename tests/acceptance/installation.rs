@@ -50,12 +50,12 @@ pub(crate) fn get_started(
             .follow(&code(GUIDE, section, "shell")?[0])?
             .expect_ok();
     }
-    let wanted = newcomer.read(&change(code(GUIDE, "## 4.", "terraform")?.concat()));
-    fs::write(newcomer.home().join("main.tf"), &wanted)?;
+    let expected = newcomer.read(&change(code(GUIDE, "## 4.", "terraform")?.concat()));
+    fs::write(newcomer.home().join("main.tf"), &expected)?;
     newcomer
         .follow(&code(GUIDE, "## 5.", "shell")?[0])?
         .expect_ok();
-    Ok(wanted)
+    Ok(expected)
 }
 
 mod soak {
@@ -65,7 +65,7 @@ mod soak {
     fn the_guide_leads_to_a_cluster_and_back() -> Outcome {
         let site = Site::new("guide", vec![HostSpec::new(Release::Bookworm); 3])?;
         let newcomer = Newcomer::new(&site)?;
-        let wanted = get_started(&newcomer, |text| text)?;
+        let expected = get_started(&newcomer, |text| text)?;
         let check = newcomer.read(&code(GUIDE, "## 5.", "shell")?[1]);
         let health = site.hosts()[0].root_text(&["sh", "-c", &check])?;
         assert_eq!(health.matches("is healthy").count(), 3, "{health}");
@@ -80,7 +80,7 @@ mod soak {
         newcomer.follow("tofu plan -detailed-exitcode")?.expect_ok();
 
         let write = |text: &str| fs::write(newcomer.home().join("main.tf"), text);
-        write(&wanted.replace(
+        write(&expected.replace(
             "\n  issuer ",
             "\n  quota_backend_bytes = 4294967296\n  issuer ",
         ))?;
@@ -89,7 +89,7 @@ mod soak {
         for key in ["1", "2", "3"] {
             change.expect_says(&format!("restart node {key} "));
         }
-        write(&wanted.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;
+        write(&expected.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;
         newcomer
             .follow(&code(GUIDE, "## 8.", "shell")?[0])?
             .expect_ok();

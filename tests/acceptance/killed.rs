@@ -25,7 +25,8 @@ const MOST_KILLS: usize = 60;
 pub(crate) enum Kill {
     /// After each step.
     Steps,
-    /// The same, and again whenever a later stage writes the files of a member or restarts it.
+    /// After each step, and again whenever a later stage writes the files of a member or restarts
+    /// it.
     Stages,
     /// In the middle of each kind of call to a host.
     Calls,
@@ -102,7 +103,7 @@ pub(crate) fn apply_with_kills(
     let (mut known, mut kills) = (BTreeSet::new(), 0);
     while apply_and_kill(site, &log, kill, &mut known, &mut || Ok(()))? {
         kills += 1;
-        assert!(kills < MOST_KILLS, "it does not come to an end: {known:?}");
+        assert!(kills < MOST_KILLS, "the apply does not converge: {known:?}");
     }
     Ok(kills)
 }
@@ -120,7 +121,7 @@ fn killing_the_cli_stops_the_provider_and_the_helper() -> Outcome {
     assert!(!started.is_empty(), "the CLI runs a provider");
     cli.kill()?;
     cli.wait()?;
-    until("the provider has ended", || {
+    until("the provider has exited", || {
         let is_there = |id: &String| Path::new("/proc").join(id).exists();
         !started.iter().any(is_there)
     })?;
@@ -209,7 +210,7 @@ mod soak {
         // The hosts finish it meanwhile. An apply waits for them, and starts over if nothing is
         // left.
         let mut applies = 0;
-        until("an apply makes it anew", || {
+        until("an apply recreates it", || {
             applies += 1;
             site.apply().is_ok_and(|apply| apply.is_ok())
         })?;

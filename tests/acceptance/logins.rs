@@ -39,7 +39,7 @@ resource "etcd_step_ca" "main" {{
 }
 
 /// Generates a key without a passphrase, and returns its public key.
-fn make_key(path: &Path) -> Result<String, Box<dyn std::error::Error>> {
+fn generate_key(path: &Path) -> Result<String, Box<dyn std::error::Error>> {
     let status = Command::new("ssh-keygen")
         .args(["-q", "-t", "ed25519", "-N", "", "-f"])
         .arg(path)
@@ -48,7 +48,7 @@ fn make_key(path: &Path) -> Result<String, Box<dyn std::error::Error>> {
     Ok(fs::read_to_string(path.with_extension("pub"))?)
 }
 
-fn plan_says(site: &Site, ssh: &str, words: &[&str]) -> Outcome {
+fn expect_plan_output(site: &Site, ssh: &str, words: &[&str]) -> Outcome {
     site.write("main.tf", &configuration(site, ssh))?;
     site.init()?;
     let plan = site.plan()?;
@@ -78,23 +78,23 @@ fn a_host_key_that_is_unknown_or_changed_is_refused_with_the_line_to_add() -> Ou
         .split(' ')
         .nth(2)
         .unwrap_or_default();
-    plan_says(
+    expect_plan_output(
         &site,
         &ssh(&empty.display().to_string()),
         &["SHA256:", line],
     )?;
     let other = site.directory().join("other");
-    let made = site.directory().join("key");
-    let public = make_key(&made)?;
+    let created = site.directory().join("key");
+    let public = generate_key(&created)?;
     fs::write(&other, format!("{} {public}", site.hosts()[0].address()))?;
-    plan_says(
+    expect_plan_output(
         &site,
         &ssh(&other.display().to_string()),
         &["SHA256:", line, "Hint:"],
     )?;
     let wrong = ssh(&site.hosts()[0].known_hosts_file().display().to_string())
-        .replace(&key, &made.display().to_string());
-    plan_says(
+        .replace(&key, &created.display().to_string());
+    expect_plan_output(
         &site,
         &wrong,
         &[
@@ -112,7 +112,7 @@ fn a_host_key_that_is_unknown_or_changed_is_refused_with_the_line_to_add() -> Ou
         "the host was reinstalled",
         "another machine answers at this address",
     ];
-    plan_says(&site, &ssh(&other.display().to_string()), &changed)?;
+    expect_plan_output(&site, &ssh(&other.display().to_string()), &changed)?;
     site.write("main.tf", &configuration(&site, &right))?;
     site.expect_no_change()?;
     site.down()
@@ -131,8 +131,8 @@ fn sudo_works_with_a_password_and_reports_a_missing_sudoers_rule() -> Outcome {
         host.private_key_file().display(),
         host.known_hosts_file().display()
     );
-    plan_says(&site, &base, &["sudo", "sudo_password"])?;
-    plan_says(
+    expect_plan_output(&site, &base, &["sudo", "sudo_password"])?;
+    expect_plan_output(
         &site,
         &format!("{base}\n sudo_password = \"no\""),
         &["sudo", "password"],
@@ -155,7 +155,7 @@ fn sudo_works_with_a_password_and_reports_a_missing_sudoers_rule() -> Outcome {
         host.private_key_file().display(),
         host.known_hosts_file().display()
     );
-    plan_says(&site, &base, &["sudo"])?;
+    expect_plan_output(&site, &base, &["sudo"])?;
     site.down()
 }
 
@@ -228,8 +228,8 @@ fn every_authentication_method_of_the_ssh_block_works() -> Outcome {
     }
     // The host accepts any certificate from this authority.
     let [authority, signed] = ["authority", "signed"].map(|name| site.directory().join(name));
-    let trusted = make_key(&authority)?;
-    make_key(&signed)?;
+    let trusted = generate_key(&authority)?;
+    generate_key(&signed)?;
     let status = Command::new("ssh-keygen")
         .args(["-q", "-I", "somebody", "-n", "ops", "-s"])
         .args([&authority, &signed.with_extension("pub")])
@@ -276,7 +276,7 @@ fn every_authentication_method_of_the_ssh_block_works() -> Outcome {
     }
     // The key is not authorized without its certificate.
     fs::remove_file(&certificate_file)?;
-    plan_says(&site, &block(&signed_file), &["Authentication as ops on"])?;
+    expect_plan_output(&site, &block(&signed_file), &["Authentication as ops on"])?;
 
     // Through a bastion with its own login, to a host that only the bastion reaches.
     let hidden = hide(bastion, host)?;

@@ -52,7 +52,7 @@ fn rotates_the_ca_without_the_lost_ca() -> Outcome {
     ask(&["put", "key", "kept"])?;
     first.root_text(&["sh", "-ec", "systemctl stop step-ca; rm -r /etc/step-ca"])?;
 
-    // As the guide says.
+    // Follows the guide.
     let parts = code(GUIDE, "## Replace the CA", "terraform")?.concat();
     let (ca, _) = parts
         .split_once("resource \"etcd_cluster\"")
@@ -167,7 +167,7 @@ resource "etcd_cluster" "demo" {{
     )
 }
 
-/// What the member on a host answers to one client.
+/// The response of a host's member to one client.
 fn ask(
     site: &Site,
     number: usize,
@@ -182,7 +182,7 @@ fn ask(
     Ok(site.hosts()[number - 1].root_text(&argv)?)
 }
 
-/// Three members under a CA whose keys are lost for good.
+/// Three members under a CA whose keys are permanently lost.
 fn without_ca(
     name: &str,
     before: impl FnOnce(&Site) -> Outcome,
@@ -303,8 +303,8 @@ resource "etcd_cluster" "late" {{
     site.apply()?.expect_ok();
     first.kill()?;
 
-    // As the guide says.
-    let begun = Instant::now();
+    // Follows the guide.
+    let started = Instant::now();
     let command = code(GUIDE, "## Restore the CA from a backup", "shell")?.concat();
     let login = format!(
         "ssh -i {} -o UserKnownHostsFile={} {}@{}",
@@ -327,7 +327,7 @@ resource "etcd_cluster" "late" {{
     );
     let nodes = format!("{}, {}", node("1", first), node("2", second));
     apply(&site, &ca(&nodes, "2"), &schedule)?;
-    let _ = writeln!(io::stderr(), "the CA is back after {:?}", begun.elapsed());
+    let _ = writeln!(io::stderr(), "the CA is back after {:?}", started.elapsed());
     let state = site.state("etcd_step_ca.main")?;
     assert_eq!(
         (&state["root_fingerprint"], state["status"].as_str()),

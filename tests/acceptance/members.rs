@@ -35,7 +35,7 @@ fn a_stopped_or_crashing_member_is_always_restarted() -> Outcome {
             "sed -i 's/^data-dir:.*/data-dir: \"\\/nowhere\"/' /etc/etcd/etcd-demo-2-conf.yaml; \
              systemctl restart --no-block etcd-demo-2",
         ])?;
-        until("it has crashed again and again", || {
+        until("it has crashed repeatedly", || {
             let restarts = host.root_text(&["systemctl", "show", "-P", "NRestarts", "etcd-demo-2"]);
             restarts.is_ok_and(|count| count.trim().parse().is_ok_and(|count: u32| count >= 2))
         })?;
@@ -47,7 +47,7 @@ fn a_stopped_or_crashing_member_is_always_restarted() -> Outcome {
 }
 
 /// An apply that has done its first step.
-fn begun(site: &Site) -> Result<Child, Box<dyn std::error::Error>> {
+fn started(site: &Site) -> Result<Child, Box<dyn std::error::Error>> {
     let log = site.directory().join("provider.log");
     let mut child = site.start(&["apply", "-auto-approve", "-no-color"], &log)?;
     let end = Instant::now() + Duration::from_mins(2);
@@ -75,8 +75,8 @@ fn a_removal_waits_for_a_change_that_is_under_way() -> Outcome {
     }
     site.run(&["-chdir=copy", "init", "-no-color"])?.expect_ok();
     site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
-    let mut change = begun(&site)?;
-    assert!(change.try_wait()?.is_none(), "the change is over");
+    let mut change = started(&site)?;
+    assert!(change.try_wait()?.is_none(), "the change is complete");
     let removal = site.run(&[
         "-chdir=copy",
         "destroy",
@@ -85,8 +85,8 @@ fn a_removal_waits_for_a_change_that_is_under_way() -> Outcome {
         "-target=etcd_cluster.demo",
     ])?;
     let change = change.wait_with_output()?;
-    let said = String::from_utf8_lossy(&change.stderr);
-    assert!(change.status.success(), "{said}");
+    let printed = String::from_utf8_lossy(&change.stderr);
+    assert!(change.status.success(), "{printed}");
     removal.expect_ok();
     for host in site.hosts() {
         let left = host.root_text(&[
@@ -108,7 +108,7 @@ fn a_removal_waits_for_a_change_that_is_under_way() -> Outcome {
 fn reconnects_after_all_connections_are_cut() -> Outcome {
     let site = Site::running("cut")?;
     site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
-    let child = begun(&site)?;
+    let child = started(&site)?;
     std::thread::scope(|scope| {
         for host in site.hosts() {
             // This may also kill helpers that timers started, which will run again.

@@ -11,7 +11,7 @@ const CLUSTER: &str = "etcd_cluster.demo";
 /// How many seconds a CA backdates certificates to allow for clock skew.
 const BACKDATED: i64 = 60;
 
-/// Two more addresses for a host, and the names of all hosts, each with both of its addresses.
+/// Adds two addresses to a host, and maps the name of every host to both of its addresses.
 fn readdress(host: &Host, number: usize) -> Outcome {
     let script = format!(
         "ip address add 10.88.0.{number}/24 dev host0\n\
@@ -23,7 +23,7 @@ fn readdress(host: &Host, number: usize) -> Outcome {
     Ok(())
 }
 
-/// A certificate as the real step shows it: a file of the host, or what a URL serves there.
+/// Inspects a certificate with the step CLI: a file on the host, or the one that a URL serves.
 fn inspect(host: &Host, place: &str) -> Result<Json, Box<dyn Error>> {
     let argv = [
         "/opt/bin/step",
@@ -49,7 +49,7 @@ fn names(certificate: &Json) -> Vec<String> {
     names
 }
 
-fn life(certificate: &Json) -> i64 {
+fn lifetime_s(certificate: &Json) -> i64 {
     certificate["validity"]["length"].as_i64().unwrap_or(-1)
 }
 
@@ -198,7 +198,11 @@ resource "etcd_cluster" "demo" {{
         let certificate = inspect(host, path)?;
         expected.sort_unstable();
         assert_eq!(names(&certificate), expected, "{path}");
-        assert_eq!(life(&certificate), 17_520 * 3600 + BACKDATED, "{path}");
+        assert_eq!(
+            lifetime_s(&certificate),
+            17_520 * 3600 + BACKDATED,
+            "{path}"
+        );
     }
 
     // Changing the names, and then the lifetime, reissues the certificates of running members.
@@ -228,7 +232,11 @@ resource "etcd_cluster" "demo" {{
     }
     site.apply()?.expect_ok();
     for path in &certificates {
-        assert_eq!(life(&inspect(host, path)?), 3600 + BACKDATED, "{path}");
+        assert_eq!(
+            lifetime_s(&inspect(host, path)?),
+            3600 + BACKDATED,
+            "{path}"
+        );
     }
     site.expect_no_change()?;
     assert_eq!(processes(&site)?, before, "no member was restarted");
@@ -241,7 +249,7 @@ resource "etcd_cluster" "demo" {{
     )?;
     site.apply()?.expect_ok();
     let certificate = inspect(host, &certificates[0])?;
-    assert_eq!(life(&certificate), 26_280 * 3600 + BACKDATED);
+    assert_eq!(lifetime_s(&certificate), 26_280 * 3600 + BACKDATED);
     site.expect_no_change()?;
     site.down()
 }

@@ -38,7 +38,7 @@ fn members_are_replaced_removed_and_added() -> Outcome {
 
     // A host is permanently lost, and another replaces it.
     site.hosts()[1].kill()?;
-    // It may have led the others.
+    // It may have been the leader.
     until("there is a leader", || {
         first[0].etcdctl(&["endpoint", "health"]).is_ok()
     })?;
@@ -69,7 +69,7 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     assert_eq!(voters(&site)?, 3);
     site.expect_no_change()?;
 
-    // Down to one member, and nothing runs on the hosts of the others any more.
+    // Scale down to one member. Nothing runs on the other hosts afterwards.
     site.write("main.tf", &quickstart)?;
     on(&site, &[1])?;
     while_writing(&first, || {
@@ -98,7 +98,7 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     assert_eq!(first[0].etcdctl(&["member", "list"])?.lines().count(), 1);
     site.hosts()[3].root_text(&["ip", "rule", "del", "prohibit"])?;
 
-    // And back to three, one after the other.
+    // Scale back up to three, one member at a time.
     while_writing(&first, || {
         site.apply()?.expect_ok();
         Ok(())

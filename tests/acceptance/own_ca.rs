@@ -40,7 +40,7 @@ resource "etcd_step_ca" "other" {{
     let address = first.address().to_string();
     let root = first.root_text(&["sh", "-ec", SET_UP, "sh", &address])?;
 
-    // As the guide says.
+    // Follows the guide.
     let cluster = code(GUIDE, "## Configure the issuer", "terraform")?.concat();
     let (before, rest) = cluster
         .split_once("root_fingerprint = \"")

@@ -26,7 +26,7 @@ fn expect_all_healthy(site: &Site) {
 }
 
 /// Another user's configuration, with its own state, on the same hosts.
-fn somebody_else(site: &Site, resources: &str, issuer: &Json) -> Outcome {
+fn other_user(site: &Site, resources: &str, issuer: &Json) -> Outcome {
     let addresses: Vec<String> = site
         .hosts()
         .iter()
@@ -109,11 +109,11 @@ resource "etcd_cluster" "other" {{
 fn another_state_cannot_take_over_a_managed_resource() -> Outcome {
     let site = Site::running("owned")?;
     let issuer = site.state(CLUSTER)?["issuer"].clone();
-    for (resources, says) in refused() {
-        somebody_else(&site, &resources, &issuer)?;
+    for (resources, messages) in refused() {
+        other_user(&site, &resources, &issuer)?;
         let plan = site.run(&["-chdir=other", "plan", "-no-color"])?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says(says);
+        plan.expect_says(messages);
         plan.expect_says("Nothing was changed");
     }
     // Nodes whose hosts were exchanged, and two nodes on one host.
@@ -134,14 +134,14 @@ fn another_state_cannot_take_over_a_managed_resource() -> Outcome {
             hosts[0], hosts[second], hosts[1], hosts[third], hosts[2]
         )
     };
-    for (second, third, says) in [
+    for (second, third, messages) in [
         (2, 1, "is not the machine of node \"2\""),
         (1, 1, "Two nodes on one host"),
     ] {
         with_nodes(&site, &nodes(second, third))?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says(says);
+        plan.expect_says(messages);
         site.write("main.tf", &text)?;
     }
     site.expect_no_change()?;
@@ -206,7 +206,7 @@ resource "etcd_cluster" "demo" {
 }
 "#;
     let issuer = site.state("etcd_step_ca.main")?["issuer"].clone();
-    somebody_else(&site, same, &issuer)?;
+    other_user(&site, same, &issuer)?;
     let plan = site.run(&["-chdir=other", "plan", "-no-color"])?;
     assert_eq!(plan.code, 1, "{plan}");
     plan.expect_says("Cluster demo already exists on");
@@ -294,13 +294,13 @@ resource "etcd_cluster" "second" {{
     site.write("main.tf", &format!("{text}{second}"))?;
     site.apply()?.expect_ok();
     // Its data is kept, in a directory that only root can traverse.
-    let anew = site.run(&[
+    let recreated = site.run(&[
         "apply",
         "-auto-approve",
         "-no-color",
         "-replace=etcd_cluster.second",
     ])?;
-    anew.expect_ok();
+    recreated.expect_ok();
     site.expect_no_change()?;
     site.run(&[
         "destroy",

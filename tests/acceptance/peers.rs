@@ -60,8 +60,8 @@ fn a_member_that_exits_at_startup_is_reported_with_the_cause() -> Outcome {
     let apply = soon(&site)?;
     let reason = "Key must be a PEM encoded";
     apply.expect_says(reason);
-    let said = apply.text.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert_eq!(said.matches(reason).count(), 1, "{apply}");
+    let printed = apply.text.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert_eq!(printed.matches(reason).count(), 1, "{apply}");
     site.down()
 }
 
@@ -125,7 +125,7 @@ fn etcd_rbac_errors_name_the_missing_user() -> Outcome {
     as_root(&add)?;
     as_root(&grant)?;
     // The first member gets the request only if it is the leader.
-    until("another one leads", || {
+    until("another member is the leader", || {
         let list = as_root(&["member", "list"]).unwrap_or_default();
         let line = list.lines().find(|line| line.contains("etcd-demo-2"));
         let id = line

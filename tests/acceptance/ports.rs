@@ -75,7 +75,7 @@ mod soak {
         assert_eq!(list.matches(".example:2480").count(), 3, "{list}");
         site.expect_no_change()?;
 
-        // And back to where it was.
+        // Revert to the original ports and names.
         site.write("main.tf", &former)?;
         while_writing(&members, || {
             site.apply()?.expect_ok();

@@ -10,8 +10,8 @@ use tests::{
 const CLUSTER: &str = "etcd_cluster.demo";
 const CA: &str = "etcd_step_ca.main";
 
-/// Everything that must hold of the quickstart, on whatever hosts and CLI.
-fn life(site: &Site) -> Outcome {
+/// Checks every guarantee of the quickstart, on any hosts and with either CLI.
+fn check_lifecycle(site: &Site) -> Outcome {
     let before = site
         .hosts()
         .iter()
@@ -49,7 +49,7 @@ fn life(site: &Site) -> Outcome {
         host.kill()?;
     }
     site.boot_all()?;
-    until("all members answer after the boot", || {
+    until("all members respond after the boot", || {
         member
             .etcdctl(&["endpoint", "health", "--cluster"])
             .is_ok_and(|health| health.matches("is healthy").count() == 3)
@@ -58,7 +58,7 @@ fn life(site: &Site) -> Outcome {
         member.etcdctl(&["get", "key"])?.contains("value"),
         "the write survived"
     );
-    until("the CA answers after the boot", || {
+    until("the CA responds after the boot", || {
         let state = site.hosts()[0].root_text(&["systemctl", "is-active", "step-ca.service"]);
         state.is_ok_and(|state| state == "active")
     })?;
@@ -90,7 +90,7 @@ fn life(site: &Site) -> Outcome {
 fn creates_a_cluster_and_leaves_hosts_clean_after_destroy() -> Outcome {
     let hosts = vec![HostSpec::new(Release::Bookworm); 3];
     let site = Site::new("quickstart", hosts)?;
-    life(&site)?;
+    check_lifecycle(&site)?;
     site.down()
 }
 
@@ -102,7 +102,7 @@ fn quickstart_works_over_ipv6_only_with_sudo_on_three_releases() -> Outcome {
             .access(Access::Sudo("ops".to_owned()))
     };
     let site = Site::new("mixed6", Release::ALL.map(spec).into())?;
-    life(&site)?;
+    check_lifecycle(&site)?;
     site.down()
 }
 
@@ -112,7 +112,7 @@ fn life_with_terraform(cli: Cli) -> Outcome {
     }
     let mut site = Site::new("terraform", Release::ALL.map(HostSpec::new).into())?;
     site.cli = cli;
-    life(&site)?;
+    check_lifecycle(&site)?;
     site.down()
 }
 

@@ -46,8 +46,8 @@ fn calls(site: &Site) -> Result<Vec<(String, String)>, Box<dyn std::error::Error
         .env("TF_LOG_PROVIDER", "debug")
         .env("TF_LOG_PATH", &log)
         .output()?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{printed}");
     let text = fs::read_to_string(&log)?;
     let calls = text.lines().filter_map(|line| {
         let value = |name: &str| {
@@ -65,12 +65,12 @@ fn removed_members_rejoin() -> Outcome {
     let site = Site::running("rejoin")?;
     site.member(1).etcdctl(&["put", "key", "value"])?;
     // The first of two joins while the other is not in the member list.
-    for gone in [&[3][..], &[2, 3]] {
-        remove(&site, gone)?;
-        if gone.len() > 1 {
+    for removed in [&[3][..], &[2, 3]] {
+        remove(&site, removed)?;
+        if removed.len() > 1 {
             // A removed majority is indistinguishable from the other side of a `force-new-cluster`.
             site.plan()?.expect_says("Split brain");
-            for key in gone {
+            for key in removed {
                 let data = format!("/var/lib/etcd/etcd-demo-{key}");
                 let script = format!("systemctl stop etcd-demo-{key} && mv {data} {data}.before");
                 site.hosts()[key - 1].root_text(&["sh", "-ec", &script])?;
@@ -78,27 +78,29 @@ fn removed_members_rejoin() -> Outcome {
         }
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
-        for key in gone {
+        for key in removed {
             plan.expect_says(&format!("etcd-demo-{key} is not in the member list"));
         }
-        plan.expect_says(&format!("add node {} as a learner", gone[0]));
-        let made = calls(&site)?;
+        plan.expect_says(&format!("add node {} as a learner", removed[0]));
+        let created = calls(&site)?;
         site.expect_no_change()?;
         // The setting that lets a member start without data is removed before it becomes a voter.
-        for key in gone {
+        for key in removed {
             let of = |call: &str| {
                 let is_it =
                     |(node, name): &(String, String)| *node == key.to_string() && name == call;
-                made.iter().rposition(is_it)
+                created.iter().rposition(is_it)
             };
-            let promoted = made.iter().rposition(|(_, name)| name == "PromoteLearner");
+            let promoted = created
+                .iter()
+                .rposition(|(_, name)| name == "PromoteLearner");
             assert!(
                 of("ControlUnit").is_some() && of("ControlUnit") < of("Ensure"),
-                "{key}: {made:?}"
+                "{key}: {created:?}"
             );
-            assert!(of("Ensure") < promoted, "{key}: {made:?}");
+            assert!(of("Ensure") < promoted, "{key}: {created:?}");
         }
-        for key in gone {
+        for key in removed {
             let member = site.member(*key);
             until("the member has the data", || {
                 member

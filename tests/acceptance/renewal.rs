@@ -26,15 +26,15 @@ systemctl daemon-reload
 systemctl restart step-renew-demo-peer.timer step-renew-demo-server.timer step-renew-demo-client.timer
 "#;
 
-/// Undoes it.
+/// Restores the original timers.
 const AS_WRITTEN: &str = "
 rm -r /run/systemd/system/step-renew-demo-*.d
 systemctl daemon-reload
 systemctl restart step-renew-demo-peer.timer step-renew-demo-server.timer step-renew-demo-client.timer
 ";
 
-/// Fingerprints of the certificates that a member shows to clients and to other members, and of the one on its
-/// disk for clients.
+/// Fingerprints of a member's served client and peer certificates, and of its client certificate on
+/// disk.
 fn certificates(host: &Host) -> Result<[String; 3], Box<dyn Error>> {
     let client = "/etc/etcd/ssl/etcd-demo-*-client.crt";
     let of = |place: &str| {
@@ -65,7 +65,7 @@ fn process(member: &Member<'_>) -> Result<String, Box<dyn Error>> {
     Ok(member.host.root_text(&shown)?)
 }
 
-/// Clients that write and read through every member while `work` is done. Gives how many requests there were.
+/// Writes and reads through every member during `work`, and returns the number of requests.
 ///
 /// # Errors
 /// The first request that failed.
@@ -223,8 +223,12 @@ mod soak {
             }
             Ok(())
         })?;
-        assert_eq!(shown.len(), 21 * 9, "each renewal was shown at once");
-        assert!(requests > 0, "clients were at work");
+        assert_eq!(
+            shown.len(),
+            21 * 9,
+            "each renewed certificate was served immediately"
+        );
+        assert!(requests > 0, "clients sent requests");
         assert_eq!(processes()?, started, "no member was restarted");
         for host in site.hosts() {
             host.root_text(&["sh", "-ec", AS_WRITTEN])?;
@@ -252,11 +256,11 @@ mod soak {
                 let mut pairs = now.iter().flatten().zip(before.iter().flatten());
                 pairs.all(|(now, before)| now != before)
             };
-            until("all members show renewed certificates", || {
+            until("all members serve renewed certificates", || {
                 of_all().is_ok_and(|now| renewed(&now))
             })
         })?;
-        assert!(requests > 0, "clients were at work");
+        assert!(requests > 0, "clients sent requests");
         assert_eq!(processes()?, started, "no member was restarted");
         for host in site.hosts() {
             host.root_text(&["sh", "-ec", AS_WRITTEN])?;
@@ -269,7 +273,7 @@ mod soak {
             assert_eq!(next.lines().count(), 3, "{next}");
             assert!(
                 next.lines().all(|line| line.contains(" left ")),
-                "each goes off again: {next}"
+                "each timer is scheduled again: {next}"
             );
         }
         site.expect_no_change()?;
@@ -290,7 +294,7 @@ mod soak {
                 .root_text(&["systemctl", "is-failed", service])
                 .is_ok()
         })?;
-        assert_eq!(of_all()?, renewed, "what was there is kept");
+        assert_eq!(of_all()?, renewed, "the old certificate is kept");
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "the CA is stopped: {plan}");
         plan.expect_says(&format!(
@@ -309,8 +313,9 @@ mod soak {
 
         // On request all certificates are reissued, and the timers stay idle.
         let (before, started) = (of_all()?, processes()?);
-        let anew = site.with("renew_trigger = \"a key was seen\"\n  renewal_timers = false")?;
-        site.write("main.tf", &anew)?;
+        let recreated =
+            site.with("renew_trigger = \"a key was seen\"\n  renewal_timers = false")?;
+        site.write("main.tf", &recreated)?;
         under_load(&members, || {
             let apply = site.apply()?;
             apply.expect_ok();

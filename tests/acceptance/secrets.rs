@@ -1,4 +1,4 @@
-//! Nothing secret is written where it does not belong.
+//! No secret appears in state, plans, logs, process arguments or world-readable files.
 
 use std::{fs, path::Path};
 
@@ -96,12 +96,12 @@ fn secrets_stay_where_they_were_generated() -> Outcome {
         secrets.push((path, line.to_owned()));
         let mode = host.root_text(&["stat", "-c", "%a", path])?;
         // step-ca reads two of them, as a dedicated user.
-        let wanted = if path.contains("/intermediate_") {
+        let expected = if path.contains("/intermediate_") {
             "440"
         } else {
             "400"
         };
-        assert_eq!(mode, wanted, "{path}");
+        assert_eq!(mode, expected, "{path}");
     }
     let key = fs::read_to_string(host.private_key_file())?;
     secrets.push((
@@ -128,15 +128,15 @@ fn secrets_stay_where_they_were_generated() -> Outcome {
                       find \"$file\" \\( -perm /007 -o -perm /070 ! -group step-ca \\); done";
         let script = format!("printf '%s' \"$1\" | ({search})");
         let readable = host.root_text(&["sh", "-c", &script, "sh", secret])?;
-        assert_eq!(readable, "", "{name} lies where others can read it");
+        assert_eq!(readable, "", "{name} is stored in a world-readable file");
         let script = "for p in /proc/[0-9]*; do [ \"$p\" = /proc/$$ ] && continue; tr '\\0' '\\n' < $p/cmdline; \
                       done 2>/dev/null | grep -cF -- \"$1\" || true";
-        let seen: usize = host
+        let captured: usize = host
             .root_text(&["sh", "-c", script, "sh", secret])?
             .trim()
             .parse()?;
         // The searching shell and the command that started it contain the text themselves.
-        assert!(seen <= 4, "{name} is an argument of a process");
+        assert!(captured <= 4, "{name} is an argument of a process");
     }
     site.command(&["destroy", "-auto-approve", "-no-color"])?
         .env("TF_VAR_sudo_password", password)

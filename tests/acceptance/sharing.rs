@@ -15,7 +15,7 @@ fn answers(host: &Host, url: &str, cluster: &str, role: &str, ca: Option<&str>) 
     let stem = format!("/etc/etcd/ssl/etcd-{cluster}-1-{role}");
     let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
     let root = ca.map(|ca| format!("/etc/etcd/ssl/{ca}-root_ca.crt"));
-    // The peer port advertises HTTP/2 but does not speak it.
+    // The peer port advertises HTTP/2 but does not support it.
     let mut argv = vec![
         "curl",
         "--http1.1",
@@ -41,7 +41,7 @@ fn trusted(host: &Host) -> Result<String, Box<dyn Error>> {
 }
 
 /// The lifetime of a certificate on the host, in seconds.
-fn life(host: &Host, path: &str) -> Result<i64, Box<dyn Error>> {
+fn lifetime_s(host: &Host, path: &str) -> Result<i64, Box<dyn Error>> {
     let inspect = [
         "/opt/bin/step",
         "certificate",
@@ -50,8 +50,8 @@ fn life(host: &Host, path: &str) -> Result<i64, Box<dyn Error>> {
         "json",
         path,
     ];
-    let told: serde_json::Value = serde_json::from_str(&host.root_text(&inspect)?)?;
-    Ok(told["validity"]["length"].as_i64().ok_or("a length")?)
+    let reported: serde_json::Value = serde_json::from_str(&host.root_text(&inspect)?)?;
+    Ok(reported["validity"]["length"].as_i64().ok_or("a length")?)
 }
 
 #[test]
@@ -214,8 +214,11 @@ resource "etcd_cluster" "{name}" {{
         let years = 10 * 365 * 24 * 3600;
         for directory in ["/etc/step-ca", "/etc/step-ca-own"] {
             for name in ["root_ca", "intermediate_ca"] {
-                let life = life(host, &format!("{directory}/certs/{name}.crt"))?;
-                assert!((years..=years + 60).contains(&life), "{name}: {life} s");
+                let lifetime_s = lifetime_s(host, &format!("{directory}/certs/{name}.crt"))?;
+                assert!(
+                    (years..=years + 60).contains(&lifetime_s),
+                    "{name}: {lifetime_s} s"
+                );
             }
         }
 
@@ -223,7 +226,7 @@ resource "etcd_cluster" "{name}" {{
         let clusters = [("main", 2379_u16), ("own", 2479)];
         for (cluster, port) in clusters {
             let url = format!("https://{address}:{port}/health");
-            until("the cluster answers after the boot", || {
+            until("the cluster responds after the boot", || {
                 answers(host, &url, cluster, "client", Some(cluster))
             })?;
             let (other, _) = clusters
@@ -232,7 +235,7 @@ resource "etcd_cluster" "{name}" {{
                 .ok_or("two clusters")?;
             assert!(
                 !answers(host, &url, other, "client", None),
-                "{cluster} lets in who has a certificate of {other}"
+                "{cluster} accepts a certificate of {other}"
             );
         }
         until("both CAs are back", || {

@@ -79,7 +79,7 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     let page = fs::read_to_string(newcomer.home().join("etcd.html"))?;
     assert!(page.contains("No problems found"), "{page}");
 
-    // The same in a configuration.
+    // The data source reports the same problems.
     let check = newcomer.read(&code(SEE, "## 7.", "terraform")?.concat());
     fs::write(newcomer.home().join("check.tf"), check)?;
     let plan = newcomer.follow("tofu plan -detailed-exitcode")?;

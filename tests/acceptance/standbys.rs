@@ -105,10 +105,14 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
     first.kill()?;
     assert!(renew(third).is_err(), "no CA signs");
     site.write("main.tf", &configuration(&site, &[1, 2], 2))?;
-    let begun = Instant::now();
+    let start_time = Instant::now();
     site.apply()?.expect_ok();
-    // 13 s on a quiet machine, of which 10 are spent on a host that does not answer.
-    let _ = writeln!(io::stderr(), "another CA signs after {:?}", begun.elapsed());
+    // This takes 13 s on an idle machine, of which 10 s are the timeout for the unreachable host.
+    let _ = writeln!(
+        io::stderr(),
+        "another CA signs after {:?}",
+        start_time.elapsed()
+    );
     renew(third)?;
     assert_eq!(site.state("etcd_cluster.demo")?, cluster);
     let now = third.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-3"])?;

@@ -24,7 +24,7 @@ const GUIDE: &str = "docs/guides/take-over-an-existing-cluster.md";
 const OLDER: &str = "3.5.21";
 
 /// The path at which they installed it.
-const PROGRAM: &str = "/usr/local/bin/etcd";
+const BINARY: &str = "/usr/local/bin/etcd";
 
 /// etcd-ansible has its renewal units under the names that the provider gives its own.
 const RENEWERS: &str = r"cd /etc/systemd/system
@@ -84,7 +84,7 @@ impl OlderCa {
     }
 }
 
-/// A member as a tool lays it out.
+/// A member in the layout of another tool.
 struct Layout {
     name: &'static str,
     unit: &'static str,
@@ -171,7 +171,7 @@ impl Layout {
                     );
                 }
                 (
-                    format!("ExecStart={PROGRAM} --config-file={path}"),
+                    format!("ExecStart={BINARY} --config-file={path}"),
                     path,
                     text,
                 )
@@ -193,7 +193,7 @@ impl Layout {
                     );
                 }
                 (
-                    format!("EnvironmentFile={path}\nExecStart={PROGRAM}"),
+                    format!("EnvironmentFile={path}\nExecStart={BINARY}"),
                     path,
                     text,
                 )
@@ -245,7 +245,7 @@ impl Layout {
     }
 }
 
-/// A cluster of other tools, with a client that knows nothing of the provider.
+/// A cluster that other tools created, with a client that is independent of the provider.
 struct Older {
     site: Site,
     ca: OlderCa,
@@ -253,7 +253,7 @@ struct Older {
 }
 
 impl Older {
-    /// Sets it up.
+    /// Creates the cluster.
     fn new(name: &str) -> Result<Self, Box<dyn Error>> {
         let mut hosts = vec![HostSpec::new(Release::Bookworm); 3];
         hosts[1] = HostSpec::new(Release::Trixie).with_packages(&["etcd-server"]);
@@ -293,7 +293,7 @@ impl Older {
             ca,
             endpoints,
         };
-        until("the older cluster serves", || {
+        until("the existing cluster serves", || {
             older.ask(&["put", "key", "kept"]).is_ok()
         })?;
         until("all its members serve", || {
@@ -325,7 +325,7 @@ impl Older {
             .collect()
     }
 
-    /// Ids of the members, sorted.
+    /// The member IDs, sorted.
     fn ids(&self) -> Result<Vec<String>, Box<dyn Error>> {
         let list = self.ask(&["member", "list"])?;
         let ids = list.lines().filter_map(|line| line.split(", ").next());
@@ -392,10 +392,10 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
         .ok_or_else(|| text.clone())?;
     let configure =
         |more: &str| site.write("main.tf", &text.replace(line, &format!("{line}\n{more}")));
-    let apply = |says: &str| {
+    let apply = |messages: &str| {
         let run = site.apply()?;
         run.expect_ok();
-        run.expect_says(says);
+        run.expect_says(messages);
         site.expect_no_change()
     };
     let written = older.write_during(|| {
@@ -467,7 +467,7 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
     site.expect_no_change()?;
     assert!(
         older.ask(&["get", "key"]).is_err(),
-        "no certificate of the older CA gets in"
+        "no certificate of the old CA is accepted"
     );
     // The CA that discovery wrote has the name of the cluster.
     let ca = "--cacert=/etc/etcd/ssl/demo-root_ca.crt";

@@ -1,11 +1,11 @@
-//! A cluster goes to another version of etcd while clients write to it.
+//! Upgrades and downgrades of etcd while clients write.
 
 use std::fs;
 
 use lab::{HostSpec, Release};
 use tests::{Outcome, Site, cluster::while_writing, page::code};
 
-/// Versions that the members of the quickstart run, each once.
+/// The distinct versions that the quickstart's members run.
 fn versions(site: &Site) -> Result<Vec<String>, Box<dyn std::error::Error>> {
     let status = ["endpoint", "status", "--cluster", "--write-out=json"];
     let status: serde_json::Value = serde_json::from_str(&site.member(1).etcdctl(&status)?)?;
@@ -64,9 +64,9 @@ fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
     site.expect_no_change()?;
     // The data from before each step is kept, especially from before the first.
     let kept = site.hosts()[0].root_text(&["sh", "-c", "ls /var/lib/etcd/*.db"])?;
-    let wanted = ["3.5.35", "3.6.16", "3.7.3"]
+    let expected = ["3.5.35", "3.6.16", "3.7.3"]
         .map(|version| format!("/var/lib/etcd/demo-before-etcd-{version}.db"));
-    assert_eq!(kept, wanted.join("\n"));
+    assert_eq!(kept, expected.join("\n"));
 
     // The downgrade works too.
     at("3.6.16")?;

@@ -55,7 +55,7 @@ fn pose(host: &Host, user: &str, certificate: &str, key: &str, name: &str) -> Ou
 }
 
 /// The request that an impostor of the CA received, if it is complete.
-fn seen(host: &Host) -> Option<Json> {
+fn captured(host: &Host) -> Option<Json> {
     let text = host.root_text(&["cat", "/run/witness"]).ok()?;
     let body = &text[text.find('{')?..];
     let mut values = serde_json::Deserializer::from_str(body).into_iter();
@@ -113,9 +113,9 @@ fn local_users_and_observed_tokens_cannot_impersonate_the_ca_or_get_certificates
     let stem = "/etc/etcd/ssl/etcd-demo-1-server";
     let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
     pose(host, "etcd-demo", &certificate, &key, "impostor")?;
-    let said = |name: &str| host.root_text(&["cat", &format!("/run/{name}")]);
+    let printed = |name: &str| host.root_text(&["cat", &format!("/run/{name}")]);
     until(
-        "etcd shows a certificate that all others take for good",
+        "etcd presents a certificate that other clients accept",
         || {
             let script = "echo | openssl s_client -connect 127.0.0.1:9000 -verify_ip 127.0.0.1 -verify_return_error \
                       -CAfile /etc/step-ca/certs/root_ca.crt";
@@ -134,23 +134,23 @@ fn local_users_and_observed_tokens_cannot_impersonate_the_ca_or_get_certificates
     )?;
     let apply = ["apply", "-refresh=false", "-auto-approve", "-no-color"];
     let mut apply = site.start(&apply, &site.directory().join("apply.log"))?;
-    until("the helper has refused it again and again", || {
-        said("impostor").is_ok_and(|text| text.matches("alert").count() > 5)
+    until("the helper has rejected it repeatedly", || {
+        printed("impostor").is_ok_and(|text| text.matches("alert").count() > 5)
     })?;
-    let text = said("impostor")?;
+    let text = printed("impostor")?;
     assert!(!text.contains("POST"), "{text}");
     host.root_text(&["systemctl", "stop", "impostor"])?;
 
     // Intercepting a token requires the CA's keys.
     host.root_text(&["sh", "-ec", AS_THE_CA])?;
     pose(host, "root", "/root/ca.crt", "/root/ca.key", "witness")?;
-    until("a token was seen", || seen(host).is_some())?;
-    let seen = seen(host).ok_or("a request with a token")?;
+    until("a token was captured", || captured(host).is_some())?;
+    let captured = captured(host).ok_or("a request with a token")?;
     host.root_text(&["systemctl", "stop", "witness"])?;
     let lenient = "\"disableIssuedAtCheck\": true,";
-    let answer = replay(host, &seen, "")?;
+    let answer = replay(host, &captured, "")?;
     assert!(answer.ends_with("401"), "from before its start: {answer}");
-    let request = seen["csr"].as_str().ok_or("a request")?;
+    let request = captured["csr"].as_str().ok_or("a request")?;
     let write = [
         "sh",
         "-ec",
@@ -160,11 +160,11 @@ fn local_users_and_observed_tokens_cannot_impersonate_the_ca_or_get_certificates
     ];
     host.root_text(&write)?;
     let other = host.root_text(&["sh", "-ec", OTHER_KEY])?;
-    let mut stolen = seen.clone();
+    let mut stolen = captured.clone();
     stolen["csr"] = json!(other);
     let answer = replay(host, &stolen, lenient)?;
     assert!(answer.contains("fingerprint"), "another key: {answer}");
-    let answer = replay(host, &seen, lenient)?;
+    let answer = replay(host, &captured, lenient)?;
     assert!(answer.ends_with("201"), "nothing else was wrong: {answer}");
 
     host.root_text(&["systemctl", "restart", "step-ca"])?;

@@ -14,7 +14,7 @@ use crate::downloads::Mirror;
 
 const RELEASE: &str = "etcd/v3.5.35";
 const NAME: &str = "etcd-v3.5.35-linux-amd64";
-const PROGRAM: &str = "/opt/etcd/3.5.35/etcd";
+const BINARY: &str = "/opt/etcd/3.5.35/etcd";
 const POISON: &str = "poison";
 
 /// Copies the archives of a good mirror, and substitutes a different but working etcd.
@@ -71,7 +71,7 @@ fn a_malicious_mirror_cannot_install_its_own_binaries() -> Outcome {
     site.expect_no_change()?;
     let tail = |host: &lab::Host, path: &str| host.root_text(&["tail", "-c", "6", path]);
     let first = &site.hosts()[0];
-    assert_eq!(tail(first, PROGRAM)?, POISON);
+    assert_eq!(tail(first, BINARY)?, POISON);
 
     site.environment.push(("ETCD_DOWNLOAD_SHA256SUMS", known));
     site.set(&site.quickstart())?;
@@ -88,7 +88,7 @@ fn a_malicious_mirror_cannot_install_its_own_binaries() -> Outcome {
     for (number, host) in (1..).zip(site.hosts()) {
         let unit = format!("etcd-demo-{number}");
         let running = host.root_text(&["systemctl", "show", "-P", "MainPID", &unit])?;
-        for path in [PROGRAM, &format!("/proc/{}/exe", running.trim())] {
+        for path in [BINARY, &format!("/proc/{}/exe", running.trim())] {
             assert_ne!(tail(host, path)?, POISON, "{path} on {}", host.host_name());
         }
     }

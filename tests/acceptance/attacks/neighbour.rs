@@ -87,13 +87,13 @@ resource "etcd_cluster" "neighbour" {
     host.root_text(&["sh", "-ec", KEEP])?;
     member.etcdctl_as("former", &["get", "key"])?;
     site.write("main.tf", &format!("{as_it_was}{neighbour}"))?;
-    let anew = [
+    let recreated = [
         "apply",
         "-auto-approve",
         "-no-color",
         "-replace=etcd_cluster.demo",
     ];
-    site.run(&anew)?.expect_ok();
+    site.run(&recreated)?.expect_ok();
     member.etcdctl(&["put", "key", "newer"])?;
     let got = member.etcdctl_as("former", &["get", "key"]);
     assert!(got.is_err(), "{got:?}");

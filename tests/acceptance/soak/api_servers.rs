@@ -31,7 +31,7 @@ fn endpoint(host: &Host) -> String {
     )
 }
 
-/// Starts an API server with these flags in place of a former one.
+/// Starts an API server with these flags, replacing any running one.
 fn serve(host: &Host, flags: &[String]) -> Outcome {
     let stop = "systemctl stop kube-apiserver 2> /dev/null || true";
     host.root_text(&["sh", "-c", stop])?;

@@ -53,8 +53,8 @@ fn apply_with_faults(site: &Site) -> Result<usize, Box<dyn std::error::Error>> {
         let host = &site.hosts()[(round + round / 3) % site.hosts().len()];
         let mut fail = || {
             fault.set(host, true)?;
-            let begun = Instant::now();
-            until("the outage is over", || begun.elapsed() > OUTAGE)
+            let started = Instant::now();
+            until("the outage is over", || started.elapsed() > OUTAGE)
         };
         if !apply_and_kill(site, &log, Kill::Steps, &mut known, &mut fail)? {
             return Ok(round);
@@ -64,7 +64,7 @@ fn apply_with_faults(site: &Site) -> Result<usize, Box<dyn std::error::Error>> {
             (1..=3).any(|number| site.member(number).etcdctl(&["endpoint", "health"]).is_ok())
         })?;
     }
-    Err("it does not come to an end".into())
+    Err("the apply does not converge".into())
 }
 
 /// Runs every kind of change to completion with `apply`, which returns the number of interruptions.
@@ -91,8 +91,8 @@ fn all_changes(
         ("shrink", &|| on(&site, &[1])),
         ("grow", &|| on(&site, &[1, 2, 3])),
     ];
-    for (what, wanted) in changes {
-        wanted()?;
+    for (what, expected) in changes {
+        expected()?;
         while_writing(&[1, 2, 3].map(|number| site.member(number)), || {
             let times = apply(&site)?;
             assert!(times > 0, "{what} was never interrupted");

@@ -26,7 +26,7 @@ fn stock_tools_decrypt_a_backup_protected_by_a_kms_key() -> Outcome {
         );
         host.root_text(&["sh", "-ec", &script])
     };
-    // Where KMS answers nothing, moto answers `null`, which the SDK refuses.
+    // Where KMS returns an empty body, moto returns `null`, which the SDK rejects.
     shell(
         "sed -i 's/json.dumps(None)/str()/' /usr/lib/python3/dist-packages/moto/kms/responses.py",
     )?;

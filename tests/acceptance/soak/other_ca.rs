@@ -90,7 +90,7 @@ fn prepare(site: &Site) -> Result<Vec<String>, Box<dyn Error>> {
         .collect())
 }
 
-/// Stands in for a service that reads its roots only on reload.
+/// Simulates a service that reads its roots only on reload.
 const SERVICE: &str = "
 cat > /etc/systemd/system/app.service <<END
 [Service]
@@ -148,7 +148,7 @@ fn three_applies_refuse_no_client() -> Outcome {
     assert_eq!(roots()?, "1");
     assert!(
         old.ask("get w/0 --command-timeout 2s").is_err(),
-        "the former CA lets no client in"
+        "no client of the old CA is accepted"
     );
     assert_eq!(
         third.root_text(&[

@@ -56,7 +56,7 @@ impl Single {
         single.run(&format!(
             "systemctl start etcd\n{script}\nsystemctl restart etcd"
         ))?;
-        until("the gateway answers", || single.run(GATEWAY).is_ok())?;
+        until("the gateway responds", || single.run(GATEWAY).is_ok())?;
         single.configure("")?;
         single.site.apply()?.expect_ok();
         Ok(single)

@@ -20,7 +20,7 @@ fn members_with_leftover_state() -> Outcome {
 }
 
 /// The remedy that errors suggest for a member with unusable data.
-fn joins_anew(scene: &Scene, number: usize) -> Outcome {
+fn rejoins(scene: &Scene, number: usize) -> Outcome {
     scene.on(number, "systemctl stop $unit; mv $data $data.before")?;
     scene.converges("")?;
     scene.on(number, "rm -r $data.before")
@@ -54,7 +54,7 @@ fn a_snapshot_was_restored_by_hand_on_one_member(scene: &Scene) -> Outcome {
     scene.on(1, restore)?;
     scene.until(2, "etcdctl put majority x")?;
     scene.refuses("", &["serves as a separate cluster"])?;
-    joins_anew(scene, 1)?;
+    rejoins(scene, 1)?;
     scene.on(1, "etcdctl get majority | grep x")
 }
 
@@ -63,7 +63,7 @@ fn the_log_of_a_member_is_damaged(scene: &Scene) -> Outcome {
         printf damaged | dd of=$(ls $data/member/wal/*.wal) bs=1 seek=40 conv=notrunc";
     scene.on(2, damage)?;
     scene.refuses("", &["crc mismatch", "etcd-demo-2.before"])?;
-    joins_anew(scene, 2)
+    rejoins(scene, 2)
 }
 
 fn the_database_of_a_member_is_damaged(scene: &Scene) -> Outcome {
@@ -71,7 +71,7 @@ fn the_database_of_a_member_is_damaged(scene: &Scene) -> Outcome {
         dd if=/dev/zero of=$data/member/snap/db bs=4096 seek=2 count=64 conv=notrunc";
     scene.on(2, damage)?;
     scene.refuses("", &["panic: ", "etcd-demo-2.before"])?;
-    joins_anew(scene, 2)
+    rejoins(scene, 2)
 }
 
 fn a_member_got_an_older_copy_of_its_data_back(scene: &Scene) -> Outcome {
@@ -82,7 +82,7 @@ fn a_member_got_an_older_copy_of_its_data_back(scene: &Scene) -> Outcome {
     scene.on(2, "for key in $(seq 9); do etcdctl put $key x; done")?;
     scene.on(2, "systemctl stop $unit; rm -r $data; mv /root/older $data")?;
     scene.refuses("", &["is out of range", "etcd-demo-2.before"])?;
-    joins_anew(scene, 2)
+    rejoins(scene, 2)
 }
 
 fn a_member_is_listed_with_its_client_port(scene: &Scene) -> Outcome {

@@ -53,7 +53,7 @@ impl Scene {
         format!("{{ {} }}", nodes.collect::<Vec<_>>().join(", "))
     }
 
-    /// With more lines in the cluster, which may give it other nodes.
+    /// The configuration with more lines in the cluster, which may override its nodes.
     fn configuration(&self, lines: &str) -> String {
         let (head, first) = (self.site.head(), self.nodes(1));
         let nodes = if lines.starts_with("nodes") {
@@ -131,10 +131,10 @@ resource "etcd_cluster" "demo" {{
         clippy::print_stdout,
         reason = "only a reader can tell whether an error is clear"
     )]
-    pub(super) fn refuses(&self, lines: &str, says: &[&str]) -> Outcome {
+    pub(super) fn refuses(&self, lines: &str, messages: &[&str]) -> Outcome {
         let run = self.apply(lines)?;
         assert_eq!(run.code, 1, "{run}");
-        for words in says {
+        for words in messages {
             run.expect_says(words);
         }
         println!("{}", &run.text[run.text.find("Error: ").unwrap_or(0)..]);

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::killed::{Kill, event};
 
-/// The plan must be empty after so many applies on healed hosts.
+/// The number of applies on repaired hosts after which the plan must be empty.
 const TRIES: usize = 3;
 
 impl Scenario<'_> {
@@ -63,7 +63,7 @@ impl Scenario<'_> {
         detour: Option<&Config>,
     ) -> Result<usize, Box<dyn Error>> {
         self.write(config)?;
-        let mut said = Vec::new();
+        let mut printed = Vec::new();
         for tries in 1..=TRIES {
             let mut run = self.site.apply()?;
             let is_refused = !run.is_ok() && !run.text.contains("Modifying...");
@@ -86,9 +86,13 @@ impl Scenario<'_> {
                 self.report("  refused: one change after the other");
                 return Ok(tries + self.converge(detour, None)? + self.converge(config, None)?);
             }
-            said.push(run.to_string());
+            printed.push(run.to_string());
         }
-        Err(format!("no empty plan after {TRIES} applies:\n{}", said.join("\n")).into())
+        Err(format!(
+            "no empty plan after {TRIES} applies:\n{}",
+            printed.join("\n")
+        )
+        .into())
     }
 
     /// Asks etcd and the hosts, not the provider, whether the clusters are as configured.
@@ -140,8 +144,8 @@ impl Scenario<'_> {
 
 /// Runs an apply for `time`, then kills the provider. Returns whether it was still running.
 pub(super) fn kill_after(mut cli: Child, time: Duration) -> Result<bool, Box<dyn Error>> {
-    let (begun, mut is_killed) = (Instant::now(), false);
-    until("the time is over", || begun.elapsed() >= time)?;
+    let (started, mut is_killed) = (Instant::now(), false);
+    until("the time has elapsed", || started.elapsed() >= time)?;
     // The CLI starts one provider after another.
     until("the apply has ended", || {
         let runs = matches!(cli.try_wait(), Ok(None));

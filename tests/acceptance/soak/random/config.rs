@@ -14,7 +14,7 @@ pub(super) const VERSIONS: [&str; 3] = ["3.5.35", "3.6.16", "3.7.3"];
 pub(super) struct Cluster {
     pub(super) name: &'static str,
     port: u16,
-    /// It shrinks to the first and grows to the second.
+    /// The minimum and maximum cluster size.
     sizes: [usize; 2],
     /// Index of the host by node key.
     pub(super) nodes: BTreeMap<&'static str, usize>,
@@ -97,7 +97,7 @@ impl Cluster {
             .collect()
     }
 
-    /// Every member that it may ever have.
+    /// All members that it can ever have.
     pub(super) fn possible_members<'a>(&self, site: &'a Site) -> Vec<Member<'a>> {
         let on = |host| KEYS.map(|key| self.member(site, key, host));
         (0..KEYS.len()).flat_map(on).collect()
@@ -112,7 +112,7 @@ impl Config {
             sizes,
             nodes: KEYS.into_iter().zip(number..number + 3).collect(),
             version: number,
-            // Low, so that new members get snapshots of raft too.
+            // Low, so that new members also receive raft snapshots.
             snapshot_count: 1000,
             data_dir: "/var/lib/etcd",
             renewals: 0,

@@ -36,7 +36,7 @@ use crate::{
 
 /// The interval between writes to a cluster.
 const WRITES: Duration = Duration::from_millis(500);
-/// How long a fault lasts: longer than an election, and than the provider waits for a connection.
+/// The duration of a fault, which exceeds an election and the provider's connection timeout.
 const OUTAGE: Duration = Duration::from_secs(25);
 
 struct Scenario<'a> {
@@ -44,7 +44,7 @@ struct Scenario<'a> {
     bucket: Bucket,
     recipient: String,
     seed: u64,
-    begun: Instant,
+    started: Instant,
     /// The result of the last round.
     config: Config,
     operations: usize,
@@ -53,7 +53,7 @@ struct Scenario<'a> {
 
 impl Scenario<'_> {
     fn report(&self, line: &str) {
-        let (seed, seconds) = (self.seed, self.begun.elapsed().as_secs());
+        let (seed, seconds) = (self.seed, self.started.elapsed().as_secs());
         let _ = writeln!(io::stderr(), "seed {seed}, {seconds} s: {line}");
     }
 
@@ -61,10 +61,10 @@ impl Scenario<'_> {
         let length = Duration::from_mins(setting("SOAK_MINUTES", 60)?);
         let pace = Duration::from_secs(setting("SOAK_PACE", 0)?);
         let (mut random, mut next) = (Random::new(self.seed), Duration::ZERO);
-        while self.begun.elapsed() < length {
+        while self.started.elapsed() < length {
             self.round(&mut random)?;
             next = length.min(next + pace);
-            thread::sleep(next.saturating_sub(self.begun.elapsed()));
+            thread::sleep(next.saturating_sub(self.started.elapsed()));
         }
         let host = self.config.clusters[0].members(self.site)[0].host;
         until("a backup is taken", || host.root_text(&TAKE).is_ok())
@@ -73,7 +73,7 @@ impl Scenario<'_> {
     /// One edit, one apply with faults, possibly a revert, and applies until convergence.
     fn round(&mut self, random: &mut Random) -> Outcome {
         let (mut before, cluster) = (self.config.clone(), random.below(2));
-        let (mut wanted, edit) = before.edited(cluster, random);
+        let (mut expected, edit) = before.edited(cluster, random);
         let fault = (!random.once_in(4)).then(|| random.pick(&Fault::ALL));
         // A host with a member of the larger cluster, so that each fault hits something.
         let hosts: Vec<usize> = before.clusters[0].nodes.values().copied().collect();
@@ -84,12 +84,12 @@ impl Scenario<'_> {
         let count = 1 + random.below(if joins { 2 * most } else { most });
         let (mut last, then) = match random.below(4) {
             0 => (before.clone(), "revert"),
-            1 => wanted.edited(cluster, random),
-            _ => (wanted.clone(), "go on"),
+            1 => expected.edited(cluster, random),
+            _ => (expected.clone(), "go on"),
         };
         if fault == Some(Fault::LostCa) {
             victim = before.active_ca;
-            for config in [&mut before, &mut wanted, &mut last] {
+            for config in [&mut before, &mut expected, &mut last] {
                 config.active_ca = 1 - victim;
             }
         }
@@ -99,9 +99,9 @@ impl Scenario<'_> {
             |fault| format!("{fault:?} at host {}", host.name()),
         );
         self.report(&format!("{name}: {edit}, {what}, then {then}"));
-        self.operations += 1 + usize::from(last != wanted);
+        self.operations += 1 + usize::from(last != expected);
 
-        self.write(&wanted)?;
+        self.write(&expected)?;
         let first = fault.filter(|fault| fault.comes_first());
         if let Some(fault) = first {
             fault.strike(self, host)?;
@@ -125,7 +125,7 @@ impl Scenario<'_> {
         }
         self.report(&format!("  after \"{event}\"; killed: {is_killed}"));
 
-        let detour = if last == wanted { &before } else { &wanted };
+        let detour = if last == expected { &before } else { &expected };
         let applies = self.converge(&last, Some(detour))?;
         self.report(&format!("  applies until the plan was empty: {applies}"));
         self.config = last;
@@ -138,7 +138,8 @@ fn setting(name: &str, default: u64) -> Result<u64, String> {
     number.map_err(|error| format!("{name} must be a whole number: {error}"))
 }
 
-/// How many acknowledged writes any member that serves lacks. After a failed round, members may be anywhere.
+/// The number of acknowledged writes that a serving member lacks. After a failed round, members may
+/// be on any host.
 fn lost(site: &Site, cluster: &Cluster, history: &History) -> Result<usize, Box<dyn Error>> {
     let members = cluster.possible_members(site);
     let answers: Vec<_> = members
@@ -162,7 +163,7 @@ fn no_write_is_lost_whatever_users_and_hosts_do() -> Outcome {
         bucket: Bucket::start_at(network.gateway(Family::V4))?,
         recipient: Age::new(site.directory())?.recipient,
         seed,
-        begun: Instant::now(),
+        started: Instant::now(),
         config: Config::new(),
         operations: 0,
         faults: 0,
@@ -171,7 +172,7 @@ fn no_write_is_lost_whatever_users_and_hosts_do() -> Outcome {
     site.init()?;
     scenario.converge(&scenario.config, None)?;
 
-    scenario.begun = Instant::now();
+    scenario.started = Instant::now();
     let [demo, events] = scenario.config.clusters.clone();
     let (inner, first) = record(&demo.possible_members(&site), WRITES, || {
         record(&events.possible_members(&site), WRITES, || {
@@ -179,7 +180,7 @@ fn no_write_is_lost_whatever_users_and_hosts_do() -> Outcome {
         })
     })?;
     let (result, second) = inner?;
-    let minutes = scenario.begun.elapsed().as_secs() / 60;
+    let minutes = scenario.started.elapsed().as_secs() / 60;
     if let Err(error) = &result {
         scenario.report(&format!("failed: {error}"));
     }
