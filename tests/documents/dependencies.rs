@@ -12,7 +12,7 @@ use spdx::{Expression, ParseMode};
 
 use crate::root;
 
-/// All of them allow a binary under Apache-2.0.
+/// All of them permit distributing a binary under Apache-2.0.
 const LICENCES: [&str; 12] = [
     "Apache-2.0",
     "Apache-2.0 WITH LLVM-exception",
@@ -48,9 +48,9 @@ fn cargo(arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).expect("cargo prints text")
 }
 
-/// Name and licence of each crate that the workspace is built from, ours left out.
+/// The name and licence of each third-party crate in the build.
 fn crates() -> BTreeMap<String, String> {
-    // Not from `cargo metadata`: it lists crates that no feature turns on.
+    // `cargo metadata` would also list crates that no feature enables.
     let tree = cargo(&[
         "tree",
         "--locked",

@@ -8,7 +8,7 @@ use std::{
 
 use crate::root;
 
-/// Source of a crate, and the module in it whose children are in layers.
+/// A crate's source directory, and a module in it whose children must form layers.
 const LAYERED: &[(&str, &str)] = &[
     ("src/formats", ""),
     ("src/node", ""),
@@ -38,13 +38,13 @@ const LAYERED: &[(&str, &str)] = &[
     ("src/planner", "etcd_step_ca"),
 ];
 
-/// Modules that only tests have; these may import all.
+/// Test-only modules, which may import anything.
 const TESTS: [&str; 4] = ["tests", "fixture", "test_host", "fake_engine"];
 
 /// Modules, and what each imports.
 type Imports = BTreeMap<String, BTreeSet<String>>;
 
-/// All that a `use` names: `a::{b, c::d}` is `a::b` and `a::c::d`.
+/// Expands a `use` tree: `a::{b, c::d}` becomes `a::b` and `a::c::d`.
 fn named(tree: &str) -> Vec<String> {
     let (mut found, mut open, mut path) = (Vec::new(), Vec::new(), String::new());
     for letter in format!("{tree},").chars() {
@@ -65,7 +65,7 @@ fn named(tree: &str) -> Vec<String> {
     found
 }
 
-/// Modules that a file imports, from the root of the crate. `module` is its own.
+/// The modules that a file imports, as paths from the crate root. `module` is the file's own path.
 fn imports(code: &str, module: &[&str]) -> Vec<Vec<String>> {
     let code = code.split("#[cfg(test)]\nmod tests").next();
     let uses = code.unwrap_or_default().split(';').filter_map(|item| {
@@ -92,7 +92,7 @@ fn imports(code: &str, module: &[&str]) -> Vec<Vec<String>> {
     uses.flatten().filter_map(absolute).collect()
 }
 
-/// Adds what the files below a directory import of the children of `parent`.
+/// Records which children of `parent` the files below a directory import.
 fn read(source: &Path, directory: &Path, parent: &str, found: &mut Imports) {
     for entry in fs::read_dir(directory).expect("a directory of sources") {
         let path = entry.expect("an entry").path();

@@ -1,4 +1,4 @@
-//! The Terragrunt modules of etcd take all that their resources take.
+//! The etcd modules of the Terragrunt examples accept every argument of their resources.
 
 use std::fs;
 

@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use crate::root;
 
-/// All Rust below a directory, as one text.
+/// The concatenated Rust sources below a directory.
 fn sources(path: &Path) -> String {
     match fs::read_dir(path) {
         Ok(entries) => entries

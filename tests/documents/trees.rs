@@ -41,7 +41,7 @@ const REFUSED: [&str; 18] = [
     "symlink(",
 ];
 
-/// Methods of paths that do the same.
+/// Methods of `Path` that also do.
 const METHODS: [&str; 7] = [
     ".exists()",
     ".try_exists()",
@@ -52,7 +52,7 @@ const METHODS: [&str; 7] = [
     ".canonicalize()",
 ];
 
-/// Calls by path in the code of a module, its tests left out.
+/// The path-based calls in a module, excluding its tests.
 fn path_calls(code: &str) -> Vec<String> {
     let code = code.split("#[cfg(test)]").next().unwrap_or_default();
     let lines = code.lines().enumerate();

@@ -1,6 +1,6 @@
-//! The committed code of `proto/` is what the compiler makes of it today.
+//! The committed code of `proto/` matches what the compiler generates.
 //!
-//! `UPDATE_EXPECT=1` regenerates it. Needs `protoc`, which building the workspace does not.
+//! `UPDATE_EXPECT=1` regenerates it. This needs `protoc`.
 
 mod texts;
 
@@ -27,21 +27,21 @@ fn check(builder: Builder, protos: &[&str], files: &[(&str, &str)]) {
         .compile_protos(&protos, &[root.join("proto")])
         .expect("protoc is installed and the definitions are valid");
     for (package, committed) in files {
-        let made = std::fs::read_to_string(directory.path().join(format!("{package}.rs")))
+        let generated = std::fs::read_to_string(directory.path().join(format!("{package}.rs")))
             .expect("a generated file");
-        compare(&made, committed);
+        compare(&generated, committed);
     }
 }
 
-fn compare(made: &str, committed: &str) {
+fn compare(generated: &str, committed: &str) {
     let committed = root().join(committed);
     if std::env::var_os("UPDATE_EXPECT").is_some() {
         std::fs::create_dir_all(committed.parent().expect("a folder")).expect("a folder");
-        std::fs::write(&committed, made).expect("a writable file");
+        std::fs::write(&committed, generated).expect("a writable file");
     } else {
         let text = std::fs::read_to_string(&committed).expect("a committed file");
         assert!(
-            made == text,
+            generated == text,
             "{} is stale: run this test with UPDATE_EXPECT=1 and commit it",
             committed.display()
         );

@@ -1,10 +1,11 @@
-//! Code that walks over the texts in the answers of a helper: an implementation of `Sent` for each message.
+//! Generates an implementation of `Sent` for each message, which sanitizes the strings in a
+//! helper's responses.
 //!
-//! Made from the code of the messages, so a new field is covered without a word.
+//! It is derived from the messages' code, so new fields are covered automatically.
 
 use std::{collections::BTreeSet, fmt::Write as _};
 
-/// Fields that are compared or parsed, not shown: they stay as they were sent. Whatever the provider quotes
+/// Fields that are compared or parsed, and therefore stay unchanged. Whatever the provider quotes
 /// from them goes through `host::shown`.
 const CONTENTS: [(&str, &str); 9] = [
     ("FileFact", "content"),
@@ -18,13 +19,13 @@ const CONTENTS: [(&str, &str); 9] = [
     ("SignResponse", "root_pem"),
 ];
 
-/// A message, or the choice of one of several in a message.
+/// A message, or a `oneof` in a message.
 struct Type<'a> {
-    /// As seen from the module of the messages.
+    /// The path relative to the messages' module.
     path: String,
     name: &'a str,
     is_choice: bool,
-    /// Fields, or what can be chosen.
+    /// The fields, or the variants of a `oneof`.
     members: Vec<&'a str>,
     text: String,
 }
@@ -36,7 +37,7 @@ fn types(code: &str) -> Vec<Type<'_>> {
         let depth = (line.len() - line.trim_start().len()) / 4;
         let words = line.trim_start();
         if is_inside && let Some(last) = found.last_mut() {
-            // The end of a type stands below its beginning.
+            // A type ends at a brace with the indentation of its first line.
             is_inside = words != "}" || depth > modules.len();
             if words.starts_with("//") {
                 continue;
@@ -49,7 +50,7 @@ fn types(code: &str) -> Vec<Type<'_>> {
             } else if let Some((name, kind)) = words
                 .strip_prefix("pub ")
                 .and_then(|words| words.split_once(": "))
-                // Numbers and truths have no path.
+                // Numbers and booleans have no path.
                 && (kind.is_empty() || kind.contains("::"))
             {
                 last.members.push(name);
@@ -60,7 +61,7 @@ fn types(code: &str) -> Vec<Type<'_>> {
         if let Some(rest) = words.strip_prefix("pub mod ") {
             modules.push(rest.trim_end_matches(" {"));
         }
-        // The derived traits stand above the type, in one line or in several.
+        // The derive attribute precedes the type, on one line or several.
         is_message |= words.contains("::prost::Message") || words.contains("::prost::Oneof");
         let name = ["pub struct ", "pub enum "]
             .iter()
@@ -82,7 +83,7 @@ fn types(code: &str) -> Vec<Type<'_>> {
     found
 }
 
-/// The code for what can stand in an answer.
+/// Generates the code for every type that can occur in a response.
 pub(crate) fn code(messages: &str) -> String {
     let types = types(messages);
     let mentions = |text: &str, name: &str| {

@@ -108,7 +108,7 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
     let servers = servers.map(|host| format!("https://{}:2379", host.address()));
     let servers: Vec<_> = servers.collect();
     assert_eq!(flags[0], format!("--etcd-servers={}", servers.join(",")));
-    // An API server on its host finds what its flags name.
+    // The files that an API server's flags name exist on its host.
     for flag in flags.as_array().into_iter().flatten().skip(1) {
         let (_, file) = flag
             .as_str()
@@ -137,7 +137,7 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
     site.down()
 }
 
-/// An option that etcd does not start with is given to all clusters.
+/// All clusters get an option that prevents etcd from starting.
 fn a_shared_default_meets_one_member(site: &Site, tree: &Tree) -> Outcome {
     const KEY: &str = "/etc/etcd/no-key.pem";
     for host in site.hosts() {
@@ -199,8 +199,8 @@ mod soak {
         assert_eq!(night.code, 2, "{night}");
         let lines: Vec<_> = night.text.lines().rev().take(10).collect();
         let says = |words: &[&str]| {
-            let told = |line: &&str| words.iter().all(|word| line.contains(word));
-            assert!(lines.iter().any(told), "{words:?}: {lines:#?}");
+            let reported = |line: &&str| words.iter().all(|word| line.contains(word));
+            assert!(lines.iter().any(reported), "{words:?}: {lines:#?}");
         };
         says(&[
             "k8s",

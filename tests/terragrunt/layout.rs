@@ -18,7 +18,7 @@ pub(crate) const CLUSTERS: [(&str, &str, &str); 3] = [
 fn the_tree_is_complete() -> Outcome {
     let tree = Tree::new()?;
     let there = files(&tree.live(""))?;
-    let mut wanted: Vec<String> = [
+    let mut expected: Vec<String> = [
         "README.md",
         "root.hcl",
         "common/versions.hcl",
@@ -44,7 +44,7 @@ fn the_tree_is_complete() -> Outcome {
             "config/terragrunt.hcl",
             "bootstrap/terragrunt.hcl",
         ] {
-            wanted.push(format!("{cluster}/{file}"));
+            expected.push(format!("{cluster}/{file}"));
         }
         let about = fs::read_to_string(tree.live(&cluster).join("README.md"))?;
         for part in [
@@ -57,7 +57,7 @@ fn the_tree_is_complete() -> Outcome {
             assert!(about.contains(&part), "{cluster}/README.md has no {part}");
         }
     }
-    for file in wanted {
+    for file in expected {
         assert!(there.contains(&file), "{file} is missing");
     }
     let stray: Vec<_> = there
@@ -188,13 +188,13 @@ fn one_setting_selects_the_image_builder() -> Outcome {
     assert_eq!(factory["mode"], "factory");
     assert_eq!(factory["custom_extensions"], json!([]));
     assert_eq!(factory["installer"], Json::Null);
-    for (input, wanted) in [
+    for (input, expected) in [
         ("talos_version", "v1.11.5"),
         ("kubernetes_version", "1.31.4"),
         ("platform", "nocloud"),
         ("architecture", "amd64"),
     ] {
-        assert_eq!(factory[input], wanted);
+        assert_eq!(factory[input], expected);
     }
     assert_eq!(
         factory["kernel_args"],

@@ -1,6 +1,8 @@
-//! The Terragrunt examples as users run them: real Terragrunt and OpenTofu, the real providers for Proxmox and Talos, ours.
+//! The Terragrunt examples as users run them, with real Terragrunt and OpenTofu, the real Proxmox
+//! and Talos providers, and this provider.
 //!
-//! Needs what the lab builds; run by `cargo lab test real`. The etcd half boots hosts and needs root.
+//! They need the lab's binaries, and run in `cargo lab test real`. The etcd tests boot hosts and
+//! need root.
 
 mod cluster_file;
 mod controlplanes;

@@ -17,9 +17,9 @@ use serde_json::{Value as Json, json};
 use tests::{Run, desk};
 
 /// Inherited environment variables that would affect Terragrunt, OpenTofu or a provider.
-const FOREIGN: [&str; 6] = ["TG_", "TF_", "PROXMOX_", "TALOS_", "ETCD_", "SSH_"];
+const INHERITED: [&str; 6] = ["TG_", "TF_", "PROXMOX_", "TALOS_", "ETCD_", "SSH_"];
 
-/// A copy of the examples of its own, with an environment of its own.
+/// A private copy of the examples, with its own environment.
 pub(crate) struct Tree {
     home: Home,
     provider: Provider,
@@ -75,7 +75,7 @@ impl Tree {
         self.set("AWS_SECRET_ACCESS_KEY", bucket::SECRET);
     }
 
-    /// Lets units log in to hosts of a lab as to this one.
+    /// Lets units log in to the hosts of this host's lab.
     pub(crate) fn log_in(&mut self, host: &Host) {
         self.set("TG_SSH_USER", host.user());
         let key = host.private_key_file().display().to_string();
@@ -147,8 +147,8 @@ impl Tree {
         let mut command = self.command(Cli::Terragrunt, &self.live(directory))?;
         let output = command.arg("--non-interactive").args(arguments).output()?;
         serde_json::from_slice(&output.stdout).map_err(|error| {
-            let said = String::from_utf8_lossy(&output.stderr).into_owned();
-            format!("{arguments:?}: {error}: {said}").into()
+            let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+            format!("{arguments:?}: {error}: {printed}").into()
         })
     }
 
@@ -164,10 +164,10 @@ impl Tree {
             .map(|(name, _)| name.to_owned())
             .collect();
         for (name, _) in std::env::vars_os() {
-            let is_foreign = FOREIGN
+            let is_inherited = INHERITED
                 .iter()
                 .any(|start| name.to_string_lossy().starts_with(start));
-            if is_foreign && !ours.contains(&name) {
+            if is_inherited && !ours.contains(&name) {
                 command.env_remove(name);
             }
         }
@@ -189,7 +189,7 @@ impl Tree {
         Ok(command)
     }
 
-    /// Replaces the one place of `from` in a file below `live`.
+    /// Replaces the only occurrence of `from` in a file below `live`.
     #[track_caller]
     pub(crate) fn edit(&self, file: &str, from: &str, to: &str) -> Result<(), Box<dyn Error>> {
         let path = self.live(file);
@@ -228,7 +228,7 @@ impl Tree {
         self.pretend_artifacts_of("v1.11.5")
     }
 
-    /// The same for a version of Talos.
+    /// Fakes the state of the shared artifacts for a Talos version.
     pub(crate) fn pretend_artifacts_of(&self, version: &str) -> Result<(), Box<dyn Error>> {
         let installer = SHARED_INSTALLER.replace("v1.11.5", version);
         self.pretend(
@@ -252,14 +252,14 @@ impl Tree {
 
 /// The outputs of the faked shared artifacts.
 pub(crate) const SHARED_ISO: &str = "resources:iso/talos-v1.11.5.iso";
-/// The same for the installer.
+/// The outputs of the faked installer.
 pub(crate) const SHARED_INSTALLER: &str = "factory.test/nocloud-installer/2c80398a:v1.11.5";
 
 fn run(command: &mut Command) -> Result<Run, Box<dyn Error>> {
     Ok(command.output()?.into())
 }
 
-/// Copies a directory with all that is in it, but not what runs have left in a checkout.
+/// Copies a directory recursively, without the files that runs leave in a checkout.
 pub(crate) fn copy(from: &Path, to: &Path) -> Result<(), Box<dyn Error>> {
     const LEFT: [&str; 4] = [
         ".terragrunt-cache",
@@ -283,7 +283,7 @@ pub(crate) fn copy(from: &Path, to: &Path) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Paths of all files below `directory`, sorted, relative to it; not what links lead to.
+/// The sorted relative paths of all files below `directory`, without following symlinks.
 pub(crate) fn files(directory: &Path) -> Result<Vec<String>, Box<dyn Error>> {
     fn walk(root: &Path, directory: &Path, found: &mut Vec<String>) -> Result<(), Box<dyn Error>> {
         for entry in fs::read_dir(directory)? {

@@ -57,7 +57,7 @@ fn cluster_values_derive_from_the_cluster_number() -> Outcome {
             json!({"pve01": SHARED_ISO, "pve02": SHARED_ISO, "pve03": SHARED_ISO})
         );
         assert_eq!(config["installer_image"], SHARED_INSTALLER);
-        // One machine of production has more than the others, and a device.
+        // One production machine has more resources than the others, and a device.
         let overrides = match name {
             "sol" => json!({"solwk01": {
                 "cores": 8, "memory_mb": 32768, "gpu_passthrough": {"mapping": "gpu"},
@@ -87,8 +87,8 @@ fn cluster_values_derive_from_the_cluster_number() -> Outcome {
 fn a_version_is_set_in_one_place() -> Outcome {
     let tree = Tree::new()?;
     let versions = fs::read_to_string(tree.live("common/versions.hcl"))?;
-    let said = ["v1.11.5", "1.31.4", "nocloud", "amd64", "1.18.4"];
-    for version in said {
+    let printed = ["v1.11.5", "1.31.4", "nocloud", "amd64", "1.18.4"];
+    for version in printed {
         let line = format!("= \"{version}\"\n");
         assert_eq!(versions.matches(&line).count(), 1, "{version}: {versions}");
     }
@@ -100,7 +100,7 @@ fn a_version_is_set_in_one_place() -> Outcome {
         let text = fs::read_to_string(tree.live(&file))?;
         for (number, line) in text.lines().enumerate() {
             let code = line.split('#').next().unwrap_or_default();
-            let again = said.iter().find(|version| code.contains(**version));
+            let again = printed.iter().find(|version| code.contains(**version));
             assert_eq!(again, None, "{file}:{}: {line}", number + 1);
         }
     }

@@ -486,7 +486,8 @@ impl World {
         if self.voters() < 3 || self.spare_voters() == 0 || !self.has_quorum_without(key) {
             return "the cluster cannot lose this member";
         }
-        // The provider cannot tell the removal of a majority from a split brain, and leaves the decision to an operator.
+        // The provider cannot distinguish the removal of a majority from a split brain, and leaves
+        // the decision to an operator.
         let is_removed = |key: &&NodeKey| {
             self.hosts[*key]
                 .data

@@ -103,7 +103,7 @@ pub(crate) async fn interrupt_rotation(terraform: &mut Terraform) -> Result<(), 
     verify(terraform).await
 }
 
-/// The same for the three stages of a takeover.
+/// The three stages of a takeover, in which each apply is killed later than the one before.
 pub(crate) async fn interrupt_takeover(terraform: &mut Terraform) -> Result<(), String> {
     apply_until_complete(terraform).await?;
     for stage in [Fault::Converge, Fault::EndTakeover] {

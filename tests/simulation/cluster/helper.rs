@@ -121,7 +121,7 @@ impl Helper {
         task.await.expect("no call panics").map(Response::new)
     }
 
-    /// The same on the host of a member.
+    /// Runs `work` on the host of a member.
     async fn on_member<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut World, &NodeKey) -> CallResult<T> + Send + 'static,
@@ -132,7 +132,7 @@ impl Helper {
         self.perform(move |world| work(world, &key)).await
     }
 
-    /// The same on the host of a CA.
+    /// Runs `work` on the host of a CA.
     async fn on_ca<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut Ca, Authority) -> CallResult<T> + Send + 'static,

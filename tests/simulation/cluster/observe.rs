@@ -1,4 +1,4 @@
-//! The answers to `Observe`.
+//! The responses to `Observe`.
 
 use formats::name::NodeKey;
 use node::proto::{

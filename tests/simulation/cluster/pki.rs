@@ -340,7 +340,7 @@ impl World {
         applied.is_some_and(|applied| applied.ca != self.desired.ca)
     }
 
-    /// Changes `issuer` to the next CA. The old one keeps running, or is lost for good.
+    /// Changes `issuer` to the next CA. The old one keeps running, or is permanently lost.
     pub(super) fn rotate_ca(&mut self) -> &'static str {
         let old = self.desired.ca;
         let next = Authority::ISSUERS.into_iter().find(|ca| *ca > old);

@@ -127,7 +127,7 @@ pub(crate) struct Lock {
     reason = "they are independent facts about a host"
 )]
 pub(crate) struct Host {
-    /// SSH answers.
+    /// The host accepts SSH connections.
     pub(crate) is_reachable: bool,
     pub(crate) is_powered: bool,
     /// The member returns neither the member list nor alarms.

@@ -12,7 +12,7 @@ use tokio::runtime::Runtime;
 use super::clusters;
 use crate::tree::Tree;
 
-/// Of the schematic of the examples: one argument and four extensions in their order.
+/// The ID of the examples' schematic: one kernel argument and four extensions, in order.
 const ID: &str = "2c80398aadeec6f67750bd9a79d3dc3b451bf59ec1eec75c2ab6ca826788737c";
 const NODES: [&str; 3] = ["pve01", "pve02", "pve03"];
 
@@ -57,7 +57,7 @@ impl Works {
         (builds, self.proxmox.count("POST", "/upload"))
     }
 
-    /// Fails the test unless nothing is left to do.
+    /// Fails the test unless the plan is empty.
     pub(crate) fn expect_no_change(&self) -> Outcome {
         let plan = self
             .tree
@@ -84,12 +84,12 @@ fn artifacts_are_built_once_for_all_clusters() -> Outcome {
     let apply = tree.all("artifacts", &["apply", "-no-color"])?;
     apply.expect_ok();
     apply.expect_says("Succeeded 2");
-    let made = works.work();
-    let images = made
+    let built = works.work();
+    let images = built
         .0
         .iter()
         .filter(|build| build.contains("nocloud-amd64"));
-    assert_eq!((images.count(), made.1), (1, 1), "{made:?}");
+    assert_eq!((images.count(), built.1), (1, 1), "{built:?}");
     assert_eq!(works.proxmox.files().len(), 1);
 
     // What the clusters read.
@@ -133,9 +133,9 @@ fn artifacts_are_built_once_for_all_clusters() -> Outcome {
     tree.terragrunt(config, &["apply", "-auto-approve", "-no-color"])?
         .expect_ok();
     works.expect_no_change()?;
-    assert_eq!(works.work(), made, "nothing is built or sent again");
+    assert_eq!(works.work(), built, "nothing is built or sent again");
 
-    // Nor for another version of what is in no image.
+    // Changing the version of a component that is in no image builds nothing either.
     for (from, to) in [
         (
             "kubernetes_version = \"1.31.4\"",
@@ -151,7 +151,7 @@ fn artifacts_are_built_once_for_all_clusters() -> Outcome {
         works.expect_no_change()?;
     }
     assert_eq!(works.output("registry", "kubernetes_version")?, "1.32.0");
-    assert_eq!(works.work(), made, "it is the same image");
+    assert_eq!(works.work(), built, "it is the same image");
     Ok(())
 }
 
@@ -195,7 +195,7 @@ fn two_machines_at_once_leave_one_image() -> Outcome {
     let other = works.tree.elsewhere()?;
     let front = works.factory.front();
     front.hold();
-    // Neither knows of the other: they have no cache and no state in common.
+    // The two trees share neither a cache nor a state.
     let applies = std::thread::scope(|scope| {
         let applies = [&works.tree, &other].map(|tree| {
             scope.spawn(|| {

@@ -116,7 +116,7 @@ fn configure(host: &Host, machine: &Json) -> Outcome {
     assert_eq!(routes.len(), 2, "{routes:?}");
     for route in routes {
         let text = |key: &str| route[key].as_str().ok_or("a text");
-        // Talos marks its own routes so.
+        // Talos marks its own routes in the same way.
         writeln!(
             script,
             "ip route add {} via {} metric {} proto static",
@@ -129,7 +129,7 @@ fn configure(host: &Host, machine: &Json) -> Outcome {
     Ok(())
 }
 
-/// What an `ip` command prints, a line each.
+/// The output lines of an `ip` command.
 fn lines(host: &Host, command: &str) -> Result<Vec<String>, Box<dyn Error>> {
     let text = host.root_text(&["sh", "-ceu", command])?;
     Ok(text.lines().map(|line| line.trim().to_owned()).collect())
@@ -137,18 +137,18 @@ fn lines(host: &Host, command: &str) -> Result<Vec<String>, Box<dyn Error>> {
 
 /// Waits until both default routes have the expected next hop.
 #[track_caller]
-fn expect_out(host: &Host, wanted: &str) {
-    let look = "ip route get 203.0.113.1; ip -6 route get 2001:db8:bad::1";
+fn expect_out(host: &Host, expected: &str) {
+    let inspect = "ip route get 203.0.113.1; ip -6 route get 2001:db8:bad::1";
     let is_so = until("both ways lead there", || {
-        let ways = lines(host, look).unwrap_or_default();
-        ways.iter().filter(|way| way.contains(wanted)).count() == 2
+        let ways = lines(host, inspect).unwrap_or_default();
+        ways.iter().filter(|way| way.contains(expected)).count() == 2
     });
     let routes = ["show bgp summary", "show ip route", "show ipv6 route"];
     let routes: Vec<_> = routes.iter().flat_map(|show| ["-c", *show]).collect();
     assert!(
         is_so.is_ok(),
-        "not by {wanted}: {:?}\n{:?}",
-        lines(host, look),
+        "not by {expected}: {:?}\n{:?}",
+        lines(host, inspect),
         host.root_text(&[&["vtysh"], &routes[..]].concat())
     );
 }
@@ -186,9 +186,9 @@ fn a_node_learns_the_default_route_and_announces_its_loopback() -> Outcome {
         let learned = lines(host, &format!("ip {family} route show proto bgp"))?;
         assert_eq!(learned, default, "nothing but the way out is learned");
     }
-    let told = lines(host, "ip -n gw -6 route show proto bgp")?;
-    assert_eq!(told.len(), 1, "{told:?}");
-    assert!(told[0].starts_with("fd00:255:101::21 "), "{told:?}");
+    let reported = lines(host, "ip -n gw -6 route show proto bgp")?;
+    assert_eq!(reported.len(), 1, "{reported:?}");
+    assert!(reported[0].starts_with("fd00:255:101::21 "), "{reported:?}");
     assert_eq!(
         lines(host, "ip -n gw -4 route show proto bgp")?,
         Vec::<String>::new()

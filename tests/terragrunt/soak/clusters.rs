@@ -6,7 +6,7 @@ use tests::Outcome;
 
 use crate::tree::{SHARED_INSTALLER, SHARED_ISO, Tree};
 
-/// What cluster-104 says of itself.
+/// The values of cluster-104.
 const NEW: &str = "clusters/cluster-104/cluster.hcl";
 
 /// The four values that distinguish a cluster.
@@ -320,7 +320,7 @@ fn staging_goes_first() -> Outcome {
         "talosctl upgrade-k8s --nodes fd00:102::11 --to 1.31.4"
     );
 
-    // Production stays where it is, in the same tree.
+    // Production keeps its version, in the same tree.
     let detailed = &["plan", "-detailed-exitcode", "-no-color"];
     let plan = tree.terragrunt(&config("101"), detailed)?;
     assert_eq!(plan.code, 0, "{plan}");

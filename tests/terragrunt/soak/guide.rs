@@ -54,8 +54,8 @@ fn a_ci_builds_once_and_then_deploys() -> Outcome {
         first.expect_says(&format!("Run Summary {units} units"));
         first.expect_says(&format!("Succeeded {succeeded}"));
     }
-    let made = works.work();
-    assert_eq!(made.1, 1, "{made:?}");
+    let built = works.work();
+    assert_eq!(built.1, 1, "{built:?}");
     assert!(!works.tree.live(".state").exists());
     let state = bucket.path("artifacts/images/terraform.tfstate");
     assert!(fs::read_to_string(&state)?.contains("talos_artifact"));
@@ -72,7 +72,7 @@ fn a_ci_builds_once_and_then_deploys() -> Outcome {
     let second = works.tree.shell("", &commands)?;
     second.expect_ok();
     second.expect_says(&format!("file_id = {file}"));
-    assert_eq!(works.work(), made, "nothing is built or sent again");
+    assert_eq!(works.work(), built, "nothing is built or sent again");
 
     // Every night.
     let text = page::section(GUIDE, "## 9. ")?;
@@ -131,7 +131,7 @@ fn inhabit(proxmox: &Server) -> Result<(), Box<dyn Error + Send + Sync>> {
 #[test]
 fn a_site_keeps_unmanaged_objects() -> Outcome {
     let mut works = Works::new()?;
-    // The machines' provider knows the roots of the system only.
+    // The VM provider trusts only the system's roots.
     works.tree.set("PROXMOX_VE_INSECURE", "true");
     inhabit(&works.proxmox).map_err(|error| error.to_string())?;
     let there = || (works.proxmox.firewall(), works.proxmox.files());

@@ -76,13 +76,13 @@ impl Shop {
     }
 
     /// The engine's invocations so far, one per line.
-    fn told(&self) -> Vec<String> {
-        let told = fs::read_to_string(self.works.tree.live("podman.told")).unwrap_or_default();
-        told.lines().map(str::to_owned).collect()
+    fn reported(&self) -> Vec<String> {
+        let reported = fs::read_to_string(self.works.tree.live("podman.told")).unwrap_or_default();
+        reported.lines().map(str::to_owned).collect()
     }
 
     /// Builds the extension with a real engine, using the recorded arguments, and inspects it.
-    fn expect_extension(&self, told: &str) -> Outcome {
+    fn expect_extension(&self, reported: &str) -> Outcome {
         let host = self.host();
         let context = self.works.tree.module("talos-extension/context");
         for file in files(&context)? {
@@ -96,13 +96,16 @@ impl Shop {
             host.root_text(&["podman", "tag", build_host::IMAGE, image])?;
         }
         let mut build = vec!["env", "BUILDAH_ISOLATION=chroot", "podman"];
-        build.extend(told.split(' '));
+        build.extend(reported.split(' '));
         *build.last_mut().ok_or("a context")? = "/srv/context";
         host.root_text(&build)?;
-        let tag = told.split(' ').skip_while(|word| *word != "--tag").nth(1);
-        let look = "cd \"$(podman image mount \"$1\")\"\nfind . -maxdepth 1\ncat manifest.yaml\n\
+        let tag = reported
+            .split(' ')
+            .skip_while(|word| *word != "--tag")
+            .nth(1);
+        let inspect = "cd \"$(podman image mount \"$1\")\"\nfind . -maxdepth 1\ncat manifest.yaml\n\
                     find rootfs/usr/local -maxdepth 4\ntest -x rootfs/usr/local/lib/containers/frr/start";
-        let found = host.root_text(&["sh", "-ceu", look, "sh", tag.ok_or("a tag")?])?;
+        let found = host.root_text(&["sh", "-ceu", inspect, "sh", tag.ok_or("a tag")?])?;
         host.root_text(&["podman", "image", "umount", "--all"])?;
         // Talos accepts nothing else at the top level, and only certain paths below it.
         let top: BTreeSet<_> = found
@@ -139,9 +142,9 @@ impl Shop {
         let image = IMAGER.replace("v1.11.5", "v1.12.0");
         host.root_text(&["podman", "tag", build_host::IMAGE, &image])?;
         let run = format!("mkdir -p /srv/by-hand/out\ncd /srv/by-hand\n{builds}\nls out");
-        let made = host.root_text(&["sh", "-ceu", &run])?;
+        let built = host.root_text(&["sh", "-ceu", &run])?;
         for name in ["installer-amd64.tar", "nocloud-amd64.iso"] {
-            assert!(made.contains(name), "{made}");
+            assert!(built.contains(name), "{built}");
             assert!(rest.contains(&format!(" out/{name} ")), "{rest}");
         }
         Ok(())
@@ -154,7 +157,7 @@ impl Shop {
 }
 
 /// The imager's output while it built a file.
-fn said(log: &str, file: &str) -> Vec<String> {
+fn printed(log: &str, file: &str) -> Vec<String> {
     let file = format!("what={file} ");
     log.lines()
         .filter(|line| line.contains("imager output") && line.contains(&file))
@@ -163,8 +166,9 @@ fn said(log: &str, file: &str) -> Vec<String> {
 }
 
 /// Extensions that it pulled, in their order.
-fn pulled(said: &[String]) -> Vec<String> {
-    said.iter()
+fn pulled(printed: &[String]) -> Vec<String> {
+    printed
+        .iter()
         .filter_map(|line| line.strip_prefix("pulling ")?.strip_suffix("..."))
         .filter(|image| !image.contains("/installer-base:"))
         .map(str::to_owned)
@@ -194,7 +198,11 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     ] {
         plan.expect_says(step);
     }
-    assert_eq!(shop.told(), Vec::<String>::new(), "a plan makes nothing");
+    assert_eq!(
+        shop.reported(),
+        Vec::<String>::new(),
+        "a plan makes nothing"
+    );
 
     let apply = tree.all("artifacts", &["apply", "-no-color"])?;
     apply.expect_ok();
@@ -202,9 +210,9 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     let extension = shop.works.output("extension", "extension_image")?;
     let extension = extension.as_str().ok_or("a reference")?.to_owned();
     assert!(extension.starts_with(&repository), "{extension}");
-    let told = shop.told();
-    assert_eq!(told.len(), 2, "one build, one push: {told:?}");
-    let build = told[0].strip_suffix("/context").ok_or("a context")?;
+    let reported = shop.reported();
+    assert_eq!(reported.len(), 2, "one build, one push: {reported:?}");
+    let build = reported[0].strip_suffix("/context").ok_or("a context")?;
     assert!(
         build.starts_with(&format!(
             "build --build-arg VERSION=1.0.18 --build-arg FRR_IMAGE=quay.io/frrouting/frr:10.4.1 \
@@ -212,7 +220,7 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
         )),
         "{build}"
     );
-    assert_eq!(told[1], format!("push {extension}"));
+    assert_eq!(reported[1], format!("push {extension}"));
 
     shop.expect_extension(build)?;
 
@@ -225,9 +233,9 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
         ("nocloud-amd64.iso", "platform: nocloud"),
         ("installer-amd64.tar", "platform: metal"),
     ] {
-        let said = said(&log, file);
-        assert_eq!(pulled(&said), extensions, "{said:?}");
-        assert!(said.iter().any(|line| line == platform), "{said:?}");
+        let printed = printed(&log, file);
+        assert_eq!(pulled(&printed), extensions, "{printed:?}");
+        assert!(printed.iter().any(|line| line == platform), "{printed:?}");
     }
     let there = shop.works.proxmox.path("pve03", "resources", "iso", ISO);
     assert_eq!(fs::metadata(there)?.len(), u64::from(IMAGE_MIB) << 20);
@@ -240,12 +248,12 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     assert_eq!(shop.works.output("images", "installer_image")?, installer);
     shop.works.expect_no_change()?;
     tree.all("artifacts", &["apply", "-no-color"])?.expect_ok();
-    assert_eq!(shop.told(), told, "it is built once");
+    assert_eq!(shop.reported(), reported, "it is built once");
     assert_eq!(shop.builds()?, 2);
 
     shop.expect_image_by_hand()?;
 
-    // What the clusters install speaks BGP.
+    // The installer of the clusters includes BGP.
     let config = "clusters/cluster-103/config";
     tree.terragrunt(config, &["apply", "-auto-approve", "-no-color"])?
         .expect_ok();
@@ -265,7 +273,7 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     .expect_ok();
     let newer = shop.works.output("extension", "extension_image")?;
     assert_ne!(newer, extension);
-    assert_eq!(shop.told().len(), 4, "one more build, one more push");
+    assert_eq!(shop.reported().len(), 4, "one more build, one more push");
     let plan = || tree.terragrunt("artifacts/images", &["plan", "-no-color"]);
     let refused = plan()?;
     assert_ne!(refused.code, 0, "{refused}");

@@ -15,7 +15,7 @@ fn the_firewall_is_created_and_destroyed_with_each_cluster() -> Outcome {
     }
     tree.set("PROXMOX_VE_ENDPOINT", &proxmox.endpoint("pve01"));
     tree.set("PROXMOX_VE_API_TOKEN", ROOT_TOKEN);
-    // Its provider knows the roots of the system only.
+    // Its provider trusts only the system's roots.
     tree.set("PROXMOX_VE_INSECURE", "true");
     for unit in ["common/0-sdn-setup", "common/1-firewall"] {
         tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?
