@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_certificates_depend_on() {
+    fn refuses_changes_that_certificates_depend_on() {
         let name = check(|config| config.name = "other".to_owned());
         assert_eq!(name, ["name: name cannot be changed"]);
         let instance = check(|config| config.instance = Some("b".to_owned()));

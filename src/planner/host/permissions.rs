@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn an_unmanaged_directory_must_be_root_owned_and_traversable() {
-        let said = |mode, owner: &str, is_ours| {
+        let sentence_for = |mode, owner: &str, is_ours| {
             let (user, group) = owner.split_once(':').expect("user and group");
             let fact = FileFact {
                 mode,
@@ -143,13 +143,14 @@ mod tests {
             };
             shut("/etc/etcd", &fact, PUBLIC)
         };
-        assert_eq!(said(0o755, "root:root", true), None);
+        assert_eq!(sentence_for(0o755, "root:root", true), None);
         for (mode, owner) in [
             (0o700, "root:root"),
             (0o777, "root:root"),
             (0o755, "eve:eve"),
         ] {
-            let sentence = said(mode, owner, true).expect("a managed directory must match exactly");
+            let sentence =
+                sentence_for(mode, owner, true).expect("a managed directory must match exactly");
             assert!(sentence.contains("expected 0755 and root"), "{sentence}");
         }
         for (mode, owner) in [
@@ -157,7 +158,7 @@ mod tests {
             (0o775, "root:root"),
             (0o711, "root:root"),
         ] {
-            assert_eq!(said(mode, owner, false), None);
+            assert_eq!(sentence_for(mode, owner, false), None);
         }
         for (mode, owner) in [
             (0o755, "etcd:etcd"),
@@ -165,12 +166,12 @@ mod tests {
             (0o775, "root:etcd"),
             (0o777, "root:root"),
         ] {
-            let sentence = said(mode, owner, false).expect("others can write it");
+            let sentence = sentence_for(mode, owner, false).expect("others can write it");
             assert!(sentence.contains("not only root"), "{sentence}");
         }
         // step-ca is not a member of the etcd group.
         assert_eq!(
-            said(0o750, "root:etcd", false).as_deref(),
+            sentence_for(0o750, "root:etcd", false).as_deref(),
             Some("/etc/etcd has mode 0750: services cannot pass it")
         );
     }

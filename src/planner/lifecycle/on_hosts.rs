@@ -53,12 +53,12 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
 
     /// Nodes that this change can do without. If their hosts are unreachable, it does not wait for
     /// their locks.
-    fn lost(&self, _before: &Self, _seen: &Observed) -> Vec<NodeKey> {
+    fn lost(&self, _before: &Self, _observed: &Observed) -> Vec<NodeKey> {
         Vec::new()
     }
 
     /// The number of hosts that it can lose, if it would not survive the additional loss of these hosts.
-    fn tolerance_exceeded_by(&self, _gone: &[String], _known: &Observed) -> Option<usize> {
+    fn tolerance_exceeded_by(&self, _lost: &[String], _known: &Observed) -> Option<usize> {
         None
     }
 
@@ -115,12 +115,12 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn outlook(view: &View<Self>) -> Outlook;
 
     /// The parts of a change that cannot be applied because hosts could not be observed.
-    fn not_applied(&self, _wanted: &Self, _seen: &Observed) -> Vec<String> {
+    fn not_applied(&self, _desired: &Self, _observed: &Observed) -> Vec<String> {
         Vec::new()
     }
 
     /// Whether it has disappeared from all hosts.
-    fn is_gone(_seen: &Observed) -> bool {
+    fn is_gone(_observed: &Observed) -> bool {
         false
     }
 
@@ -238,8 +238,8 @@ impl<D: OnHosts> View<D> {
     /// The ID of the resource that a creation replaces or resumes. That resource's files and ports
     /// are not conflicts.
     pub(crate) fn own_id(&self) -> Option<&str> {
-        let begun = || unfinished(&self.observed.hosts).map(|journal| journal.id.as_str());
-        self.replaced.as_deref().or_else(begun)
+        let in_progress = || unfinished(&self.observed.hosts).map(|journal| journal.id.as_str());
+        self.replaced.as_deref().or_else(in_progress)
     }
 }
 

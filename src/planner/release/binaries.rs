@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// A directory that exists on every host and that this version observes. Facts from older versions lack it.
-const LOOKED_AT: &str = "/opt";
+const OBSERVED_DIRECTORY: &str = "/opt";
 
 /// Whether `owner` is missing from the recorded users of an installed binary. Removing the last of those would delete it.
 pub(crate) fn is_unclaimed(path: &str, host: &HostFacts, owner: &str) -> bool {
@@ -56,7 +56,7 @@ pub(crate) fn other_archive(
 /// The drift sentence for the symlink through which units start a binary.
 pub(crate) fn lost_link(path: &str, target: &str, host: &HostFacts) -> Option<String> {
     match host.files.get(path) {
-        None if host.files.contains_key(LOOKED_AT) => Some(format!("{path} is missing")),
+        None if host.files.contains_key(OBSERVED_DIRECTORY) => Some(format!("{path} is missing")),
         Some(file) if file.kind != FileKind::Link || file.link_target != target => {
             Some(format!("{path} does not lead to {target}"))
         }

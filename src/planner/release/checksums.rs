@@ -174,7 +174,7 @@ mod tests {
             assert_ne!(owner(sources[0]), owner(sources[1]), "{group}");
             for line in sums {
                 let (_, name) = entry(line).expect(line);
-                assert!(names.insert(name), "{name} stands twice");
+                assert!(names.insert(name), "{name} is listed twice");
             }
         }
     }

@@ -140,7 +140,7 @@ pub struct Query {
 /// The storage queries that cover the desired and the recorded files.
 pub fn queries(desired: &Desired, observed: &Observed) -> Vec<Query> {
     let mut queries: Vec<Query> = Vec::new();
-    let mut ask = |storage: &str, node: &str, volume: &str| {
+    let mut check = |storage: &str, node: &str, volume: &str| {
         let known = queries
             .iter_mut()
             .find(|query| query.storage == storage && query.node == node);
@@ -156,16 +156,16 @@ pub fn queries(desired: &Desired, observed: &Observed) -> Vec<Query> {
     };
     for target in &desired.targets {
         for node in &target.nodes {
-            ask(&target.storage, node, &desired.volume());
+            check(&target.storage, node, &desired.volume());
             for file in &observed.recorded.files {
                 if file.is_shared && file.storage == target.storage {
-                    ask(&target.storage, node, &file.volume);
+                    check(&target.storage, node, &file.volume);
                 }
             }
         }
     }
     for file in &observed.recorded.files {
-        ask(&file.storage, &file.node, &file.volume);
+        check(&file.storage, &file.node, &file.volume);
     }
     queries
 }

@@ -197,14 +197,15 @@ mod tests {
     #[test]
     fn suggests_an_available_version() {
         let offered = ["v1.10.7", "v1.11.4", "v1.11.5", "v1.12.0"].map(str::to_owned);
-        let ask = |text: &str| missing_version(&TalosVersion::parse(text).expect("one"), &offered);
-        assert_eq!(ask("v1.11.5"), None);
+        let query =
+            |text: &str| missing_version(&TalosVersion::parse(text).expect("one"), &offered);
+        assert_eq!(query("v1.11.5"), None);
         assert_eq!(
-            ask("v1.11.9").as_deref(),
+            query("v1.11.9").as_deref(),
             Some("the latest available patch release is v1.11.5")
         );
         assert_eq!(
-            ask("v1.21.5").as_deref(),
+            query("v1.21.5").as_deref(),
             Some("the closest available version is v1.11.5")
         );
         let expected = TalosVersion::parse("v1.11.5").expect("one");

@@ -37,12 +37,12 @@ fn addresses_follow_from_the_host() {
         &mut problems,
     );
     assert_eq!(problems.0, []);
-    let told: Vec<_> = nodes
+    let reported: Vec<_> = nodes
         .values()
         .map(|node| (node.address.to_string(), node.advertise.as_str()))
         .collect();
     assert_eq!(
-        told,
+        reported,
         [
             ("10.0.1.11".to_owned(), "10.0.1.11"),
             ("fd00::2".to_owned(), "etcd2.example")
@@ -86,9 +86,9 @@ fn rejects_addresses_that_peers_cannot_reach() {
             unreachable,
             ["nodes.1.address: Members cannot reach this address"]
         );
-        let told = check(|node| node.advertise = Some(address.to_owned()));
+        let reported = check(|node| node.advertise = Some(address.to_owned()));
         assert_eq!(
-            told,
+            reported,
             ["nodes.1.advertise: Members cannot reach this address"]
         );
     }

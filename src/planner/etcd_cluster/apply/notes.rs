@@ -85,10 +85,10 @@ impl Notes {
         // repeated once they have all been replaced.
         let marks = self.0.values().filter_map(|other| other.restored.as_ref());
         let mut done = marks.filter(|mark| mark.is_done);
-        let is_wanted = |mark: &&Restored| {
+        let is_configured = |mark: &&Restored| {
             mark.trigger.is_some() && mark.trigger.as_deref() == desired.restore_trigger()
         };
-        let configured = done.clone().find(is_wanted).cloned();
+        let configured = done.clone().find(is_configured).cloned();
         configured.or(own).or_else(|| done.next().cloned())
     }
 

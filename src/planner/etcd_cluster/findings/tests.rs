@@ -422,18 +422,18 @@ fn finds_certificates() {
     );
     // One day after two thirds of the two-year lifetime. A minute earlier, it is not drift yet.
     let late = |fact: &mut crate::observation::facts::CertificateFact| {
-        let life = fact.not_after_ms - fact.not_before_ms;
-        fact.not_before_ms = NOW_MS - life / 3 * 2 - 24 * 3_600_000 - 1;
-        fact.not_after_ms = fact.not_before_ms + life;
+        let lifetime = fact.not_after_ms - fact.not_before_ms;
+        fact.not_before_ms = NOW_MS - lifetime / 3 * 2 - 24 * 3_600_000 - 1;
+        fact.not_after_ms = fact.not_before_ms + lifetime;
     };
     check(
         certificate(late),
         &expect!["node 2 (10.0.1.12): renewal of the peer certificate is overdue"],
     );
     let soon = |fact: &mut crate::observation::facts::CertificateFact| {
-        let life = fact.not_after_ms - fact.not_before_ms;
-        fact.not_before_ms = NOW_MS - life / 3 * 2 - 24 * 3_600_000;
-        fact.not_after_ms = fact.not_before_ms + life;
+        let lifetime = fact.not_after_ms - fact.not_before_ms;
+        fact.not_before_ms = NOW_MS - lifetime / 3 * 2 - 24 * 3_600_000;
+        fact.not_after_ms = fact.not_before_ms + lifetime;
     };
     check(certificate(soon), &expect![[""]]);
     let early = |fact: &mut crate::observation::facts::CertificateFact| {

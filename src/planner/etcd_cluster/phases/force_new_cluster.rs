@@ -108,7 +108,7 @@ mod tests {
         },
     };
 
-    fn wanted(from: &str, lost_nodes: &[&str]) -> Desired {
+    fn requested(from: &str, lost_nodes: &[&str]) -> Desired {
         let restore = Restore {
             from: from.to_owned(),
             trigger: Some("fire".to_owned()),
@@ -132,7 +132,7 @@ mod tests {
         for node in ["2", "3"] {
             lose(&mut facts, node);
         }
-        let steps = plan(&wanted("member:1", &["2", "3"]), &facts).steps;
+        let steps = plan(&requested("member:1", &["2", "3"]), &facts).steps;
         assert_eq!(steps[0].to_string(), alone);
         // Hosts that lost their data can rejoin.
         let mut facts = observed(&desired(3));
@@ -140,7 +140,7 @@ mod tests {
             lose_data(&desired(3), &mut facts, node);
         }
         without_quorum(&mut facts);
-        let steps = plan(&wanted("member:1", &[]), &facts).steps;
+        let steps = plan(&requested("member:1", &[]), &facts).steps;
         let steps: Vec<String> = steps.iter().map(ToString::to_string).collect();
         assert!(steps.contains(&alone.to_owned()), "{steps:?}");
         assert!(
@@ -152,24 +152,27 @@ mod tests {
     #[test]
     fn refuses_to_force_a_new_cluster_while_quorum_exists_or_may_return() {
         let mut facts = observed(&desired(3));
-        let quorum = why_not(&wanted("member:1", &[]), &facts);
+        let quorum = why_not(&requested("member:1", &[]), &facts);
         assert!(quorum.contains("has quorum"), "{quorum}");
         without_quorum(&mut facts);
         lose(&mut facts, "3");
-        let returning = why_not(&wanted("member:1", &["3"]), &facts);
+        let returning = why_not(&requested("member:1", &["3"]), &facts);
         assert!(
             returning.starts_with("node 2 (10.0.1.12) may come back with data"),
             "{returning}"
         );
         for wrong in ["member:9", "member:3"] {
-            let unseen = why_not(&wanted(wrong, &[]), &facts);
-            assert!(unseen.contains("is not known to have data"), "{unseen}");
+            let unobserved = why_not(&requested(wrong, &[]), &facts);
+            assert!(
+                unobserved.contains("is not known to have data"),
+                "{unobserved}"
+            );
         }
     }
 
     #[test]
     fn removed_nodes_may_return_with_their_data() {
-        let mut configured = wanted("member:1", &[]);
+        let mut configured = requested("member:1", &[]);
         configured.change.former = former_members(&desired(3), &read(&config(1)));
         configured.nodes.retain(|node, _| *node == key("1"));
         let mut facts = observed(&desired(3));
@@ -187,7 +190,7 @@ mod tests {
 
     #[test]
     fn an_abandoned_recovery_does_not_force_a_new_cluster_later() {
-        let configured = wanted("member:1", &[]);
+        let configured = requested("member:1", &[]);
         let mut facts = observed(&desired(3));
         let manifest = Manifest {
             restored: Some(Restored {
@@ -238,7 +241,7 @@ mod tests {
         without_quorum(&mut facts);
         facts.hosts.retain(|node, _| *node == key("1"));
         let mut configured =
-            wanted("member:1", &[]).with(|next| next.nodes = desired(6).spec.nodes);
+            requested("member:1", &[]).with(|next| next.nodes = desired(6).spec.nodes);
         configured
             .nodes
             .retain(|node, _| !["2", "3"].contains(&node.as_str()));
@@ -262,7 +265,7 @@ mod tests {
             lose(&mut facts, node);
         }
         let configured =
-            wanted("member:1", &["2", "3", "5"]).with(|next| next.nodes = desired(5).spec.nodes);
+            requested("member:1", &["2", "3", "5"]).with(|next| next.nodes = desired(5).spec.nodes);
         assert_eq!(
             plan(&configured.succeeding(&desired(3)), &facts).blocked,
             []

@@ -265,12 +265,12 @@ pub(crate) fn join_obstacle(state: &ClusterState<'_>) -> Option<String> {
 
 /// What prevents any node from joining.
 fn obstacle(state: &ClusterState<'_>) -> Option<String> {
-    if let Some(stranger) = unknown_members(state.desired, &state.observed).first() {
+    if let Some(unmanaged) = unknown_members(state.desired, &state.observed).first() {
         return Some(format!(
             "the member list contains {}, which is not a node of this cluster; if you do not need \
              it, remove it with `etcdctl member remove {:x}`",
-            called(stranger),
-            stranger.id
+            called(unmanaged),
+            unmanaged.id
         ));
     }
     if let Some(obstacle) = resolution::obstacle(state.desired, &state.observed) {

@@ -97,7 +97,7 @@ pub fn v2_checks<'a>(desired: &'a Desired, observed: &Observed) -> Vec<(&'a Node
 pub(crate) fn snapshot_first(desired: &Desired, observed: &Observed) -> Option<Step> {
     let kept = names::kept(&desired.name, &desired.version);
     let mut nodes = desired.nodes.keys();
-    let has_begun = nodes
+    let is_in_progress = nodes
         .clone()
         .any(|key| running(desired, observed, key).as_ref() == Some(&desired.version));
     let has_it = |key: &NodeKey| {
@@ -109,7 +109,8 @@ pub(crate) fn snapshot_first(desired: &Desired, observed: &Observed) -> Option<S
             let unit = host.units.get(&names::unit(&desired.name, key));
             let since = file.modified_ms + 1..=host.now_ms;
             let was_restarted = unit.is_some_and(|unit| since.contains(&unit.active_since_ms));
-            has_begun || (host.now_ms - file.modified_ms < MAX_SNAPSHOT_AGE_MS && !was_restarted)
+            is_in_progress
+                || (host.now_ms - file.modified_ms < MAX_SNAPSHOT_AGE_MS && !was_restarted)
         })
     };
     let is_due = nodes

@@ -199,7 +199,7 @@ mod tests {
         observation::{facts::OwnerFact, observed::Observed},
     };
 
-    fn wanted(trigger: Option<&str>) -> Desired {
+    fn configuration(trigger: Option<&str>) -> Desired {
         let restore = Restore {
             from: "latest".to_owned(),
             trigger: trigger.map(str::to_owned),
@@ -251,10 +251,10 @@ mod tests {
     #[test]
     fn an_existing_cluster_keeps_its_data_until_a_restore_is_triggered() {
         let facts = observed(&desired(3));
-        assert_eq!(steps(&wanted(None), &facts), [""; 0]);
-        let asked = steps(&wanted(Some("now")), &facts);
+        assert_eq!(steps(&configuration(None), &facts), [""; 0]);
+        let requested = steps(&configuration(Some("now")), &facts);
         assert_eq!(
-            asked,
+            requested,
             [
                 "stop all members and restore backup latest on nodes 1, 2, 3: all later writes are \
                  lost, and the cluster is unavailable meanwhile",
@@ -266,7 +266,7 @@ mod tests {
 
     #[test]
     fn the_title_of_a_failed_restore_does_not_claim_data_loss() {
-        let steps = plan(&wanted(Some("now")), &observed(&desired(3))).steps;
+        let steps = plan(&configuration(Some("now")), &observed(&desired(3))).steps;
         assert_eq!(
             format!("{:#}", steps[0]),
             "restore backup latest on nodes 1, 2, 3"
@@ -275,7 +275,7 @@ mod tests {
 
     #[test]
     fn no_member_is_stopped_for_a_restore_while_a_port_is_taken() {
-        let desired = wanted(Some("now"));
+        let desired = configuration(Some("now"));
         let mut facts = observed(&desired);
         assert!(!plan(&desired, &facts).steps.is_empty());
         host_mut(&mut facts, "2").port_conflicts = vec![crate::observation::facts::PortConflict {
@@ -288,7 +288,7 @@ mod tests {
 
     #[test]
     fn an_interrupted_restore_resumes_with_the_same_backup() {
-        let configured = wanted(Some("now"));
+        let configured = configuration(Some("now"));
         let mut facts = observed(&desired(3));
         for (node, is_done) in [("1", true), ("2", false), ("3", false)] {
             mark(&mut facts, node, "now", is_done);
@@ -315,7 +315,7 @@ mod tests {
 
     #[test]
     fn a_restore_recorded_in_the_state_is_not_repeated_for_new_members() {
-        let mut desired = wanted(Some("now"));
+        let mut desired = configuration(Some("now"));
         let restore = desired.restore.as_mut().expect("it");
         restore.from = "member:3".to_owned();
         let facts = observed(&desired);
@@ -328,10 +328,10 @@ mod tests {
     fn an_unfinished_restore_cannot_be_abandoned() {
         let mut facts = observed(&desired(3));
         mark(&mut facts, "1", "now", false);
-        let of_state = wanted(Some("before"));
+        let of_state = configuration(Some("before"));
         for other in [
             desired(3),
-            wanted(None),
+            configuration(None),
             of_state.clone().succeeding(&of_state),
         ] {
             let plan = plan(&other, &facts);
@@ -348,7 +348,7 @@ mod tests {
     fn a_reinstalled_host_is_prepared_first() {
         let mut facts = observed(&desired(3));
         host_mut(&mut facts, "2").files.clear();
-        let steps = steps(&wanted(Some("now")), &facts);
+        let steps = steps(&configuration(Some("now")), &facts);
         assert_eq!(steps[0], "prepare the host of node 2");
         assert!(
             steps
@@ -362,7 +362,7 @@ mod tests {
     fn nothing_is_restored_while_an_unreachable_member_may_be_running() {
         let mut facts = observed(&desired(3));
         lose(&mut facts, "2");
-        let plan = plan(&wanted(Some("now")), &facts);
+        let plan = plan(&configuration(Some("now")), &facts);
         assert_eq!(plan.steps, []);
         assert!(
             plan.blocked[0]
@@ -376,7 +376,7 @@ mod tests {
     #[test]
     fn a_leaving_member_is_removed_before_a_restore() {
         let before = desired(3);
-        let mut configured = wanted(Some("now"));
+        let mut configured = configuration(Some("now"));
         configured.nodes.remove(&key("3"));
         configured.change.former = former_members(&before, &configured);
         let mut facts = observed(&before);
@@ -414,7 +414,7 @@ mod tests {
 
     #[test]
     fn a_restore_does_not_wait_for_a_permanently_lost_host() {
-        let mut configured = wanted(Some("now"));
+        let mut configured = configuration(Some("now"));
         let mut facts = observed(&desired(3));
         lose(&mut facts, "2");
         configured.restore.as_mut().expect("it").lost_nodes = vec!["1".to_owned(), "2".to_owned()];
@@ -435,7 +435,7 @@ mod tests {
 
     #[test]
     fn a_member_that_missed_the_restore_rejoins() {
-        let configured = wanted(Some("now"));
+        let configured = configuration(Some("now"));
         let mut facts = observed(&desired(3));
         for node in ["1", "2"] {
             mark(&mut facts, node, "now", true);
@@ -451,7 +451,7 @@ mod tests {
     #[test]
     fn a_restore_is_refused_at_plan_if_etcdutl_lacks_its_flags() {
         let is_refused = |patch, from: &str, trigger| {
-            let mut desired = wanted(trigger);
+            let mut desired = configuration(trigger);
             desired.version = Version::new(3, 5, patch);
             from.clone_into(&mut desired.restore.as_mut().expect("it").from);
             let before = desired.with(|next| next.restore = None);
@@ -518,7 +518,7 @@ mod tests {
         for (node, is_done) in [("1", true), ("2", false), ("3", false)] {
             mark(&mut facts, node, "now", is_done);
         }
-        let later = wanted(Some("later"));
+        let later = configuration(Some("later"));
         assert_eq!(backup_in_progress(&later, &facts), None);
         assert!(steps(&later, &facts)[0].contains("restore backup latest on nodes 1, 2, 3"));
         // The restore finished without node 3, which returns with the first mark. Nothing is restored again or blocked.
@@ -533,7 +533,7 @@ mod tests {
 
     #[test]
     fn a_second_restore_never_lowers_the_revision() {
-        let (second, mut facts) = (wanted(Some("second")), observed(&desired(3)));
+        let (second, mut facts) = (configuration(Some("second")), observed(&desired(3)));
         mark(&mut facts, "1", "first", true);
         assert_eq!(
             revision_bump(&second, &facts, None),

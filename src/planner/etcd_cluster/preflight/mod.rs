@@ -158,8 +158,8 @@ const CHECKS: &[Check<View>] = &[
     }),
     row(CHANGES, |view, problems| {
         if let Some(before) = &view.before {
-            let seen = with_answers(view, &view.answers.places);
-            admit_readdressed(before, &view.desired, &seen, problems);
+            let observed_now = with_answers(view, &view.answers.places);
+            admit_readdressed(before, &view.desired, &observed_now, problems);
         }
     }),
     row(&[Stage::PlanChange], |view, problems| {
@@ -428,14 +428,14 @@ mod tests {
         assert!(one[0].contains("unmanaged data"), "{one:?}");
         let all = |view: &mut View| ["1", "2", "3"].iter().for_each(|node| forget(view, node));
         assert_eq!(diagnostics(Stage::Read, all), Vec::<String>::new());
-        let away = |view: &mut View| {
+        let unreachable = |view: &mut View| {
             for node in ["1", "2", "3"] {
                 lose(&mut view.observed, node);
             }
         };
-        assert_eq!(diagnostics(Stage::PlanChange, away).len(), 1);
+        assert_eq!(diagnostics(Stage::PlanChange, unreachable).len(), 1);
         let forgiving = |view: &mut View| {
-            away(view);
+            unreachable(view);
             view.stores_settings_only = true;
         };
         assert_eq!(

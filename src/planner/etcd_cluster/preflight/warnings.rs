@@ -322,7 +322,7 @@ mod tests {
                 The database has reached its quota, and the cluster rejects all writes except deletions.
                 Hint: Apply. The apply compacts the history if necessary, defragments the members and disarms the alarm. If the alarm remains, raise quota_backend_bytes or delete keys, and apply again."#]],
         );
-        let stranger = |observed: &mut Observed| {
+        let unmanaged = |observed: &mut Observed| {
             let other = MemberFact {
                 id: 0xabc,
                 name: "other".to_owned(),
@@ -333,7 +333,7 @@ mod tests {
             }
         };
         check(
-            stranger,
+            unmanaged,
             &expect![[r#"
                 Cluster k8s: member abc () is in the member list but not in nodes
                 It counts toward quorum. The provider does not remove members that it did not add.

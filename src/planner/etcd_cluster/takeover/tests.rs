@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// The configuration that takes over `k8s`.
-fn wanted(members: usize) -> Desired {
+fn requested(members: usize) -> Desired {
     desired(members).with(|next| {
         next.trust = Trust::Kept;
         next.adoption = Adoption {
@@ -118,7 +118,7 @@ fn diagnostics(desired: &Desired, observed: &Observed) -> String {
 
 #[test]
 fn members_are_prepared_and_then_taken_over_one_at_a_time() {
-    let desired = wanted(3);
+    let desired = requested(3);
     let mut observed = previous_tool(&desired);
     expect![[r#"
         copy the certificates of etcd-k8s-1.service on node 1
@@ -172,7 +172,7 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
 
 #[test]
 fn member_left_to_the_previous_tool_is_only_drift() {
-    let desired = wanted(3);
+    let desired = requested(3);
     let mut observed = previous_tool(&desired);
     for node in ["1", "2", "3"] {
         prepare(&desired, &mut observed, node);
@@ -191,7 +191,7 @@ fn member_left_to_the_previous_tool_is_only_drift() {
 
 #[test]
 fn plan_reports_what_a_takeover_changes() {
-    let desired = wanted(3);
+    let desired = requested(3);
     let mut observed = previous_tool(&desired);
     host_mut(&mut observed, "2").jobs = vec!["etcd-backup.timer".to_owned()];
     expect![[r#"
@@ -210,7 +210,7 @@ fn plan_reports_what_a_takeover_changes() {
 
 #[test]
 fn refuses_a_partial_takeover_and_lists_the_missing_members() {
-    let whole = wanted(3);
+    let whole = requested(3);
     let mut half = whole.clone();
     half.nodes.remove(&key("3"));
     let mut observed = previous_tool(&whole);
@@ -227,7 +227,7 @@ fn refuses_a_partial_takeover_and_lists_the_missing_members() {
 }
 
 fn refused(change: impl Fn(&mut Process, &mut HostFacts), expected: &Expect) {
-    let desired = wanted(1);
+    let desired = requested(1);
     let mut observed = previous_tool(&desired);
     let host = host_mut(&mut observed, "1");
     let mut process = host.processes.remove(0);
@@ -353,7 +353,7 @@ fn refuses_unsupported_members_with_a_hint() {
 
 #[test]
 fn reads_kubespray_environment_variables() {
-    let desired = wanted(1);
+    let desired = requested(1);
     let mut observed = previous_tool(&desired);
     let variables = [
         ("ETCD_DATA_DIR", "/var/lib/etcd"),
@@ -410,17 +410,17 @@ fn nothing_else_changes_while_certificates_are_kept() {
         let diagnostics = problems.0.into_iter().map(|problem| problem.summary);
         diagnostics.collect::<Vec<_>>().join("; ")
     };
-    let kept = wanted(3);
+    let kept = requested(3);
     assert_eq!(message(&kept, &kept), "");
     assert_eq!(
         message(&desired(3), &kept),
         "This provider already manages the cluster"
     );
     assert_eq!(
-        message(&kept, &wanted(4)),
+        message(&kept, &requested(4)),
         "A member cannot be added while take_over is set"
     );
-    assert_eq!(message(&kept, &wanted(2)), "");
+    assert_eq!(message(&kept, &requested(2)), "");
     let mut own = desired(3);
     assert_eq!(
         message(&kept, &own),
@@ -432,7 +432,7 @@ fn nothing_else_changes_while_certificates_are_kept() {
 
 #[test]
 fn members_present_new_certificates_before_old_ones_are_rejected() {
-    let kept = wanted(3);
+    let kept = requested(3);
     let mut observed = Observed::of(
         kept.nodes
             .keys()
@@ -483,7 +483,7 @@ fn members_present_new_certificates_before_old_ones_are_rejected() {
 
 #[test]
 fn warns_about_a_kept_certificate_that_expires_soon() {
-    let kept = wanted(1);
+    let kept = requested(1);
     let mut observed = Observed::of([(key("1"), Fact::Known(host(&kept, &key("1"))))].into());
     let mut diagnostics = |days: i64| {
         let host = host_mut(&mut observed, "1");
@@ -508,7 +508,7 @@ fn warns_about_a_kept_certificate_that_expires_soon() {
 
 #[test]
 fn reports_dropped_listeners_and_limits_and_refuses_a_port_in_use() {
-    let desired = wanted(1).with(|next| next.metrics_port = Some(9100));
+    let desired = requested(1).with(|next| next.metrics_port = Some(9100));
     let mut observed = previous_tool(&desired);
     host_mut(&mut observed, "1").processes[0].configuration +=
         "  allowed-cn: member\nlisten-client-urls: https://0.0.0.0:2379\n";
@@ -528,16 +528,16 @@ fn reports_dropped_listeners_and_limits_and_refuses_a_port_in_use() {
 
 #[test]
 fn kept_certificates_keep_their_user_and_names() {
-    let (mut other, mut problems) = (wanted(3), Problems::default());
+    let (mut other, mut problems) = (requested(3), Problems::default());
     other.user = "other".to_owned();
     other.nodes.get_mut(&key("1")).expect("a node").advertise = "other.example".to_owned();
-    refuse(&wanted(3), &other, &mut problems);
+    refuse(&requested(3), &other, &mut problems);
     assert_eq!(problems.0.len(), 2, "{problems:?}");
 }
 
 /// A cluster after the apply that adopts it.
 fn adopted() -> (Desired, Observed) {
-    let desired = wanted(3).with(|next| next.adoption = Adoption::default());
+    let desired = requested(3).with(|next| next.adoption = Adoption::default());
     let mut observed = previous_tool(&desired);
     for node in ["1", "2", "3"] {
         prepare(&desired, &mut observed, node);
@@ -554,7 +554,7 @@ fn adopted() -> (Desired, Observed) {
 }
 
 #[test]
-fn adopted_members_stay_until_they_are_asked_to_converge() {
+fn adopted_members_keep_running_until_converge_is_set() {
     let (desired, mut observed) = adopted();
     assert_eq!(planned(&desired, &observed), "");
     assert_eq!(
@@ -573,7 +573,7 @@ fn adopted_members_stay_until_they_are_asked_to_converge() {
             .matches("with one restart")
             .count()
     };
-    assert_eq!(restarts(&wanted(3), &stored), 3);
+    assert_eq!(restarts(&requested(3), &stored), 3);
     let mut next = desired.clone();
     next.certificate_lifetime_s += 3600;
     assert_eq!(restarts(&next, &stored), 0);
@@ -596,10 +596,10 @@ fn other_changes_wait_until_members_have_converged() {
             .map(|problem| problem.summary + &problem.detail)
             .collect::<String>()
     };
-    assert_eq!(message(&wanted(3)), "");
+    assert_eq!(message(&requested(3)), "");
     assert!(message(&desired(3)).starts_with("take_over cannot change"));
-    assert!(message(&wanted(1)).starts_with("nodes cannot change"));
-    let mut newer = wanted(3);
+    assert!(message(&requested(1)).starts_with("nodes cannot change"));
+    let mut newer = requested(3);
     newer.version.minor += 1;
     assert!(message(&newer).contains("You can change the minor version after the takeover"));
 }
@@ -638,9 +638,10 @@ fn a_lost_copy_is_drift_also_after_converging() {
 #[test]
 fn two_members_and_files_under_our_names_are_refused_at_plan() {
     assert!(
-        diagnostics(&wanted(2), &previous_tool(&wanted(2))).starts_with("A cluster of two members")
+        diagnostics(&requested(2), &previous_tool(&requested(2)))
+            .starts_with("A cluster of two members")
     );
-    let mut observed = previous_tool(&wanted(3));
+    let mut observed = previous_tool(&requested(3));
     let path = "/etc/etcd/ssl/etcd-k8s-1-peer.crt".to_owned();
     host_mut(&mut observed, "1")
         .certificates
@@ -648,13 +649,14 @@ fn two_members_and_files_under_our_names_are_refused_at_plan() {
         .or_default()
         .present = true;
     assert!(
-        diagnostics(&wanted(3), &observed).contains("etcd-k8s-1-peer.crt belongs to another tool")
+        diagnostics(&requested(3), &observed)
+            .contains("etcd-k8s-1-peer.crt belongs to another tool")
     );
 }
 
 #[test]
 fn a_version_that_no_new_cluster_gets_is_a_warning() {
-    let mut old = wanted(3);
+    let mut old = requested(3);
     old.version.patch = 9;
     let view = crate::lifecycle::on_hosts::View::of(old, Observed::default());
     let problems = Desired::check(crate::lifecycle::check::Stage::PlanCreation, &view);
@@ -682,7 +684,7 @@ fn dependent_units_block_converging_unless_they_are_retired_or_replaced() {
     ];
     let dependents = dependents.map(|(unit, directive)| (unit.to_owned(), directive.to_owned()));
     host_mut(&mut observed, "2").processes[0].dependents = dependents.clone().into();
-    let mut next = wanted(3);
+    let mut next = requested(3);
     next.adoption.retired = vec![(key("2"), "backup.timer".to_owned())];
     let errors = converge_errors(&before, &next, &observed);
     assert!(
@@ -701,7 +703,7 @@ fn dependent_units_block_converging_unless_they_are_retired_or_replaced() {
 }
 
 #[test]
-fn what_clients_lose_blocks_converging_until_it_is_accepted() {
+fn lost_options_block_converging_until_they_are_accepted() {
     let (before, mut observed) = adopted();
     let host = host_mut(&mut observed, "1");
     host.addresses.push("10.0.9.9".to_owned());
@@ -710,7 +712,7 @@ fn what_clients_lose_blocks_converging_until_it_is_accepted() {
     // Without a second address, a wildcard serves nothing more.
     host_mut(&mut observed, "2").processes[0].configuration +=
         "listen-client-urls: https://[::]:2379\n";
-    let mut next = wanted(3);
+    let mut next = requested(3);
     expect![[r#"
         Clients would lose:
           - the v2 API. Its keys become unreadable, are in no backup, and block an upgrade to 3.6: migrate or delete them first
@@ -758,7 +760,7 @@ fn missing_certificate_copy_is_renewed_before_members_converge() {
     use crate::etcd_cluster::{blocker::Blocker, plan, spec::trust::stem, step::Step};
 
     let (before, mut observed) = adopted();
-    let next = wanted(3);
+    let next = requested(3);
     silence(&mut observed, "2");
     assert_ne!(converge_errors(&before, &next, &observed), "");
     // With its copies in place, an unresponsive member blocks the apply.

@@ -24,8 +24,8 @@ fn check(change: impl Fn(&mut HostFacts)) -> Vec<String> {
 #[test]
 fn admits_a_bare_host_and_warns_of_an_unreachable_one() {
     assert_eq!(check(|_| {}), Vec::<String>::new());
-    let unseen = ["warning nodes.1.host: Host 10.0.1.10 cannot be checked yet"];
-    assert_eq!(admitted(&lost(), None), unseen);
+    let unobserved = ["warning nodes.1.host: Host 10.0.1.10 cannot be checked yet"];
+    assert_eq!(admitted(&lost(), None), unobserved);
     assert_eq!(admitted(&Observed::default(), None), Vec::<String>::new());
 }
 

@@ -300,7 +300,7 @@ fn an_unfinished_join_completes_before_the_next_starts() {
 
 #[test]
 fn one_learner_at_a_time_even_if_its_host_is_unreachable() {
-    let away = |_: &Desired, observed: &mut Observed| {
+    let unreachable = |_: &Desired, observed: &mut Observed| {
         learner(observed, "5", true);
         lose(observed, "5");
         unlist(observed, "3");
@@ -308,7 +308,7 @@ fn one_learner_at_a_time_even_if_its_host_is_unreachable() {
     };
     check(
         5,
-        away,
+        unreachable,
         &expect![[r#"
             blocked: node 3 (10.0.1.13) cannot join: node 5 (10.0.1.15) is a learner on a host that was not observed, and etcd allows only one learner at a time
         "#]],

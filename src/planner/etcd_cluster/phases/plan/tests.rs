@@ -221,7 +221,7 @@ fn settings_roll_one_at_a_time_and_the_leader_last() {
 }
 
 #[test]
-fn what_is_announced_does_not_depend_on_who_leads() {
+fn the_preview_does_not_depend_on_the_leader() {
     let mut desired = desired(3);
     let facts = observed(&desired);
     tuned(&mut desired);
@@ -232,8 +232,11 @@ fn what_is_announced_does_not_depend_on_who_leads() {
         // The plan announced every step of the apply, except those that are part of another step.
         let sentences = plan.sentences();
         for step in super::plan(&desired, &facts).steps {
-            let is_said = sentences.contains(&step.to_string());
-            assert!(is_said || matches!(step, Step::MoveLeader { .. }), "{step}");
+            let is_announced = sentences.contains(&step.to_string());
+            assert!(
+                is_announced || matches!(step, Step::MoveLeader { .. }),
+                "{step}"
+            );
         }
         sentences.join("\n")
     };
@@ -582,7 +585,7 @@ fn does_not_wait_for_an_impossible_quorum() {
 }
 
 #[test]
-fn an_unreachable_host_alone_is_left_alone() {
+fn an_unreachable_host_causes_no_steps() {
     for members in [3, 5] {
         check_of(
             members,
@@ -767,7 +770,7 @@ fn units_wait_with_the_files_of_a_restart() {
 }
 
 #[test]
-fn a_wave_ends_before_what_needs_new_facts() {
+fn a_wave_ends_before_a_step_that_needs_new_facts() {
     let mut desired = desired(3);
     let facts = observed(&desired);
     tuned(&mut desired);
@@ -791,8 +794,8 @@ fn a_wave_ends_before_what_needs_new_facts() {
 #[test]
 fn creation_is_blocked_if_a_host_cannot_reach_the_ca() {
     let desired = desired(3);
-    let laid_down = |key: &NodeKey| (key.clone(), Fact::Known(half_created(&desired, key)));
-    let mut observed = Observed::of(desired.nodes.keys().map(laid_down).collect());
+    let half_done = |key: &NodeKey| (key.clone(), Fact::Known(half_created(&desired, key)));
+    let mut observed = Observed::of(desired.nodes.keys().map(half_done).collect());
     for node in ["1", "2", "3"] {
         stop(&mut observed, node);
     }

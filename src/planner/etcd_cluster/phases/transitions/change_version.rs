@@ -278,7 +278,7 @@ mod tests {
     fn the_downgrade_is_enabled_before_the_first_restart() {
         let configured = at_version(&desired(3), &version("3.6.16"));
         let mut facts = observed(&at_version(&desired(3), &version("3.7.3")));
-        let tell = |facts: &mut Observed, cluster: &str, target: &str| {
+        let set_versions = |facts: &mut Observed, cluster: &str, target: &str| {
             for node in ["1", "2", "3"] {
                 let etcd = etcd_mut(facts, node);
                 cluster.clone_into(&mut etcd.cluster_version);
@@ -286,22 +286,22 @@ mod tests {
                 target.clone_into(&mut etcd.downgrade_target);
             }
         };
-        let said = |configured: &Desired, facts: &Observed| {
+        let sentence_for = |configured: &Desired, facts: &Observed| {
             let steps = plan(configured, facts).steps;
             let loud = steps
                 .iter()
                 .find(|step| matches!(step, Step::ChangeFormat { .. }));
             loud.map(ToString::to_string)
         };
-        tell(&mut facts, "3.7.0", "");
+        set_versions(&mut facts, "3.7.0", "");
         let older = "enable the downgrade to etcd 3.6";
-        assert_eq!(said(&configured, &facts).as_deref(), Some(older));
-        tell(&mut facts, "3.6.0", "3.6.0");
-        assert_eq!(said(&configured, &facts), None);
+        assert_eq!(sentence_for(&configured, &facts).as_deref(), Some(older));
+        set_versions(&mut facts, "3.6.0", "3.6.0");
+        assert_eq!(sentence_for(&configured, &facts), None);
         // The configuration returns to the newer version partway through.
         let again = "cancel the downgrade and return to the storage version of etcd 3.7";
         let former = at_version(&desired(3), &version("3.7.3"));
-        assert_eq!(said(&former, &facts).as_deref(), Some(again));
+        assert_eq!(sentence_for(&former, &facts).as_deref(), Some(again));
     }
 
     #[test]
@@ -349,10 +349,12 @@ mod tests {
         let mut facts = observed(&desired(3));
         assert!(version_path(&configured, &facts).is_ok());
         lose(&mut facts, "2");
-        let away = version_path(&configured, &facts).expect_err("it may run anything");
+        let unreachable = version_path(&configured, &facts).expect_err("it may run anything");
         assert!(
-            away.why.starts_with("node 2 (10.0.1.12) is unreachable"),
-            "{away:?}"
+            unreachable
+                .why
+                .starts_with("node 2 (10.0.1.12) is unreachable"),
+            "{unreachable:?}"
         );
         assert!(version_path(&desired(3), &facts).is_ok(), "the same line");
     }

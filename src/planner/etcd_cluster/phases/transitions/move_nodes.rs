@@ -104,7 +104,7 @@ mod tests {
     use crate::etcd_cluster::fixture::{desired, key, observed, silence};
 
     #[test]
-    fn of_several_moves_that_of_a_dead_member_comes_first() {
+    fn a_dead_member_is_moved_first() {
         let before = desired(3);
         let configured = before.with(|next| {
             for (node, other) in next

@@ -193,8 +193,8 @@ pub(crate) fn clean_up(progress: &Progress<'_>, desired: &Desired) -> Result<Vec
 fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<Refusal> {
     let hosts = observed.hosts.values().filter_map(Fact::known);
     let heard: BTreeSet<u64> = hosts.flat_map(|host| host.heard.iter().copied()).collect();
-    let mut silent = unreachable_nodes(desired, observed);
-    let key = silent.find(|key| match standing(desired, observed, key) {
+    let mut unresponsive = unreachable_nodes(desired, observed);
+    let key = unresponsive.find(|key| match standing(desired, observed, key) {
         Standing::Voter(member) | Standing::Learner(member) => heard.contains(&member.id),
         Standing::Absent | Standing::Unknown => false,
     })?;

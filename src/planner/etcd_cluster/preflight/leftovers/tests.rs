@@ -36,7 +36,7 @@ fn with_ports() -> Desired {
 /// The diagnostics for the given responses from the members of the earlier creation.
 fn reported(desired: &Desired, observed: &Observed, etcd: &EtcdFact, wal: bool) -> String {
     let left = leftovers(desired, observed);
-    let looks = left.iter().map(|left| {
+    let probes = left.iter().map(|left| {
         let mut host = HostFacts {
             etcd: Some(etcd.clone()),
             ..HostFacts::default()
@@ -47,9 +47,9 @@ fn reported(desired: &Desired, observed: &Observed, etcd: &EtcdFact, wal: bool) 
         }
         (left.key.clone(), Fact::Known(host))
     });
-    let looks = looks.collect();
+    let probes = probes.collect();
     let mut problems = Problems::default();
-    check_leftovers(desired, &left, &looks, &mut problems);
+    check_leftovers(desired, &left, &probes, &mut problems);
     let line = |problem: crate::problem::Problem| {
         let kind = if problem.is_error { "error" } else { "warning" };
         format!("{kind}: {} {}", problem.summary, problem.detail)
@@ -92,8 +92,8 @@ fn keeps_leftovers_if_any_member_has_a_leader() {
 
 #[test]
 fn warns_before_removing_leftovers_that_never_had_quorum() {
-    let silent = EtcdFact::default();
-    let reported = reported(&with_ports(), &left(&[]), &silent, true);
+    let unresponsive = EtcdFact::default();
+    let reported = reported(&with_ports(), &left(&[]), &unresponsive, true);
     assert!(
         reported.starts_with(
             "warning: Leftovers of an earlier creation of cluster k8s will be removed"
@@ -114,13 +114,13 @@ fn keeps_leftovers_if_a_host_cannot_be_checked() {
     let mut observed = left(&[]);
     let bare = crate::etcd_cluster::fixture::bare(&moved, &key("3"));
     *host_mut(&mut observed, "3") = bare;
-    let silent = EtcdFact::default();
-    let started = reported(&moved, &observed, &silent, true);
+    let unresponsive = EtcdFact::default();
+    let started = reported(&moved, &observed, &unresponsive, true);
     assert!(
         started.contains("its peer \"3\" on 10.0.1.13 cannot be checked"),
         "{started}"
     );
-    let never = reported(&moved, &observed, &silent, false);
+    let never = reported(&moved, &observed, &unresponsive, false);
     assert!(never.starts_with("warning"), "{never}");
     let left = leftovers(&moved, &observed);
     let mut problems = Problems::default();

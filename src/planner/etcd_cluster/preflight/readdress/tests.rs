@@ -236,10 +236,10 @@ fn joining_member_uses_the_current_peer_urls() {
 
 #[test]
 fn refuses_ports_in_use_and_missing_addresses() {
-    let diagnostics = |change: &dyn Fn(&mut Desired), see: &dyn Fn(&mut Observed)| {
+    let diagnostics = |change: &dyn Fn(&mut Desired), edit_facts: &dyn Fn(&mut Observed)| {
         let before = desired(3);
         let (configured, mut observed) = changed(change);
-        see(&mut observed);
+        edit_facts(&mut observed);
         let mut view = preflight::View::of(configured, observed);
         view.before = Some(before);
         let problems = preflight::check(Stage::Change, &view).0.into_iter();

@@ -185,10 +185,10 @@ fn timers_renew_in_time_despite_a_15_minute_ca_outage() {
         let every = seconds(&timer, "OnCalendar=*:0/", 0);
         let late =
             every + seconds(&timer, "RandomizedDelaySec=", 0) + seconds(&timer, "AccuracySec=", 60);
-        let life = i64::from(desired.certificate_lifetime_s);
-        assert!(late + 15 * 60 < life / 3, "{hours} h: {timer}");
+        let lifetime = i64::from(desired.certificate_lifetime_s);
+        assert!(late + 15 * 60 < lifetime / 3, "{hours} h: {timer}");
         // Renewal is overdue only after the timer has had a chance to run (`findings::certificates`).
-        assert!(late < life / 10, "{hours} h: {timer}");
+        assert!(late < lifetime / 10, "{hours} h: {timer}");
     }
 }
 

@@ -25,7 +25,7 @@ fn moved() -> (Desired, Observed) {
 
 #[test]
 fn members_move_to_another_user_one_at_a_time() {
-    let (wanted, mut observed) = moved();
+    let (configuration, mut observed) = moved();
     expect![[r#"
         restart node 2 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
         wait until node 2 is healthy
@@ -35,7 +35,7 @@ fn members_move_to_another_user_one_at_a_time() {
         restart node 1 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
         wait until node 1 is healthy
     "#]]
-    .assert_eq(&planned(&wanted, &observed));
+    .assert_eq(&planned(&configuration, &observed));
     // The next member changes user only while all are healthy.
     stop(&mut observed, "2");
     expect![[r#"
@@ -52,12 +52,12 @@ fn members_move_to_another_user_one_at_a_time() {
         restart node 1 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
         wait until node 1 is healthy
     "#]]
-    .assert_eq(&planned(&wanted, &observed));
+    .assert_eq(&planned(&configuration, &observed));
 }
 
 #[test]
 fn repairs_before_the_restart_keep_the_previous_user() {
-    let (wanted, mut observed) = moved();
+    let (configuration, mut observed) = moved();
     data_mut(&mut observed, "2").mode = 0o755;
     expect![[r#"
         prepare the host of node 2
@@ -69,21 +69,28 @@ fn repairs_before_the_restart_keep_the_previous_user() {
         restart node 1 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
         wait until node 1 is healthy
     "#]]
-    .assert_eq(&planned(&wanted, &observed));
-    let user = |node: &str| as_it_runs(&wanted, &observed, &key(node)).user.clone();
+    .assert_eq(&planned(&configuration, &observed));
+    let user = |node: &str| {
+        as_it_runs(&configuration, &observed, &key(node))
+            .user
+            .clone()
+    };
     assert_eq!(
         (user("1"), user("2")),
         ("etcd".to_owned(), "etcd".to_owned())
     );
     // A member whose data has already changed owner does not keep its previous user.
     data_mut(&mut observed, "1").user = "etcd-k8s".to_owned();
-    assert_eq!(as_it_runs(&wanted, &observed, &key("1")).user, "etcd-k8s");
+    assert_eq!(
+        as_it_runs(&configuration, &observed, &key("1")).user,
+        "etcd-k8s"
+    );
 }
 
 #[test]
 fn reports_and_completes_an_interrupted_user_change() {
-    let (wanted, mut observed) = moved();
-    *host_mut(&mut observed, "1") = host(&wanted, &key("1"));
+    let (configuration, mut observed) = moved();
+    *host_mut(&mut observed, "1") = host(&configuration, &key("1"));
     // Stopped, with only some of its files transferred.
     stop(&mut observed, "2");
     data_mut(&mut observed, "2").user = "etcd-k8s".to_owned();
@@ -98,7 +105,7 @@ fn reports_and_completes_an_interrupted_user_change() {
         restart node 3 as user etcd-k8s, which takes ownership of its data and keys; 0 further failures tolerated meanwhile
         wait until node 3 is healthy
     "#]]
-    .assert_eq(&planned(&wanted, &observed));
+    .assert_eq(&planned(&configuration, &observed));
     // The state has the former user until an apply succeeds.
     let state = desired(3);
     let messages = drift(&state, &observed);

@@ -26,12 +26,12 @@ fn errors(change: impl Fn(&Desired, &mut Observed)) -> Vec<String> {
 fn accepts_members_on_their_own_machines() {
     assert_eq!(errors(|_, _| {}), [""; 0]);
     // Missing facts cause no error.
-    let silent = errors(|_, observed| {
+    let unresponsive = errors(|_, observed| {
         lose(observed, "1");
         host_mut(observed, "2").machine_id.clear();
         host_mut(observed, "2").addresses.clear();
     });
-    assert_eq!(silent, [""; 0]);
+    assert_eq!(unresponsive, [""; 0]);
 }
 
 /// The user exchanged the hosts of two nodes and left their addresses.
@@ -171,13 +171,13 @@ fn a_lost_address_or_a_copied_machine_id_does_not_block_repairs() {
 
 #[test]
 fn explains_how_to_clear_the_files_of_a_reverted_node() {
-    let is_told = |other: &str| {
+    let is_reported = |other: &str| {
         let (configured, before) = (desired(4), observed(&desired(3)));
         let (mut now, mut problems) = (observed(&configured), Problems::default());
         *host_mut(&mut now, "4") = host(&desired(5), &key(other));
         check_machines(&configured, &now, &before, &mut problems);
         problems.0[0].detail.contains("leave etcd_cluster/k8s")
     };
-    assert!(is_told("5"));
-    assert!(!is_told("3"), "that is the host of a member");
+    assert!(is_reported("5"));
+    assert!(!is_reported("3"), "that is the host of a member");
 }

@@ -101,7 +101,7 @@ fn unmanaged_voters_count_towards_the_quorum_size() {
 }
 
 #[test]
-fn all_must_see_one_cluster_and_one_leader() {
+fn members_must_agree_on_the_cluster_and_the_leader() {
     assert_eq!(
         check(3, |observed| etcd_mut(observed, "3").cluster_id = 8),
         "split"

@@ -31,11 +31,11 @@ pub(crate) fn configurations(desired: &Desired, observed: &Observed) -> Vec<Desi
     let Some(overlap) = overlap(desired).filter(|_| !desired.trusted_roots.is_set()) else {
         return vec![configured];
     };
-    let silent: BTreeSet<NodeKey> = unreachable_nodes(desired, observed).cloned().collect();
+    let unresponsive: BTreeSet<NodeKey> = unreachable_nodes(desired, observed).cloned().collect();
     let is_together = needs_full_restart(desired, observed);
     let configured = configured.with(|next| {
         next.change.exceptions = Some(QuorumExceptions {
-            without: silent.clone(),
+            without: unresponsive.clone(),
             is_together,
         });
     });
@@ -43,7 +43,7 @@ pub(crate) fn configurations(desired: &Desired, observed: &Observed) -> Vec<Desi
         return vec![configured];
     }
     let issued = configured.with(|next| next.change.overlap = Some(overlap.clone()));
-    let mut without = silent;
+    let mut without = unresponsive;
     without.extend(stranded_nodes(desired, observed).cloned());
     let trusts_both = |key: &NodeKey| runs_with_both_roots(desired, observed, key);
     let mut others = desired.nodes.keys().filter(|key| !without.contains(*key));
@@ -83,8 +83,9 @@ pub(super) fn unreachable_nodes<'a>(
     desired: &'a Desired,
     observed: &Observed,
 ) -> impl Iterator<Item = &'a NodeKey> {
-    let is_silent = |key: &&NodeKey| matches!(observed.hosts.get(*key), Some(Fact::Unknown(_)));
-    desired.nodes.keys().filter(is_silent)
+    let is_unresponsive =
+        |key: &&NodeKey| matches!(observed.hosts.get(*key), Some(Fact::Unknown(_)));
+    desired.nodes.keys().filter(is_unresponsive)
 }
 
 /// The text of the configuration of a member, which names the file with the roots that it trusts.

@@ -352,7 +352,7 @@ fn a_member_returning_with_the_old_ca_is_repaired_without_reverting_the_others()
 }
 
 #[test]
-fn a_lost_ca_is_asked_for_nothing() {
+fn no_certificate_is_requested_from_a_lost_ca() {
     let mut configured = moving();
     let mut facts = observed(&desired(3));
     // The certificates must be reissued, and the lost CA cannot sign them.
@@ -365,8 +365,8 @@ fn a_lost_ca_is_asked_for_nothing() {
     }
     let steps = plan_without_ca(stage, &facts).steps;
     assert!(!steps.is_empty());
-    let asks = |step: &&Step| matches!(step, Step::IssueCertificate { .. });
-    assert_eq!(steps.iter().find(asks), None);
+    let issues = |step: &&Step| matches!(step, Step::IssueCertificate { .. });
+    assert_eq!(steps.iter().find(issues), None);
 }
 
 #[test]
