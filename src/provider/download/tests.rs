@@ -81,14 +81,14 @@ async fn names_the_path_of_a_missing_release() {
 }
 
 /// The requested paths, each prefixed with its method.
-type Asked = Arc<Shared<Vec<String>>>;
+type Requests = Arc<Shared<Vec<String>>>;
 
 /// A web server that serves a status and a body for each path. The last number truncates the body by that many bytes.
-fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Asked) {
+fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Requests) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let url = format!("http://{}", listener.local_addr().expect("it is bound"));
-    let asked = Asked::default();
-    let noted = asked.clone();
+    let requests = Requests::default();
+    let noted = requests.clone();
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
             let mut lines = BufReader::new(stream.try_clone().expect("a socket")).lines();
@@ -116,7 +116,7 @@ fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Asked) {
             let _ = stream.write_all(&[head.as_bytes(), body].concat());
         }
     });
-    (url, asked)
+    (url, requests)
 }
 
 const ARCHIVE: &str = "etcd-v3.5.35-linux-amd64.tar.gz";
@@ -141,9 +141,9 @@ fn by_http(url: &str, cache: &Path) -> Downloads {
     Downloads::new(Source::parse(&format!("{url}/")), Some(cache.to_owned()))
 }
 
-fn asked_for_archives(asked: &Asked) -> usize {
-    let asked = held(asked);
-    asked
+fn archive_requests(requests: &Requests) -> usize {
+    let requests = held(requests);
+    requests
         .iter()
         .filter(|request| request.ends_with(ARCHIVE))
         .count()
@@ -152,7 +152,7 @@ fn asked_for_archives(asked: &Asked) -> usize {
 #[tokio::test]
 async fn fetches_once_and_caches_for_all_processes() {
     let cache = tempfile::tempdir().expect("a temporary directory");
-    let (url, asked) = server(release_of(200, 0));
+    let (url, requests) = server(release_of(200, 0));
     for _ in 0..2 {
         let process = by_http(&url, cache.path());
         let (release, expected) = (release(), expected());
@@ -166,33 +166,33 @@ async fn fetches_once_and_caches_for_all_processes() {
             assert_eq!(std::fs::read(archive.path).expect("a file"), b"archive");
         }
     }
-    assert_eq!(asked_for_archives(&asked), 1);
+    assert_eq!(archive_requests(&requests), 1);
     // A corrupt cache entry is downloaded again.
     let path = cache.path().join(sha256()).join(ARCHIVE);
     std::fs::write(&path, b"damaged").expect("a file");
     let damaged = by_http(&url, cache.path());
     let archive = damaged.archive(&release(), Some(&expected())).await;
     assert_eq!(archive.expect("an archive").sha256, sha256());
-    assert_eq!(asked_for_archives(&asked), 2);
+    assert_eq!(archive_requests(&requests), 2);
 }
 
 #[tokio::test]
 async fn reports_mirror_failures_and_leaves_no_files() {
-    for (status, short, says, attempts) in [
+    for (status, short, message, attempts) in [
         (404, 0, "does not exist", 1),
         (403, 0, "returned status 403", 1),
         (503, 0, "returned status 503", 4),
         (200, 3, "failed", 4),
     ] {
         let cache = tempfile::tempdir().expect("a temporary directory");
-        let (url, asked) = server(release_of(status, short));
+        let (url, requests) = server(release_of(status, short));
         let error = by_http(&url, cache.path())
             .archive(&release(), Some(&expected()))
             .await
             .expect_err("a fault");
         let text = error.to_string();
-        assert!(text.contains(says) && text.contains(&url), "{text}");
-        assert_eq!(asked_for_archives(&asked), attempts, "{text}");
+        assert!(text.contains(message) && text.contains(&url), "{text}");
+        assert_eq!(archive_requests(&requests), attempts, "{text}");
         assert!(!error.hint().is_empty(), "{text}");
         let path = cache.path().join(sha256()).join(ARCHIVE);
         assert!(!path.exists(), "{text}");
@@ -209,18 +209,18 @@ async fn reports_mirror_failures_and_leaves_no_files() {
 #[tokio::test]
 async fn a_plan_checks_availability_without_fetching() {
     let cache = tempfile::tempdir().expect("a temporary directory");
-    let (url, asked) = server(release_of(200, 0));
+    let (url, requests) = server(release_of(200, 0));
     let downloads = by_http(&url, cache.path());
     let offered = downloads.offers(&release(), Some(&expected())).await;
     offered.expect("it is there");
-    let asked = held(&asked).clone();
-    assert_eq!(asked, [format!("HEAD /etcd/v3.5.35/{ARCHIVE}")]);
+    let requests = held(&requests).clone();
+    assert_eq!(requests, [format!("HEAD /etcd/v3.5.35/{ARCHIVE}")]);
 }
 
 #[tokio::test]
 async fn waits_for_a_download_by_another_process() {
     let cache = tempfile::tempdir().expect("a temporary directory");
-    let (url, asked) = server(release_of(200, 0));
+    let (url, requests) = server(release_of(200, 0));
     let slot = cache::LockedArchive::lock(cache.path(), &sha256(), ARCHIVE).await;
     let slot = slot.expect("a lock");
     let downloads = by_http(&url, cache.path());
@@ -231,12 +231,12 @@ async fn waits_for_a_download_by_another_process() {
     drop(slot);
     let archive = fetch.await.expect("an archive");
     assert_eq!(archive.sha256, sha256());
-    assert_eq!(asked_for_archives(&asked), 0, "the other one fetched it");
+    assert_eq!(archive_requests(&requests), 0, "the other one fetched it");
 }
 
 #[tokio::test]
 async fn a_known_checksum_overrides_the_mirrors_checksum_file() {
-    let (url, asked) = server(release_of(200, 0));
+    let (url, requests) = server(release_of(200, 0));
     let cache = tempfile::tempdir().expect("a temporary directory");
     let known = ExpectedChecksum {
         sha256: SHA256.to_owned(),
@@ -250,8 +250,8 @@ async fn a_known_checksum_overrides_the_mirrors_checksum_file() {
         "{text}"
     );
     // No other source has its checksum, and an attacker on the network could replace both files.
-    let asked = || held(&asked).len();
-    let before = asked();
+    let requests = || held(&requests).len();
+    let before = requests();
     for error in [
         downloads.archive(&release(), None).await.map(|_| ()),
         downloads.offers(&release(), None).await,
@@ -259,7 +259,7 @@ async fn a_known_checksum_overrides_the_mirrors_checksum_file() {
         let error = error.expect_err("over plain HTTP");
         assert!(matches!(error, Error::Unverified { .. }), "{error}");
     }
-    assert_eq!(asked(), before, "nothing was fetched");
+    assert_eq!(requests(), before, "nothing was fetched");
     let secure = Source::parse("https://mirror.example/etcd");
     assert!(secure.check_way(&release()).is_ok());
 }

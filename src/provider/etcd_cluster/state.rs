@@ -57,15 +57,18 @@ pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
         .map(|node| desired.client_url(node))
         .collect();
     // Certificate names contain a value that the creation generates.
-    let made = |text: &str| match state.get("id") {
+    let when_created = |text: &str| match state.get("id") {
         id if id.is_unknown() => Value::unknown(),
         _ if is_outdated(state) => Value::Null,
         _ => Value::string(text),
     };
     let handle = Value::object([
         ("name", Value::string(desired.name.as_str())),
-        ("id", made(&desired.id)),
-        ("client_name", made(&admitted(desired, Role::Client))),
+        ("id", when_created(&desired.id)),
+        (
+            "client_name",
+            when_created(&admitted(desired, Role::Client)),
+        ),
         (
             "admin_user",
             Value::optional_string(desired.admin_user.as_ref().filter(|_| desired.is_root())),

@@ -253,14 +253,14 @@ impl Hosts {
 
 /// Runs queries concurrently, and drops those that finish more than `grace` after the first result that matters.
 pub(crate) async fn soon<T>(
-    asked: impl Iterator<Item = impl Future<Output = T>>,
+    calls: impl Iterator<Item = impl Future<Output = T>>,
     matters: impl Fn(&T) -> bool,
     grace: Duration,
 ) -> Vec<T> {
-    let mut asked: FuturesUnordered<_> = asked.collect();
+    let mut calls: FuturesUnordered<_> = calls.collect();
     let (mut answers, mut deadline) = (Vec::new(), None);
     loop {
-        let next = asked.next();
+        let next = calls.next();
         let next = match deadline {
             None => next.await,
             Some(deadline) => timeout_at(deadline, next).await.unwrap_or_default(),

@@ -381,7 +381,7 @@ mod tests {
     fn a_finished_creation_is_resumed_only_from_its_origin() {
         let finished = || {
             let Fact::Known(mut host) = host(Some("1"), Some("1")) else {
-                unreachable!("a host that was seen")
+                unreachable!("an observed host")
             };
             let journal = host.journal.as_mut().expect("an entry");
             journal.is_finished = true;
@@ -416,7 +416,7 @@ mod tests {
         );
         let late = || {
             let Fact::Known(mut host) = finished() else {
-                unreachable!("a host that was seen")
+                unreachable!("an observed host")
             };
             host.now_ms += LOST_MS;
             Fact::Known(host)

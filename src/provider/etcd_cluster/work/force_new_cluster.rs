@@ -23,8 +23,8 @@ impl ClusterWork<'_> {
     pub(super) async fn force_new_cluster(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let restore = self.desired.restore.as_ref();
         let from = restore.map(|restore| restore.from.clone());
-        let begun = cluster::Restored::begin(restore, from.unwrap_or_default(), 0);
-        self.mark(key, &begun, false).await?;
+        let in_progress = cluster::Restored::begin(restore, from.unwrap_or_default(), 0);
+        self.mark(key, &in_progress, false).await?;
         let started = self.start_forced(key).await;
         // Also after a failure: a later start with that option would drop the members that have joined by then.
         let note = if started.is_ok() {
@@ -34,7 +34,7 @@ impl ClusterWork<'_> {
         };
         let written = self.write(key, InitialState::Existing, note).await;
         started.and(written)?;
-        self.mark(key, &begun, true).await?;
+        self.mark(key, &in_progress, true).await?;
         Ok(Ensure::Updated)
     }
 

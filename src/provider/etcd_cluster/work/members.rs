@@ -174,10 +174,10 @@ impl ClusterWork<'_> {
         if let Some(waiting) = &mut *held(&self.waiting) {
             waiting.is_diagnosed = true;
         }
-        let look = |key: &_| observe::diagnose_start(self.desired, key);
+        let diagnose = |key: &_| observe::diagnose_start(self.desired, key);
         let (facts, _) = self
             .hosts
-            .observe_all(&self.owner(), OBSERVE_TIMEOUT, look)
+            .observe_all(&self.owner(), OBSERVE_TIMEOUT, diagnose)
             .await;
         let observed = Observed::of(facts);
         let unit = names::unit(&self.desired.name, key);
@@ -203,7 +203,7 @@ impl ClusterWork<'_> {
             // A member that started listening between two probes looks like a firewall, so probe again.
             let (facts, _) = self
                 .hosts
-                .observe_all(&self.owner(), OBSERVE_TIMEOUT, look)
+                .observe_all(&self.owner(), OBSERVE_TIMEOUT, diagnose)
                 .await;
             let again = Observed::of(facts);
             cut_off = cluster::cut_off(self.desired, &again, &[key]);
@@ -220,7 +220,7 @@ impl ClusterWork<'_> {
             };
         }
         let reason = unit_fact.map_or("", |unit| &unit.reason);
-        let says = match reason {
+        let log_excerpt = match reason {
             "" => String::new(),
             reason => format!(". etcd logged:{}", host::indented(reason)),
         };
@@ -246,7 +246,7 @@ impl ClusterWork<'_> {
         }
         HostError::Refused {
             why: format!(
-                "{lacks} {} s after the start{says}",
+                "{lacks} {} s after the start{log_excerpt}",
                 HEALTH_TIMEOUT.as_secs()
             ),
             hint,

@@ -167,8 +167,8 @@ impl<'a> ClusterWork<'a> {
         let last = held(&self.last);
         troubles.into_iter().find(|error| {
             let key = error.key();
-            let was_seen = key.is_some_and(|key| last.host(key).is_some());
-            was_seen && error.is_unreachable() && self.retry(error) != Retry::Permanent
+            let was_observed = key.is_some_and(|key| last.host(key).is_some());
+            was_observed && error.is_unreachable() && self.retry(error) != Retry::Permanent
         })
     }
 
@@ -193,11 +193,11 @@ impl Work for ClusterWork<'_> {
             observe::all(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation).await;
         ca_firewalls::add(self.ca, &mut facts).await;
         let observed = Observed::of(facts);
-        let is_seen = observed.hosts.values().any(|fact| fact.known().is_some());
-        if (self.run.needs_every_host(&observed) || !is_seen) && !troubles.is_empty() {
+        let is_observed = observed.hosts.values().any(|fact| fact.known().is_some());
+        if (self.run.needs_every_host(&observed) || !is_observed) && !troubles.is_empty() {
             return Err(troubles.swap_remove(0));
         }
-        if !is_seen {
+        if !is_observed {
             return Err(HostError::NotYet("no host responds".to_owned()));
         }
         let is_ca_unreachable = *held(&self.signs_last);

@@ -31,19 +31,19 @@ impl ClusterWork<'_> {
             hint: error.hint(),
             why: error.to_string(),
         })?;
-        let unfit = match &backup.manifest {
+        let unsuitable = match &backup.manifest {
             Some(manifest) => cluster::check_backup(self.desired, manifest),
             None => cluster::too_large(self.desired, backup.size()),
         };
-        if let Some(refusal) = unfit {
+        if let Some(refusal) = unsuitable {
             return Err(refusal.into());
         }
         let bump =
             cluster::revision_bump(self.desired, &held(&self.last), backup.manifest.as_ref());
-        let begun = Restored::begin(self.desired.restore.as_ref(), backup.name.clone(), bump);
+        let in_progress = Restored::begin(self.desired.restore.as_ref(), backup.name.clone(), bump);
         try_join_all(nodes.iter().map(|key| self.stage(key, &backup))).await?;
         if stops {
-            try_join_all(nodes.iter().map(|key| self.mark(key, &begun, false))).await?;
+            try_join_all(nodes.iter().map(|key| self.mark(key, &in_progress, false))).await?;
             let shutdown = cluster::shutdown(self.desired, &held(&self.last));
             for (action, nodes) in shutdown {
                 let verb = match action {
@@ -56,7 +56,7 @@ impl ClusterWork<'_> {
         try_join_all(
             nodes
                 .iter()
-                .map(|key| self.replace_data(key, &begun, stops)),
+                .map(|key| self.replace_data(key, &in_progress, stops)),
         )
         .await?;
         Ok(Ensure::Updated)
@@ -77,12 +77,12 @@ impl ClusterWork<'_> {
     pub(super) async fn mark(
         &self,
         key: &NodeKey,
-        begun: &Restored,
+        in_progress: &Restored,
         is_done: bool,
     ) -> Result<(), HostError> {
         let restored = Restored {
             is_done,
-            ..begun.clone()
+            ..in_progress.clone()
         };
         self.write_with_note(key, Note::Restored(restored), self.request(Vec::new()))
             .await?;
@@ -133,7 +133,7 @@ impl ClusterWork<'_> {
     async fn replace_data(
         &self,
         key: &NodeKey,
-        begun: &Restored,
+        in_progress: &Restored,
         replaces: bool,
     ) -> Result<(), HostError> {
         let located = held(&self.last).located(self.desired, key);
@@ -151,9 +151,9 @@ impl ClusterWork<'_> {
             }
             self.ensure(key, cluster::data(&located, key)).await?;
         } else {
-            self.mark(key, begun, true).await?;
+            self.mark(key, in_progress, true).await?;
         }
-        let restoration = Restoration::new(self.desired, key, &begun.backup);
+        let restoration = Restoration::new(self.desired, key, &in_progress.backup);
         let snapshot = restoration.snapshot.clone();
         let request = RestoreDataRequest {
             owner: self.owner(),
@@ -168,7 +168,7 @@ impl ClusterWork<'_> {
             initial_cluster: restoration.initial_cluster,
             token: restoration.token,
             peer_url: restoration.peer_url,
-            revision_bump: begun.revision_bump,
+            revision_bump: in_progress.revision_bump,
         };
         self.hosts
             .call(key, "RestoreData", |mut client| async move {
@@ -176,7 +176,7 @@ impl ClusterWork<'_> {
             })
             .await?;
         if replaces {
-            self.mark(key, begun, true).await?;
+            self.mark(key, in_progress, true).await?;
         }
         self.ensure(
             key,

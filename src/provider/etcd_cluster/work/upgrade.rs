@@ -40,7 +40,7 @@ impl ClusterWork<'_> {
             .nodes
             .keys()
             .filter(|key| !joiners.contains(key));
-        let asked = listed.map(|key| async move {
+        let queries = listed.map(|key| async move {
             let request = ObserveRequest {
                 etcd: vec![observe::member(self.desired, key)],
                 ..ObserveRequest::default()
@@ -48,7 +48,7 @@ impl ClusterWork<'_> {
             let response = self.hosts.observe(key, request).await?;
             Ok::<_, HostError>((key, from_response(response, "").etcd.unwrap_or_default()))
         });
-        for (key, etcd) in try_join_all(asked).await? {
+        for (key, etcd) in try_join_all(queries).await? {
             if !cluster::has_settled(&etcd, line) {
                 let called = self.desired.called(key);
                 return Err(HostError::NotYet(format!(

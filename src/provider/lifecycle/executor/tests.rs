@@ -156,14 +156,14 @@ async fn aborts_a_hanging_step_on_timeout_or_interrupt() {
             may_be_cut,
             began: Notify::new(),
         };
-        let asked = async {
+        let request = async {
             work.began.notified().await;
             sender.send(true).expect("the run is in progress");
             pending::<()>().await;
         };
         let error = tokio::select! {
             result = run(&work, limits) => result.expect_err("it never ends"),
-            () = asked => unreachable!("it waits for ever"),
+            () = request => unreachable!("it waits for ever"),
         };
         let is_right = match error {
             Error::Cancelled(_) => may_be_cut,

@@ -68,11 +68,11 @@ async fn factory_assigned_id(
     if !assigns_own_ids(services, &desired) {
         return Ok(None);
     }
-    let asked = async {
+    let request = async {
         let factory = Factory::new(&context.services.factory_at(Some(url)))?;
         factory.ensure_schematic(&schematic.canonical()).await
     };
-    asked.await.map(Some).map_err(|error| {
+    request.await.map(Some).map_err(|error| {
         ArtifactError::from(error)
             .diagnostic("The factory did not return the schematic ID")
             .into()
