@@ -63,8 +63,8 @@ fn text(job: &Job, record: &Record) -> String {
 pub(super) fn write(root: &Root, job: &Job, record: &Record) -> Result<(), Failed> {
     let path = root.at(&metrics_file(&job.name));
     if let Some(directory) = path.parent() {
-        let made = std::fs::create_dir_all(directory);
-        made.map_err(|error| Failed::io("creating", directory, &error))?;
+        let created = std::fs::create_dir_all(directory);
+        created.map_err(|error| Failed::io("creating", directory, &error))?;
     }
     atomic::write(&path, text(job, record).as_bytes(), root_ids(), 0o644)
 }

@@ -177,11 +177,11 @@ fn damaged(what: &str, why: &str) -> Failed {
 /// Creates an empty working directory and checks the free space.
 fn prepare(place: &Path, size: u64) -> Result<(), Failed> {
     let _ = fs::remove_dir_all(place);
-    let made = fs::DirBuilder::new()
+    let created = fs::DirBuilder::new()
         .recursive(true)
         .mode(0o700)
         .create(place);
-    made.map_err(|error| Failed::io("creating", place, &error))?;
+    created.map_err(|error| Failed::io("creating", place, &error))?;
     let (needed, free) = (size * COPIES + WAL_BYTES, disk_space::free_bytes(place));
     if free / 2 < needed {
         let (needed, free) = (needed >> 20, free >> 20);

@@ -122,7 +122,10 @@ fn reports_outcomes_and_is_idempotent() {
             link("/opt/bin/x", "/opt/x/1/x", false),
         ]
     };
-    assert_eq!(put(&host, A, items()).expect("made"), [Outcome::Added; 3]);
+    assert_eq!(
+        put(&host, A, items()).expect("created"),
+        [Outcome::Added; 3]
+    );
     let before = host.read("/var/lib/etcd-node/ledger.json");
     assert_eq!(
         put(&host, A, items()).expect("there"),
@@ -150,7 +153,7 @@ fn repairs_a_changed_mode() {
         A,
         vec![file(CONF, "one"), directory("/srv/a", false, true)],
     )
-    .expect("made");
+    .expect("created");
     for path in [CONF, "/srv/a"] {
         fs::set_permissions(host.root().at(path), fs::Permissions::from_mode(0o777))
             .expect("opened");
@@ -307,7 +310,7 @@ fn owners_exclude_each_other() {
         A,
         vec![file(CONF, "a"), directory("/srv/a", false, true)],
     )
-    .expect("made");
+    .expect("created");
     assert_eq!(kind(put(&host, B, vec![file(CONF, "a")])), Kind::Conflict);
     assert_eq!(kind(put(&host, B, vec![absent(CONF)])), Kind::Conflict);
     assert_eq!(
@@ -334,7 +337,7 @@ fn a_shared_file_that_another_owner_relies_on_keeps_its_content() {
             ..plain_file(issuer, content)
         })),
     };
-    put(&host, A, vec![shared_file(path, "one"), follows("1")]).expect("made");
+    put(&host, A, vec![shared_file(path, "one"), follows("1")]).expect("created");
     // A sole owner may change the content.
     put(&host, A, vec![shared_file(path, "first"), follows("1")]).expect("its own");
     let failed = put(&host, B, vec![follows("2"), shared_file(path, "second")]);
@@ -355,7 +358,7 @@ fn a_shared_file_that_another_owner_relies_on_keeps_its_content() {
 fn removes_a_shared_file_with_its_last_owner() {
     let host = TestHost::new();
     let path = "/etc/etcd/issuers/main.json";
-    put(&host, A, vec![shared_file(path, "{}")]).expect("made");
+    put(&host, A, vec![shared_file(path, "{}")]).expect("created");
     assert_eq!(
         put(&host, B, vec![shared_file(path, "{}")]).expect("there"),
         [Outcome::NotNeeded]
@@ -381,7 +384,7 @@ fn removes_a_shared_file_with_its_last_owner() {
 #[test]
 fn removes_a_file_that_is_no_longer_desired() {
     let host = TestHost::new();
-    put(&host, A, vec![file(CONF, "a")]).expect("made");
+    put(&host, A, vec![file(CONF, "a")]).expect("created");
     assert_eq!(
         put(&host, A, vec![absent(CONF)]).expect("gone"),
         [Outcome::Updated]
@@ -398,7 +401,7 @@ fn removes_a_file_that_is_no_longer_desired() {
 #[test]
 fn recognizes_files_of_an_interrupted_run() {
     let host = TestHost::new();
-    put(&host, A, vec![file(CONF, "one")]).expect("made");
+    put(&host, A, vec![file(CONF, "one")]).expect("created");
     // Simulate a kill before and after the file is written.
     for written in [false, true] {
         let mut ledger = Ledger::load(host.root()).expect("a ledger");
@@ -437,7 +440,7 @@ fn recognizes_files_of_an_interrupted_run() {
 fn the_recorded_hash_of_a_secret_is_not_its_plain_sha256() {
     let host = TestHost::new();
     let path = "/etc/etcd-node/secrets/a/token";
-    put(&host, A, vec![file(path, "1234")]).expect("made");
+    put(&host, A, vec![file(path, "1234")]).expect("created");
     let (sha256, recorded) = recorded(&host, path);
     assert_eq!(sha256, recorded);
     assert_ne!(sha256, digest::bytes(b"1234"));

@@ -464,7 +464,7 @@ mod tests {
     fn sample_tree() -> (tempfile::TempDir, PathBuf) {
         let home = tempfile::tempdir().expect("a directory");
         let data = home.path().join("data");
-        fs::create_dir_all(data.join("member/wal")).expect("made");
+        fs::create_dir_all(data.join("member/wal")).expect("created");
         fs::write(data.join("member/wal/0.wal"), "x").expect("written");
         (home, data)
     }
@@ -515,7 +515,7 @@ mod tests {
         let key = Path::new("secrets/key");
         let exists = |path: &Path| path.join(key).exists();
         for place in [&data, &home.path().join("theirs")] {
-            fs::create_dir_all(place.join("secrets")).expect("made");
+            fs::create_dir_all(place.join("secrets")).expect("created");
             fs::write(place.join(key), "x").expect("written");
         }
         let half = data.join("secrets/.key.1.0.etcd-node-new");
@@ -535,7 +535,7 @@ mod tests {
         let mut held = Tree::open(&data).expect("a directory");
         let name = OsStr::new("deeper");
         for _ in 0..3000 {
-            rustix::fs::mkdirat(&held.directory, name, Mode::RWXU).expect("made");
+            rustix::fs::mkdirat(&held.directory, name, Mode::RWXU).expect("created");
             held = Tree::at(&held.directory, name, &data).expect("a directory");
         }
         let tree = Tree::open(&data).expect("a directory");
@@ -548,7 +548,7 @@ mod tests {
     fn a_directory_swapped_for_a_link_is_not_followed() {
         let (home, data) = sample_tree();
         let theirs = home.path().join("theirs");
-        fs::create_dir_all(theirs.join("wal")).expect("made");
+        fs::create_dir_all(theirs.join("wal")).expect("created");
         fs::write(theirs.join("wal/0.wal"), "theirs").expect("written");
         let tree = Tree::open(&data).expect("a directory");
         let mut visited = Vec::new();

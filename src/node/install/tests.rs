@@ -198,7 +198,7 @@ fn never_overwrites_an_unmanaged_directory() {
     let host = TestHost::new();
     host.write("/opt/etcd/3.5.35/etcd", "theirs");
     let archive = release();
-    let failed = send(&host, &header(&archive, "etcd_cluster/a"), &archive).expect_err("foreign");
+    let failed = send(&host, &header(&archive, "etcd_cluster/a"), &archive).expect_err("unmanaged");
     assert_eq!(failed.0.kind(), Kind::Unmanaged);
     assert_eq!(host.read("/opt/etcd/3.5.35/etcd"), "theirs");
 }

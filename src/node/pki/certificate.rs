@@ -291,8 +291,8 @@ mod tests {
     #[test]
     fn generates_a_key_once_and_repairs_its_mode() {
         let host = TestHost::new();
-        let made = request(host.root(), &key_request(&host), "test").expect("made");
-        assert_eq!(made.key(), Outcome::Added);
+        let created = request(host.root(), &key_request(&host), "test").expect("created");
+        assert_eq!(created.key(), Outcome::Added);
         let path = host.root().at(KEY);
         let before = fs::read(&path).expect("a key");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).expect("opened");
@@ -310,7 +310,7 @@ mod tests {
     fn an_unmanaged_key_is_neither_used_nor_replaced() {
         let host = TestHost::new();
         host.write(KEY, "not ours");
-        let failed = request(host.root(), &key_request(&host), "test").expect_err("foreign");
+        let failed = request(host.root(), &key_request(&host), "test").expect_err("unmanaged");
         assert_eq!(failed.0.kind(), crate::proto::failure::Kind::Unmanaged);
         assert_eq!(host.read(KEY), "not ours");
         let other = CreateCertificateRequestRequest {
@@ -323,7 +323,7 @@ mod tests {
     #[test]
     fn installs_only_a_valid_chain_that_matches_the_key() {
         let host = TestHost::new();
-        request(host.root(), &key_request(&host), "test").expect("made");
+        request(host.root(), &key_request(&host), "test").expect("created");
         let (own, other) = (ca(), ca());
         let chain = sign(&host, &own);
         let installed =
@@ -362,7 +362,7 @@ mod tests {
     #[test]
     fn a_certificate_from_a_ca_with_a_wrong_clock_is_not_installed() {
         let host = TestHost::new();
-        request(host.root(), &key_request(&host), "test").expect("made");
+        request(host.root(), &key_request(&host), "test").expect("created");
         let key = KeyPair::from_pem(&host.read(KEY)).expect("a key");
         for year in [2000, 3000] {
             let mut params = CertificateParams::default();

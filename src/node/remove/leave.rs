@@ -104,7 +104,7 @@ mod tests {
             directory(DATA, false, true),
             file("/etc/etcd/a.yaml", "text"),
         ];
-        put(&host, OWNER, items).expect("made");
+        put(&host, OWNER, items).expect("created");
         host.write(&format!("{DATA}/member/wal/0"), "data");
         let id = Ledger::load(host.root()).expect("a ledger").owners[OWNER]
             .id

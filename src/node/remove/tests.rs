@@ -23,7 +23,7 @@ fn create_owner(host: &TestHost, owner: &str) {
         file("/etc/etcd-node/secrets/a/token", "secret"),
     ];
     let count = if owner == A { items.len() } else { 3 };
-    put(host, owner, items.into_iter().take(count).collect()).expect("made");
+    put(host, owner, items.into_iter().take(count).collect()).expect("created");
 }
 
 fn remove_owner(host: &TestHost, owner: &str, delete_data: bool) -> RemoveResponse {

@@ -374,7 +374,7 @@ mod tests {
         assert!(why(&host).contains("contain member data"), "{}", why(&host));
         let host = TestHost::new();
         host.write("/data/member/wal/0.wal", "log");
-        fs::create_dir(host.root().at("/srv")).expect("made");
+        fs::create_dir(host.root().at("/srv")).expect("created");
         symlink("/data", host.root().at("/srv/etcd")).expect("linked");
         assert!(why(&host).contains("is a symbolic link"), "{}", why(&host));
     }

@@ -150,7 +150,7 @@ mod tests {
         let row = format!("step-ca:x:1:{}::/:/bin/false\n", own.gid);
         host.write("/etc/passwd", &format!("{table}{row}"));
         let place = host.root().at(PLACE);
-        create_directories(&place, Some(own.gid)).expect("made");
+        create_directories(&place, Some(own.gid)).expect("created");
         for (name, mode) in FILES {
             fs::write(place.join(name), "x").expect("written");
             set(&host, name, mode);

@@ -188,11 +188,12 @@ fn kept(root: &Root, directory: &str) -> PathBuf {
 /// copy.
 fn preserve(path: &Path, kept: &Path) -> Result<(), Failed> {
     let directory = kept.parent().unwrap_or(kept);
-    let made = DirBuilder::new()
+    let created = DirBuilder::new()
         .recursive(true)
         .mode(0o700)
         .create(directory);
-    made.and_then(|()| fs::hard_link(path, kept))
+    created
+        .and_then(|()| fs::hard_link(path, kept))
         // The link and the two directories above it may all be new.
         .and_then(|()| kept.ancestors().take(3).try_for_each(atomic::sync_parent))
         .map_err(|error| Failed::io("keeping", path, &error))

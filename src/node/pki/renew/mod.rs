@@ -58,7 +58,7 @@ struct LastUrl {
 
 /// Records that a CA has presented its reserved name.
 #[derive(Serialize, Deserialize)]
-struct NameSeen {
+struct ObservedName {
     format: u32,
     written_by: String,
     /// The fingerprint of its root.
@@ -319,7 +319,7 @@ async fn check_health(client: &reqwest::Client, url: String) -> Result<(), Strin
 
 /// The CA's reserved name, if it has ever presented it.
 fn known_name(root: &Root, issuer: &IssuerFile) -> Option<String> {
-    let named: Option<NameSeen> = record::read(&named_path(root, &issuer.name), FORMAT)
+    let named: Option<ObservedName> = record::read(&named_path(root, &issuer.name), FORMAT)
         .ok()
         .flatten();
     named
@@ -338,7 +338,7 @@ async fn learn_name(root: &Root, path: &str) {
     if is_known || probe(root, &issuer, Some(&name)).await.is_err() {
         return;
     }
-    let named = NameSeen {
+    let named = ObservedName {
         format: FORMAT,
         written_by: record::VERSION.to_owned(),
         root: issuer.fingerprint,

@@ -57,7 +57,7 @@ pub(crate) async fn install_binaries(harness: &mut Harness) {
 pub(crate) async fn start(harness: &mut Harness) {
     install_binaries(harness).await;
     let request = ca_request(harness);
-    harness.node.initialise_ca(request).await.expect("made");
+    harness.node.initialise_ca(request).await.expect("created");
     serve(harness).await;
 }
 

@@ -45,22 +45,22 @@ async fn lifecycle(name: &str, release: Release, version: &str) {
     );
 
     FIRST.start(&mut harness, &[FIRST], "new").await;
-    let alone = FIRST
+    let single = FIRST
         .wait_for(&mut harness, "one member answers", |fact| fact.linearizable)
         .await;
-    assert!(alone.reachable && alone.error.is_empty(), "{alone:?}");
-    assert_eq!(alone.version, version);
-    assert_eq!(alone.leader_id, alone.member_id);
-    assert!(alone.cluster_id != 0 && alone.revision >= 1 && alone.database_size_bytes > 0);
-    assert_eq!(names(&alone), [("first", false)]);
-    assert_eq!(alone.members[0].id, alone.member_id);
-    assert_eq!(alone.members[0].peer_urls, [FIRST.peer_url()]);
-    assert_eq!(alone.members[0].client_urls, [FIRST.client_url()]);
-    assert_eq!(alone.alarms, []);
+    assert!(single.reachable && single.error.is_empty(), "{single:?}");
+    assert_eq!(single.version, version);
+    assert_eq!(single.leader_id, single.member_id);
+    assert!(single.cluster_id != 0 && single.revision >= 1 && single.database_size_bytes > 0);
+    assert_eq!(names(&single), [("first", false)]);
+    assert_eq!(single.members[0].id, single.member_id);
+    assert_eq!(single.members[0].peer_urls, [FIRST.peer_url()]);
+    assert_eq!(single.members[0].client_urls, [FIRST.client_url()]);
+    assert_eq!(single.alarms, []);
 
     let second = grow(&mut harness).await;
-    shrink(&mut harness, alone.member_id, second).await;
-    fill(&mut harness, alone.member_id).await;
+    shrink(&mut harness, single.member_id, second).await;
+    fill(&mut harness, single.member_id).await;
     compact(&mut harness).await;
     harness.down();
 }
@@ -138,12 +138,12 @@ async fn shrink(harness: &mut Harness, first: u64, second: u64) {
         again.expect("gone").into_inner().outcome(),
         Outcome::NotNeeded
     );
-    let alone = FIRST
+    let single = FIRST
         .wait_for(harness, "the first is alone", |fact| {
             fact.linearizable && fact.leader_id == first
         })
         .await;
-    assert_eq!(names(&alone), [("first", false)]);
+    assert_eq!(names(&single), [("first", false)]);
 }
 
 /// Writes until the quota is exceeded. etcd counts only committed data, so the alarm comes with a

@@ -19,7 +19,7 @@ async fn creates_a_ca_once_with_private_secrets() {
     install_binaries(&mut harness).await;
     let request = ca_request(&harness);
     let created = harness.node.initialise_ca(request.clone()).await;
-    let created = created.expect("made").into_inner();
+    let created = created.expect("created").into_inner();
     assert_eq!(created.outcome(), Outcome::Added);
     assert!(created.configuration_changed);
     let again = harness.node.initialise_ca(request.clone()).await;
