@@ -100,7 +100,7 @@ pub(crate) struct Launched {
 }
 
 /// The output received so far.
-struct Heard {
+struct Received {
     /// Output that is not in a complete line yet.
     pending: Vec<u8>,
     banner_bytes: usize,
@@ -155,7 +155,7 @@ impl Launch<'_> {
             .await
             .map_err(cut)?;
         let (mut read, write) = channel.split();
-        let mut heard = Heard {
+        let mut heard = Received {
             pending: Vec::new(),
             banner_bytes: 0,
             output: Tail::default(),
@@ -168,7 +168,7 @@ impl Launch<'_> {
         let mut deadline = Instant::now() + self.limit;
         loop {
             let Ok(message) = timeout_at(deadline, read.wait()).await else {
-                return Err(self.judge_silence(&heard));
+                return Err(self.timeout_error(&heard));
             };
             match message {
                 Some(ChannelMsg::Failure) => {
@@ -223,7 +223,7 @@ impl Launch<'_> {
                     }
                 }
                 Some(ChannelMsg::ExtendedData { data, .. }) => {
-                    heard.hear_error(&data);
+                    heard.receive_stderr(&data);
                     self.answer_prompt(&write, &mut heard).await?;
                 }
                 Some(ChannelMsg::ExitStatus { exit_status }) => end = Some(End::Exit(exit_status)),
@@ -271,7 +271,7 @@ impl Launch<'_> {
     async fn answer_prompt(
         &self,
         write: &ChannelWriteHalf<Msg>,
-        heard: &mut Heard,
+        heard: &mut Received,
     ) -> Result<(), Error> {
         let Some(password) = self.sudo_password else {
             return Ok(());
@@ -304,7 +304,7 @@ impl Launch<'_> {
         helper: &Helper,
         read: &mut ChannelReadHalf,
         write: &ChannelWriteHalf<Msg>,
-        heard: &mut Heard,
+        heard: &mut Received,
     ) -> Result<(), Error> {
         let gzip = helper.gzip();
         info!(
@@ -332,10 +332,10 @@ impl Launch<'_> {
                         break;
                     }
                     message = timeout_at(deadline, read.wait()) => {
-                        let Ok(message) = message else { return Err(self.judge_silence(heard)) };
+                        let Ok(message) = message else { return Err(self.timeout_error(heard)) };
                         let end = match message {
                             Some(ChannelMsg::ExtendedData { data, .. }) => {
-                                heard.hear_error(&data);
+                                heard.receive_stderr(&data);
                                 continue;
                             }
                             Some(ChannelMsg::ExitStatus { exit_status }) => End::Exit(exit_status),
@@ -353,7 +353,7 @@ impl Launch<'_> {
         Ok(())
     }
 
-    fn judge_silence(&self, heard: &Heard) -> Error {
+    fn timeout_error(&self, heard: &Received) -> Error {
         // sudo may be waiting at a custom prompt.
         let recognised =
             Refusal::recognise(&heard.all, End::Closed, self.user, heard.gave_password);
@@ -394,7 +394,7 @@ impl Launch<'_> {
     }
 }
 
-impl Heard {
+impl Received {
     /// The next protocol line. Other lines are part of the banner.
     fn line(&mut self, nonce: &str) -> Option<Line> {
         while let Some(at) = self.pending.iter().position(|byte| *byte == b'\n') {
@@ -411,7 +411,7 @@ impl Heard {
         None
     }
 
-    fn hear_error(&mut self, data: &[u8]) {
+    fn receive_stderr(&mut self, data: &[u8]) {
         self.errors.push(data);
         self.remember(&String::from_utf8_lossy(data));
     }
@@ -426,7 +426,7 @@ impl Heard {
     async fn drain_errors(&mut self, read: &mut ChannelReadHalf, deadline: Instant) {
         while let Ok(Some(message)) = timeout_at(deadline, read.wait()).await {
             match message {
-                ChannelMsg::ExtendedData { data, .. } => self.hear_error(&data),
+                ChannelMsg::ExtendedData { data, .. } => self.receive_stderr(&data),
                 ChannelMsg::Close => return,
                 _ => {}
             }

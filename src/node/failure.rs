@@ -98,7 +98,7 @@ impl Failed {
     }
 
     /// A shared file cannot change, because another owner depends on its content.
-    pub(crate) fn relied_upon(path: &str, owner: &str) -> Self {
+    pub(crate) fn in_use(path: &str, owner: &str) -> Self {
         Self::new(
             Kind::Conflict,
             path,

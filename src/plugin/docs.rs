@@ -85,7 +85,7 @@ pub fn function_page(
         summary,
         description,
     } = signature;
-    let taken: Vec<String> = parameters
+    let arguments: Vec<String> = parameters
         .iter()
         .map(|(name, ty, _)| format!("{name} {ty}"))
         .collect();
@@ -95,7 +95,7 @@ pub fn function_page(
          # function: {name}\n\n{description}\n\n## Example Usage\n\n```terraform\n{}\n```\n\n## Signature\n\n\
          ```text\n{name}({}) {result}\n```\n\n## Arguments\n\n",
         example.trim_end(),
-        taken.join(", ")
+        arguments.join(", ")
     );
     for (index, (name, ty, description)) in (1..).zip(parameters) {
         let _ = writeln!(text, "{index}. `{name}` ({ty}) {description}");
@@ -136,14 +136,14 @@ fn block(text: &mut String, block: &Block, parent: &str) {
         }
         for nested in nested {
             let path = join(parent, nested.name);
-            let often = match nested.nesting {
+            let cardinality = match nested.nesting {
                 Nesting::Single => "block, at most one",
                 Nesting::List => "block, any number",
                 Nesting::Map => "labeled block, any number",
             };
             let _ = writeln!(
                 text,
-                "- `{}` ({often}): {} See [below](#{}).",
+                "- `{}` ({cardinality}): {} See [below](#{}).",
                 nested.name,
                 first_sentence(&nested.block.description),
                 anchor(&path)

@@ -71,7 +71,7 @@ impl EtcdSnapshot {
         let hosts = Hosts::known(&context, &nodes.entries)?;
         let taken = match to {
             Place::Host(node, encryption) => {
-                snapshot::take_on(&hosts, handle, &node, encryption).await
+                snapshot::take_on_host(&hosts, handle, &node, encryption).await
             }
             Place::Other(to) => {
                 let credentials = bucket::credentials(change.config.get("s3"));

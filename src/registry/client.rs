@@ -54,7 +54,7 @@ impl Default for Settings {
         Self {
             insecure: Vec::new(),
             ca_pem: None,
-            keychain: Keychain::usual(),
+            keychain: Keychain::from_default_files(),
             retries: 4,
             initial_backoff: Duration::from_millis(500),
             max_backoff: Duration::from_mins(1),

@@ -22,7 +22,7 @@ pub struct Kms(pub(crate) Client);
 
 /// A secret that is encrypted with a KMS key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Guarded {
+pub struct KmsCiphertext {
     /// ARN of the key.
     pub key_id: String,
     /// The encrypted secret, in base64.
@@ -52,7 +52,7 @@ impl Kms {
         key_id: &str,
         secret: &str,
         context: &BTreeMap<String, String>,
-    ) -> Result<Guarded, Error> {
+    ) -> Result<KmsCiphertext, Error> {
         let doing = || format!("encrypting with KMS key {key_id}");
         let call = self.0.encrypt().key_id(key_id).plaintext(Blob::new(secret));
         let call = call.set_encryption_context(Some(to_hash_map(context)));
@@ -65,7 +65,7 @@ impl Kms {
             .map(|blob| BASE64_STANDARD.encode(blob));
         let secret =
             secret.ok_or_else(|| Error::new(Kind::Other, doing(), "the response is empty"))?;
-        Ok(Guarded {
+        Ok(KmsCiphertext {
             key_id: answer.key_id().unwrap_or(key_id).to_owned(),
             secret,
         })
@@ -74,7 +74,7 @@ impl Kms {
     /// Decrypts a secret. Fails if access is denied or the context differs.
     pub async fn reveal(
         &self,
-        guarded: &Guarded,
+        guarded: &KmsCiphertext,
         context: &BTreeMap<String, String>,
     ) -> Result<String, Error> {
         let broken = |why: &str| {

@@ -25,5 +25,5 @@ pub use envelope::{check_envelope, open_envelope};
 pub use error::{Error, Kind, chain};
 pub use formats::backup::Credentials;
 pub use identity::{InvalidIdentity, check_identity};
-pub use kms::{Guarded, Kms, default_region};
+pub use kms::{Kms, KmsCiphertext, default_region};
 pub use sealed::{InvalidRecipient, Opened, Pieces, Transient, check_recipients, seal};

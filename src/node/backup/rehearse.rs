@@ -18,7 +18,7 @@ use formats::{
     name::Name,
     timestamp::rfc3339,
 };
-use store::{Bucket, Checked, Guarded, Kms, Opened};
+use store::{Bucket, Checked, Kms, KmsCiphertext, Opened};
 use tokio::{process::Command, task::spawn_blocking, time::timeout};
 
 use super::{
@@ -207,7 +207,7 @@ async fn identity(job: &Job, secrets: &Secrets, manifest: &Manifest) -> Result<S
             Encryption::Kms(kms),
         ) => {
             let credentials = secrets.reading.as_ref().or(secrets.writing.as_ref());
-            let guarded = Guarded {
+            let guarded = KmsCiphertext {
                 key_id: key_id.clone(),
                 secret: identity.clone(),
             };

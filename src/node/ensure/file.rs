@@ -99,7 +99,7 @@ pub(super) fn track(
             if !follows
                 && let Some(other) = dependent_owner(ledger, owner, desired.path, sha256.as_deref())
             {
-                return Err(Failed::relied_upon(desired.path, other));
+                return Err(Failed::in_use(desired.path, other));
             }
             let is_known = ledger.ownership(desired.path, owner) != Ownership::Unknown;
             ledger.share(root, owner, desired.path, kind, sha256);

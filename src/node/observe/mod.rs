@@ -137,7 +137,7 @@ fn local_facts(
             .iter()
             .map(|query| {
                 let mut fact = x509::queried(root, query);
-                renew::recall(root, &mut fact);
+                renew::add_last_result(root, &mut fact);
                 fact
             })
             .collect(),

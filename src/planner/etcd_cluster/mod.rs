@@ -51,8 +51,9 @@ pub use render::defragmentation::units as defragmentation_units;
 pub use render::files::{InitialState, files, files_to_join, fingerprint};
 pub use render::gateway::GatewayFiles;
 pub use render::install::{
-    before_takeover, borrowed_client, data, handed_over, idle_timers, kept_copies, next_disks,
-    prepared, tmpfiles_rule, to_start, to_vote, units, user, written,
+    before_promotion, before_takeover, data, idle_timers, kept_copies, next_disks,
+    ownership_transfer, prepared, remove_borrowed_client, tmpfiles_rule, to_start, units, user,
+    written,
 };
 pub use render::restoration::{
     Restoration, Shutdown, backup_in_progress, backup_to_restore, revision_bump, shutdown,
@@ -74,7 +75,7 @@ pub use state::interrupted_join::{added, notes_before};
 pub use state::manifest::Manifest;
 pub use state::membership::absent;
 pub use state::origin::{Origin, Pair};
-pub use state::reachability::{cut_off, firewall_hint as way_to_peers, peer_ports};
+pub use state::reachability::{cut_off, firewall_hint as firewall_hint_for_peers, peer_ports};
 pub use step::{Removal, Step};
 pub use takeover::options_of;
 
@@ -84,5 +85,5 @@ pub(crate) use findings::drift::{DriftKind, drift_entries};
 pub(crate) use formats::role::is_reserved;
 pub(crate) use render::certificate::split_sans;
 pub(crate) use state::membership::{called as called_member, unknown_members};
-pub(crate) use state::status::{Unavailable, raised, raiser, unavailable, why_not_healthy};
+pub(crate) use state::status::{Unavailable, alarm_source, raised, unavailable, why_not_healthy};
 pub(crate) use takeover::warn as warn_of_kept_certificates;

@@ -44,7 +44,7 @@ pub enum Step {
     WriteFiles {
         node: NodeKey,
         /// The files require a restart, which is recorded before they are written.
-        owes_restart: bool,
+        requires_restart: bool,
     },
     /// Enables the unit and starts the timers.
     EnableUnits { node: NodeKey },

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     backup::log_file,
-    etcd_cluster::{Desired, cut_off, names, way_to_peers},
+    etcd_cluster::{Desired, cut_off, firewall_hint_for_peers, names},
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
     release::version,
@@ -67,7 +67,7 @@ pub fn diagnose(desired: &Desired, observed: &Observed, dependents: &[Dependent]
     let keys: Vec<&NodeKey> = desired.nodes.keys().collect();
     let blocked = cut_off(desired, observed, &keys);
     if !blocked.is_empty() {
-        let hint = way_to_peers(desired, observed);
+        let hint = firewall_hint_for_peers(desired, observed);
         findings.push(warning(format!("{}: {hint}", blocked.join("; ")), None));
     }
     for (key, host) in hosts(desired, observed) {

@@ -7,8 +7,8 @@ use super::{
 
 use crate::{
     etcd_cluster::{
-        Desired, DriftKind, Unavailable, called_member, drift_entries, raised, raiser, unavailable,
-        unknown_members, warn_of_kept_certificates, why_not_healthy,
+        Desired, DriftKind, Unavailable, alarm_source, called_member, drift_entries, raised,
+        unavailable, unknown_members, warn_of_kept_certificates, why_not_healthy,
     },
     observation::observed::Observed,
     problem::Problems,
@@ -110,7 +110,7 @@ fn alarms(desired: &Desired, observed: &Observed) -> Vec<Problem> {
             "CORRUPT" => ": its data differs from that of the other members",
             _ => "",
         };
-        let member = raiser(desired, observed, id);
+        let member = alarm_source(desired, observed, id);
         let sentence = format!("{member} raised a {alarm} alarm{meaning}");
         Problem::new(Health::Critical, Cause::Resource, sentence)
     };

@@ -9,7 +9,7 @@ use crate::{
     config::duration,
     host::{
         drop_in,
-        permissions::{PUBLIC, shut},
+        permissions::{PUBLIC, directory_drift},
     },
     lifecycle::finding::Cause,
     name::NodeKey,
@@ -342,10 +342,10 @@ fn binaries(
             .map(|sentence| drift(sentence, install.clone())),
     );
     let directories = names::binary_directories();
-    let shut = directories
+    let directory_drift = directories
         .iter()
-        .filter_map(|path| shut(path, host.files.get(path)?, PUBLIC));
-    found.extend(shut.map(|sentence| drift(sentence, install.clone())));
+        .filter_map(|path| directory_drift(path, host.files.get(path)?, PUBLIC));
+    found.extend(directory_drift.map(|sentence| drift(sentence, install.clone())));
 }
 
 fn sudo_rules(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Vec<Finding>) {

@@ -37,7 +37,7 @@ pub(crate) fn exposed(
 
 /// The drift of a root-owned directory that services traverse. A pre-existing directory keeps its group and mode, as
 /// long as every service can traverse it and only root can replace its contents.
-pub(crate) fn shut(path: &str, fact: &FileFact, mode: u32) -> Option<String> {
+pub(crate) fn directory_drift(path: &str, fact: &FileFact, mode: u32) -> Option<String> {
     if fact.is_created {
         return exposed(path, fact, mode, "root", "root");
     }
@@ -141,7 +141,7 @@ mod tests {
                 is_created: is_ours,
                 ..FileFact::default()
             };
-            shut("/etc/etcd", &fact, PUBLIC)
+            directory_drift("/etc/etcd", &fact, PUBLIC)
         };
         assert_eq!(sentence_for(0o755, "root:root", true), None);
         for (mode, owner) in [

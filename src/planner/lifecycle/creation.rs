@@ -24,7 +24,7 @@ pub fn unfinished(hosts: &Hosts) -> Option<&JournalFact> {
 }
 
 /// Warns that an unfinished creation with the same configuration will be resumed.
-pub(crate) fn goes_on(
+pub(crate) fn warn_about_resumption(
     what: &str,
     name: impl Display,
     hosts: &Hosts,
@@ -113,7 +113,7 @@ mod tests {
         let hosts = hosts([started(), started(), started()]);
         let warnings = |fingerprint: &str| {
             let mut problems = Problems::default();
-            goes_on("cluster", "k8s", &hosts, fingerprint, &mut problems);
+            warn_about_resumption("cluster", "k8s", &hosts, fingerprint, &mut problems);
             problems.0.len()
         };
         assert_eq!((warnings("w"), warnings("other")), (1, 0));

@@ -3,7 +3,7 @@
 
 use crate::{
     host::{
-        permissions::{PUBLIC, shut},
+        permissions::{PUBLIC, directory_drift},
         rendered_file::{RenderedFile, sha256},
     },
     lifecycle::on_hosts::{OnHosts, View},
@@ -109,7 +109,7 @@ pub(crate) fn of_files(
     for path in directories {
         let fact = host.files.get(*path);
         found.extend(
-            fact.and_then(|fact| shut(path, fact, PUBLIC))
+            fact.and_then(|fact| directory_drift(path, fact, PUBLIC))
                 .map(Cause::Drift),
         );
     }

@@ -10,7 +10,7 @@ use crate::{
     consent::Consent,
     lifecycle::{
         check::Stage,
-        creation::{forgotten, goes_on, unfinished},
+        creation::{forgotten, unfinished, warn_about_resumption},
     },
     name::{Name, NodeKey},
     observation::{facts::Fact, observed::Observed},
@@ -246,7 +246,7 @@ impl<D: OnHosts> View<D> {
 /// Warns that an unfinished creation with the same configuration will be resumed.
 pub(crate) fn warn_resumed<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
     let (name, config) = (view.desired.name(), view.desired.creation_fingerprint());
-    goes_on(D::WHAT, name, &view.observed.hosts, &config, problems);
+    warn_about_resumption(D::WHAT, name, &view.observed.hosts, &config, problems);
 }
 
 /// Rejects hosts on which a different resource has the same name.

@@ -72,12 +72,12 @@ pub(crate) fn check(values: &Value) -> Problems {
 /// Rejects an incomplete access key in any block, because the SDK would silently fall back to other
 /// credentials. Call it only on configurations: plans and states contain no secrets.
 pub(crate) fn check_access_keys(config: &Value) -> Problems {
-    const HALVES: [&str; 2] = ["access_key_id", "secret_access_key"];
+    const KEY_PARTS: [&str; 2] = ["access_key_id", "secret_access_key"];
     let mut problems = Problems::default();
     let Some(attributes) = config.as_map() else {
         return problems;
     };
-    for [given, other] in [HALVES, [HALVES[1], HALVES[0]]] {
+    for [given, other] in [KEY_PARTS, [KEY_PARTS[1], KEY_PARTS[0]]] {
         if config.get(given).as_str().is_some() && config.get(other).is_null() {
             problems.error(
                 &[given],

@@ -160,7 +160,7 @@ pub(crate) async fn take(
 
 /// Takes a snapshot and stores it on a node's host, in the layout that a schedule's `directory`
 /// has.
-pub(crate) async fn take_on(
+pub(crate) async fn take_on_host(
     hosts: &Hosts,
     handle: &Value,
     node: &NodeKey,

@@ -35,7 +35,7 @@ pub(super) fn run() -> Result<String, Error> {
         copy(&directory.join(platform(env::consts::OS, env::consts::ARCH)))?;
     }
     let plugins = plugins.display();
-    let hidden = restricting(&home).map_or_else(String::new, |file| {
+    let override_hint = installation_override(&home).map_or_else(String::new, |file| {
         format!(
             "\n{} configures provider installation. Add this to its `provider_installation` block:\n\n  \
              filesystem_mirror {{\n    path = \"{plugins}\"\n  }}\n",
@@ -46,7 +46,7 @@ pub(super) fn run() -> Result<String, Error> {
         "terraform-provider-etcd {VERSION} is installed for OpenTofu and Terraform, in {plugins}.\n\n\
          Add it to your configuration, then run `tofu init` or `terraform init`:\n\n\
          terraform {{\n  required_providers {{\n    etcd = {{\n      source  = \"{SOURCE}\"\n      \
-         version = \"{VERSION}\"\n    }}\n  }}\n}}\n{hidden}"
+         version = \"{VERSION}\"\n    }}\n  }}\n}}\n{override_hint}"
     ))
 }
 
@@ -71,7 +71,7 @@ fn copy(directory: &Path) -> Result<(), Error> {
 
 /// The CLI configuration file, if it configures provider installation. The CLI then ignores the default plugin
 /// directory.
-fn restricting(home: &Path) -> Option<PathBuf> {
+fn installation_override(home: &Path) -> Option<PathBuf> {
     let files = if let Some(file) = env::var_os("TF_CLI_CONFIG_FILE") {
         vec![file.into()]
     } else {

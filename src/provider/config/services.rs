@@ -326,7 +326,7 @@ fn read_registry(block: &Value, diagnostics: &mut Diagnostics) -> registry::Sett
     let hosts = block.get("insecure").as_list().unwrap_or_default();
     let keychain = match block.get("config_file").as_str() {
         Some(path) => registry::Keychain::file(ssh::at_home(path)),
-        None => registry::Keychain::usual(),
+        None => registry::Keychain::from_default_files(),
     };
     registry::Settings {
         insecure: hosts

@@ -211,7 +211,7 @@ impl Downloads {
                 let path = directory.join(release.mirror_checksum_path());
                 return checksum(&read(&path).await?, release, &path.display().to_string());
             }
-            self.source.check_way(release)?;
+            self.source.check_transport(release)?;
             let url = self.source.checksum_url(release);
             checksum(
                 &source::text(self.client().await?, &url).await?,
@@ -248,7 +248,7 @@ impl Downloads {
     }
 
     /// Whether the mirror is the only source of checksums for unknown archives.
-    pub(crate) fn is_believed(&self) -> bool {
+    pub(crate) fn trusts_mirror_checksums(&self) -> bool {
         matches!(self.source, Source::Mirror(_))
     }
 
@@ -262,7 +262,7 @@ impl Downloads {
         desired: Option<&ExpectedChecksum>,
     ) -> Result<(), Error> {
         if desired.is_none() {
-            self.source.check_way(release)?;
+            self.source.check_transport(release)?;
         }
         match &self.source {
             Source::Directory(directory) => {

@@ -31,7 +31,7 @@ impl Source {
     }
 
     /// Rejects a source whose archives and checksums an attacker could replace in transit.
-    pub(super) fn check_way(&self, release: &Release) -> Result<(), Error> {
+    pub(super) fn check_transport(&self, release: &Release) -> Result<(), Error> {
         match self {
             Self::Mirror(base) if base.starts_with("http://") => Err(Error::Unverified {
                 file: release.file_name(),

@@ -261,7 +261,7 @@ async fn a_known_checksum_overrides_the_mirrors_checksum_file() {
     }
     assert_eq!(requests(), before, "nothing was fetched");
     let secure = Source::parse("https://mirror.example/etcd");
-    assert!(secure.check_way(&release()).is_ok());
+    assert!(secure.check_transport(&release()).is_ok());
 }
 
 #[tokio::test]

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Attributes and blocks that must be known before anything can be planned.
-const DECISIVE: [&str; 15] = [
+const REQUIRED_FOR_PLANNING: [&str; 15] = [
     "nodes",
     "name",
     "cluster",
@@ -44,7 +44,7 @@ const BLOCKS: [&str; 3] = ["s3", "retention", "rehearsal"];
 
 /// The attributes that affect the plan and are known only after apply.
 pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
-    DECISIVE
+    REQUIRED_FOR_PLANNING
         .into_iter()
         .filter(|name| !values.get(name).is_wholly_known())
         .collect()

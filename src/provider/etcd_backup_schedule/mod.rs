@@ -21,7 +21,9 @@ use crate::{
         diagnostics::HostError,
         executor::{Ensure, Limits},
     },
-    on_hosts::{Job, Kind, Ran, Read, Steps, Target, check_joining, observe::probe, take_all},
+    on_hosts::{
+        Job, Kind, Read, RunResult, Steps, Target, check_joining, observe::probe, run_steps,
+    },
 };
 
 pub(crate) struct EtcdBackupSchedule;
@@ -32,7 +34,7 @@ impl Kind for EtcdBackupSchedule {
 
     const DERIVED: &'static [&'static str] = &["location"];
 
-    const MAY: &'static str = "take a backup";
+    const POSSIBLE_EFFECT: &'static str = "take a backup";
 
     // Otherwise its timer and credentials would stay on hosts, in no state.
     const ROLLS_BACK_CREATION: bool = true;
@@ -108,8 +110,8 @@ impl Kind for EtcdBackupSchedule {
         }
     }
 
-    async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
-        take_all::<Self>(job, limits).await
+    async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
+        run_steps::<Self>(job, limits).await
     }
 
     async fn after_removal(target: &Target<Desired>) -> Diagnostics {

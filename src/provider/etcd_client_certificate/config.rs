@@ -23,7 +23,7 @@ use crate::{
 const PATHS: [&str; 3] = ["ca_file", "certificate_file", "key_file"];
 
 /// Attributes that must be known before anything can be planned.
-const DECISIVE: [&str; 16] = [
+const REQUIRED_FOR_PLANNING: [&str; 16] = [
     "name",
     "cluster",
     "user",
@@ -44,7 +44,7 @@ const DECISIVE: [&str; 16] = [
 
 /// The attributes that affect the plan and are known only after apply.
 pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
-    let names = std::iter::once("nodes").chain(DECISIVE);
+    let names = std::iter::once("nodes").chain(REQUIRED_FOR_PLANNING);
     names
         .filter(|name| !values.get(name).is_wholly_known())
         .collect()

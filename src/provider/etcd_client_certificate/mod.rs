@@ -26,7 +26,7 @@ use crate::{
         diagnostics::HostError,
         executor::{Ensure, Error, Limits},
     },
-    on_hosts::{Job, Kind, Ran, Read, Steps, Target, check_joining, take_all},
+    on_hosts::{Job, Kind, Read, RunResult, Steps, Target, check_joining, run_steps},
     pki::revocation,
 };
 
@@ -40,7 +40,7 @@ impl Kind for EtcdClientCertificate {
 
     const DERIVED: &'static [&'static str] = &["apiserver_flags"];
 
-    const MAY: &'static str = "reissue certificates";
+    const POSSIBLE_EFFECT: &'static str = "reissue certificates";
 
     fn schema() -> Schema {
         schema::schema()
@@ -110,14 +110,14 @@ impl Kind for EtcdClientCertificate {
         check_joining::<Self>(target, view, diagnostics).await;
     }
 
-    async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
+    async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
         let desired = &Desired {
             replaced: renewing(&job.view).replaced,
             ..job.desired.clone()
         };
         let (hosts, reloads) = (&job.target.hosts, reloaded(&job.view).is_some());
         let (steps, _) = plan(desired, &job.view.observed);
-        let mut ran = take_all::<Self>(Job { desired, ..job }, limits).await;
+        let mut ran = run_steps::<Self>(Job { desired, ..job }, limits).await;
         let is_due = |key: &&NodeKey| match &ran.result {
             Ok(()) => true,
             // An unreachable host does not delay the others. Only hosts that this apply changed are

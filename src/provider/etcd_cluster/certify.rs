@@ -12,8 +12,8 @@ use tf_plugin::Diagnostics;
 
 use crate::{
     lifecycle::diagnostics::sentence,
-    pki::issuance::{OTHERS, Order, of_ca},
-    remote::hosts::{Hosts, soon},
+    pki::issuance::{Order, STANDBY_GRACE, of_ca},
+    remote::hosts::{Hosts, join_with_grace},
 };
 
 /// Timeout for reading a CA's consumer register.
@@ -116,7 +116,7 @@ pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Diagnostics {
             client.enter_consumer(request).await
         })
     });
-    let answers = soon(requests, Result::is_ok, OTHERS).await;
+    let answers = join_with_grace(requests, Result::is_ok, STANDBY_GRACE).await;
     let mut diagnostics = Diagnostics::new();
     if let Some(Err(error)) = answers.iter().max_by_key(|answer| answer.is_ok()) {
         diagnostics.warning(

@@ -29,7 +29,7 @@ pub(super) const RESTORED: &str = "restored_from";
 const PINS: &str = "release_sha256";
 
 /// Attributes that must be known before steps can be planned.
-fn decisive() -> impl Iterator<Item = &'static str> {
+fn required_for_planning() -> impl Iterator<Item = &'static str> {
     let own = [
         "name",
         "version",
@@ -71,7 +71,7 @@ pub(super) fn read(
     let issuer = issuer_handle::read(values.get("issuer"), diagnostics);
     let has_bad_parts = diagnostics.has_errors();
     let is_unknown = (nodes.is_unknown && !has_bad_nodes)
-        || decisive().any(|name| !values.get(name).is_wholly_known());
+        || required_for_planning().any(|name| !values.get(name).is_wholly_known());
     if is_unknown {
         return Read {
             nodes,
@@ -110,7 +110,7 @@ pub(super) fn read(
 
 /// Attributes that determine the steps and are known only after apply.
 pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
-    let others = decisive().filter(|name| !values.get(name).is_wholly_known());
+    let others = required_for_planning().filter(|name| !values.get(name).is_wholly_known());
     let mut issuer = values.get("issuer").plain().clone();
     issuer.set("root_fingerprint", Value::Null);
     let mut unknown = Vec::new();
@@ -197,7 +197,7 @@ pub(super) fn complete(change: &Change, planned: &mut Value, archives: &Archives
     forget_backup(change, planned);
     let is_new = change.prior.is_null();
     if is_new && planned.get("user").is_null() {
-        planned.set("user", own_user(planned.get("name")));
+        planned.set("user", dedicated_user(planned.get("name")));
     }
     let prior = change.prior.get("version");
     let is_other_version = !is_new && prior != planned.get("version");
@@ -215,7 +215,7 @@ pub(super) fn complete(change: &Change, planned: &mut Value, archives: &Archives
 }
 
 /// The default user of a new cluster's members; null if the cluster's name is invalid.
-fn own_user(name: &Value) -> Value {
+fn dedicated_user(name: &Value) -> Value {
     if name.is_unknown() {
         return Value::unknown();
     }

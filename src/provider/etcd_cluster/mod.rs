@@ -36,7 +36,7 @@ use crate::{
         diagnostics::{self, HostError},
         executor::Limits,
     },
-    on_hosts::{Job, Kind, Ran, Read, Target},
+    on_hosts::{Job, Kind, Read, RunResult, Target},
     remote::{facts::Facts, hosts::Hosts},
 };
 
@@ -54,7 +54,7 @@ impl Kind for EtcdCluster {
         "cluster",
     ];
 
-    const MAY: &'static str = "restart the members, one at a time";
+    const POSSIBLE_EFFECT: &'static str = "restart the members, one at a time";
 
     fn schema() -> Schema {
         schema::schema()
@@ -132,7 +132,7 @@ impl Kind for EtcdCluster {
         }
     }
 
-    async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
+    async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
         work::run(job, limits).await
     }
 
@@ -155,7 +155,7 @@ impl Kind for EtcdCluster {
     }
 
     /// The name may still be registered to a creation that was just removed, and the CA would then refuse to sign.
-    async fn make_room(target: &Target<Desired>, view: &View, id: &str) {
+    async fn release_registration(target: &Target<Desired>, view: &View, id: &str) {
         let registered = view.answers.registered.as_ref();
         let Some(former) = registered.filter(|known| known.id != id) else {
             return;

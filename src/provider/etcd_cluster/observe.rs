@@ -160,7 +160,7 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
     }
     EtcdQuery {
         endpoint: desired.local_endpoint(&desired.nodes[key]),
-        ca_path: desired.checking_path(),
+        ca_path: desired.verification_path(),
         certificate_path: format!("{stem}.crt"),
         key_path: format!("{stem}.key"),
         timeout_ms: 0,
@@ -177,7 +177,7 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
 }
 
 /// Like [`member`], for a member on another host.
-pub(super) fn distant(desired: &Desired, key: &NodeKey, endpoint: String) -> EtcdQuery {
+pub(super) fn remote_member(desired: &Desired, key: &NodeKey, endpoint: String) -> EtcdQuery {
     EtcdQuery {
         endpoint,
         configuration_path: String::new(),
@@ -187,7 +187,7 @@ pub(super) fn distant(desired: &Desired, key: &NodeKey, endpoint: String) -> Etc
 }
 
 /// How the helper on a node's host reaches departing members, and those that a forced new cluster would exclude.
-fn beside(desired: &Desired, key: &NodeKey) -> Vec<EtcdQuery> {
+fn other_member_queries(desired: &Desired, key: &NodeKey) -> Vec<EtcdQuery> {
     let former = desired
         .change
         .former
@@ -200,7 +200,7 @@ fn beside(desired: &Desired, key: &NodeKey) -> Vec<EtcdQuery> {
         .flat_map(|exceptions| &exceptions.without);
     let left = exceptions.filter(|other| *other != key);
     let left = left.map(|other| desired.client_url(&desired.nodes[other]));
-    let query = |endpoint| distant(desired, key, endpoint);
+    let query = |endpoint| remote_member(desired, key, endpoint);
     former.chain(left).map(query).collect()
 }
 
@@ -327,7 +327,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
             .collect(),
         certificates: certificate_queries(desired, key),
         etcd: std::iter::once(member(desired, key))
-            .chain(beside(desired, key))
+            .chain(other_member_queries(desired, key))
             .collect(),
         all_processes: desired.trust == Trust::Kept,
         ports: desired.ports().into_iter().map(u32::from).collect(),

@@ -194,7 +194,7 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
             .offers(&release, configured.as_ref())
             .await
         else {
-            if configured.is_none() && context.downloads.is_believed() {
+            if configured.is_none() && context.downloads.trusts_mirror_checksums() {
                 let file = release.file_name();
                 let warning = Diagnostic::warning(
                     format!("Only the mirror's checksum verifies {file}"),

@@ -50,7 +50,8 @@ impl Members {
     /// Gives up quickly on each host but the last, because any one of them can answer.
     pub(super) fn hurried(mut self) -> Self {
         let last = self.hosts.keys().last().cloned();
-        self.hosts.hurry(|key| Some(key) != last.as_ref());
+        self.hosts
+            .shorten_connect_timeouts(|key| Some(key) != last.as_ref());
         self
     }
 

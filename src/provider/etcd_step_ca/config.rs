@@ -20,7 +20,7 @@ use crate::{
 use super::{origin, schema};
 
 /// Attributes that must be known before anything can be planned.
-const DECISIVE: [&str; 15] = [
+const REQUIRED_FOR_PLANNING: [&str; 15] = [
     "name",
     "active_node",
     "standbys_renew",
@@ -41,7 +41,7 @@ const DECISIVE: [&str; 15] = [
 /// The attributes that affect the plan and are known only after apply.
 pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
     std::iter::once("nodes")
-        .chain(DECISIVE)
+        .chain(REQUIRED_FOR_PLANNING)
         .filter(|name| !values.get(name).is_wholly_known())
         .collect()
 }
@@ -55,7 +55,7 @@ pub(super) fn read(
     let nodes = nodes::read(values.get("nodes"), diagnostics);
     let has_bad_nodes = diagnostics.has_errors();
     let is_unknown = (nodes.is_unknown && !has_bad_nodes)
-        || DECISIVE
+        || REQUIRED_FOR_PLANNING
             .iter()
             .any(|name| !values.get(name).is_wholly_known());
     if is_unknown {

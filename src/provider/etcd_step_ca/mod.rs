@@ -26,7 +26,7 @@ use crate::{
     clock,
     context::Context,
     lifecycle::executor::Limits,
-    on_hosts::{Job, Kind, Ran, Read, Target, check_joining},
+    on_hosts::{Job, Kind, Read, RunResult, Target, check_joining},
 };
 
 pub(crate) struct EtcdStepCa;
@@ -37,9 +37,9 @@ impl Kind for EtcdStepCa {
 
     const DERIVED: &'static [&'static str] = &["issuer", "urls"];
 
-    const MAY: &'static str = "restart step-ca";
+    const POSSIBLE_EFFECT: &'static str = "restart step-ca";
 
-    const KEPT: &'static str = " It contains the root's private key, which gives access to everything that still trusts \
+    const KEPT_DATA_NOTE: &'static str = " It contains the root's private key, which gives access to everything that still trusts \
          this CA.";
 
     fn schema() -> Schema {
@@ -88,7 +88,7 @@ impl Kind for EtcdStepCa {
         archives::check(target, &new_hosts, diagnostics).await;
     }
 
-    async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
+    async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
         work::run(job, limits).await
     }
 

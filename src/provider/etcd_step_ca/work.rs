@@ -26,7 +26,7 @@ use crate::{
         executor::{Ensure, Limits, Next, Retry, Work},
     },
     mutex::held,
-    on_hosts::{self, Job, Ran},
+    on_hosts::{self, Job, RunResult},
     remote::{
         binaries,
         facts::{self, Facts},
@@ -63,7 +63,7 @@ struct CaWork<'a> {
 }
 
 /// Runs the CA's steps until none is left.
-pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
+pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
     let work = CaWork {
         hosts: &job.target.hosts,
         locked: job.locked,
@@ -75,7 +75,7 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
         waiting: Mutex::new(None),
     };
     let result = on_hosts::run(&work, limits).await;
-    Ran {
+    RunResult {
         result,
         observed: work.last.into_inner().unwrap_or_default(),
         // It has issued no certificate yet.

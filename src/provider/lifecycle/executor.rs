@@ -125,7 +125,7 @@ pub(crate) enum Error<S: Debug + Display, E: std::error::Error + 'static> {
 
 impl<S: Debug + Display, E: std::error::Error + 'static> Error<S, E> {
     /// Converts the steps in the error to text.
-    pub(crate) fn in_words(self) -> Error<String, E> {
+    pub(crate) fn into_text(self) -> Error<String, E> {
         let words = |steps: Vec<S>| steps.iter().map(ToString::to_string).collect();
         match self {
             Self::Observe(source) => Error::Observe(source),

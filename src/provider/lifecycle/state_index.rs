@@ -17,7 +17,7 @@ use tokio::{sync::watch, time::timeout};
 use crate::{mutex::held, remote::facts::Facts};
 
 /// The attributes that decide whether an object may be deleted.
-const KEPT: [&str; 3] = ["id", "name", "deletion_protection"];
+const KEPT_DATA_NOTE: [&str; 3] = ["id", "name", "deletion_protection"];
 
 /// How long a planned removal waits for other removals that Core may be planning concurrently.
 const CONCURRENT_PLANS: Duration = Duration::from_secs(10);
@@ -33,7 +33,7 @@ pub(crate) struct InState {
 impl InState {
     /// Records an object that Core has in its state.
     pub(crate) fn note(&self, owner: String, state: &Value) {
-        let kept = KEPT.map(|name| (name, state.get(name).clone()));
+        let kept = KEPT_DATA_NOTE.map(|name| (name, state.get(name).clone()));
         let mut objects = held(&self.objects);
         objects.insert(owner, Value::object(kept));
     }

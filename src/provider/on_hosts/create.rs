@@ -82,7 +82,7 @@ async fn create_locked<K: Kind>(
         .await
         .map_err(start_failed)?;
     let desired = view.desired.identified(&view.observed, id);
-    K::make_room(target, &view, desired.id()).await;
+    K::release_registration(target, &view, desired.id()).await;
     session::begin(hosts, &owner, desired.id(), &fingerprint)
         .await
         .map_err(start_failed)?;
@@ -129,7 +129,7 @@ async fn create_locked<K: Kind>(
             return Err(diagnostics::run(&what, &error, &next).into());
         }
     };
-    session::hand_back(hosts, &owner, desired.id(), &fingerprint).await;
+    session::record_finished(hosts, &owner, desired.id(), &fingerprint).await;
     Ok(outcome)
 }
 

@@ -97,7 +97,7 @@ pub(super) async fn remove_from_hosts<K: Kind>(
             ))
         })?;
     let limit = timeouts::limit(state, "delete");
-    diagnostics.extend(deletion::remove(hosts, state, &owner, limit, K::KEPT).await);
+    diagnostics.extend(deletion::remove(hosts, state, &owner, limit, K::KEPT_DATA_NOTE).await);
     locked.release().await;
     if diagnostics.has_errors() {
         return Err(diagnostics);

@@ -33,7 +33,7 @@ use tf_plugin::{
 };
 
 pub(crate) use joining::check_joining;
-pub(crate) use steps::{Steps, take_all};
+pub(crate) use steps::{Steps, run_steps};
 pub(crate) use target::{Read, Target};
 
 use crate::{
@@ -68,10 +68,10 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     const DERIVED: &'static [&'static str];
 
     /// What an apply may do when the plan could not list its steps.
-    const MAY: &'static str;
+    const POSSIBLE_EFFECT: &'static str;
 
     /// A note about the data that a deletion moves aside.
-    const KEPT: &'static str = "";
+    const KEPT_DATA_NOTE: &'static str = "";
 
     /// Whether a failed creation is removed from the hosts again. Only for a resource that holds no data.
     const ROLLS_BACK_CREATION: bool = false;
@@ -143,7 +143,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     fn set_answered(_planned: &mut Value, _view: &View<Self::Desired>) {}
 
     /// Performs steps on the hosts until none is left.
-    async fn run(job: Job<'_, Self::Desired>, limits: Limits) -> Ran;
+    async fn run(job: Job<'_, Self::Desired>, limits: Limits) -> RunResult;
 
     /// What the user can do after a failed creation.
     fn failed_creation_hint(desired: &Self::Desired) -> String {
@@ -155,7 +155,12 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     }
 
     /// Releases what an earlier creation registered under the same name.
-    async fn make_room(_target: &Target<Self::Desired>, _view: &View<Self::Desired>, _id: &str) {}
+    async fn release_registration(
+        _target: &Target<Self::Desired>,
+        _view: &View<Self::Desired>,
+        _id: &str,
+    ) {
+    }
 
     /// Problems with a removal that the state alone shows.
     fn check_removal(_state: &Value) -> Diagnostics {
@@ -216,7 +221,7 @@ impl<D: OnHosts> Job<'_, D> {
 }
 
 /// The result of a run.
-pub(crate) struct Ran {
+pub(crate) struct RunResult {
     pub(crate) result: Result<(), executor::Error<String, HostError>>,
     pub(crate) observed: Observed,
     /// The resource may already hold data, so it must be stored in the state.
@@ -231,7 +236,7 @@ pub(crate) async fn run<W: Work<Error = HostError>>(
     limits: Limits,
 ) -> Result<(), executor::Error<String, HostError>> {
     let done = executor::run(work, limits).await;
-    done.map(|_| ()).map_err(executor::Error::in_words)
+    done.map(|_| ()).map_err(executor::Error::into_text)
 }
 
 /// Observes all hosts. Also returns the first error of a host that could not be observed.
@@ -267,7 +272,7 @@ fn titled<D: OnHosts>(name: &str) -> String {
 fn stored<K: Kind>(
     change: &Change,
     desired: &K::Desired,
-    ran: Ran,
+    ran: RunResult,
     diagnostics: Diagnostics,
 ) -> Outcome {
     let known = Observed::load(&change.private).ok().flatten();

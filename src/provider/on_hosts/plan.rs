@@ -171,7 +171,7 @@ async fn plan_change<K: Kind>(
         computed::unknown(planned, &["change_plan", "status"]);
         let what = titled::<K::Desired>(&text(prior, "name").unwrap_or_default());
         let unknown = K::unknown(planned);
-        computed::warn_unannounced(&what, K::MAY, &unknown, diagnostics);
+        computed::warn_unannounced(&what, K::POSSIBLE_EFFECT, &unknown, diagnostics);
         return Consent::default();
     };
     let configured = match &before {

@@ -11,7 +11,7 @@ use std::{
 use async_trait::async_trait;
 use planner::{name::NodeKey, observation::observed::Observed};
 
-use super::{Job, Kind, Ran, observe_all, run};
+use super::{Job, Kind, RunResult, observe_all, run};
 use crate::{
     lifecycle::{
         diagnostics::HostError,
@@ -37,22 +37,22 @@ pub(crate) trait Steps: Kind {
     async fn take(job: &Job<'_, Self::Desired>, step: &Self::Step) -> Result<Ensure, HostError>;
 }
 
-struct Taking<'a, K: Steps> {
+struct StepRunner<'a, K: Steps> {
     job: Job<'a, K::Desired>,
     last: Mutex<Observed>,
     is_first: AtomicBool,
 }
 
 /// Performs steps until none is left.
-pub(crate) async fn take_all<K: Steps>(job: Job<'_, K::Desired>, limits: Limits) -> Ran {
+pub(crate) async fn run_steps<K: Steps>(job: Job<'_, K::Desired>, limits: Limits) -> RunResult {
     let last = Mutex::new(job.view.observed.clone());
-    let taking = Taking::<K> {
+    let taking = StepRunner::<K> {
         job,
         last,
         is_first: true.into(),
     };
     let result = run(&taking, limits).await;
-    Ran {
+    RunResult {
         result,
         observed: taking.last.into_inner().unwrap_or_default(),
         exists: false,
@@ -61,7 +61,7 @@ pub(crate) async fn take_all<K: Steps>(job: Job<'_, K::Desired>, limits: Limits)
 }
 
 #[async_trait]
-impl<K: Steps> Work for Taking<'_, K> {
+impl<K: Steps> Work for StepRunner<'_, K> {
     type Step = K::Step;
     type Error = HostError;
 
@@ -77,10 +77,10 @@ impl<K: Steps> Work for Taking<'_, K> {
         let (mut steps, blocked) = K::plan(desired, &observed);
         steps.retain(|step| announced.is_some() || !K::is_claim(step));
         // Apply the change to reachable hosts before waiting for the rest, so that a dead host delays no other.
-        let goes_on = self.is_first.swap(false, Ordering::Relaxed)
+        let warn_about_resumption = self.is_first.swap(false, Ordering::Relaxed)
             && announced.is_some()
             && !steps.is_empty();
-        if let Some(error) = failure.filter(|_| !goes_on) {
+        if let Some(error) = failure.filter(|_| !warn_about_resumption) {
             return Err(error);
         }
         *held(&self.last) = observed;

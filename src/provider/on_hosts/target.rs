@@ -43,7 +43,7 @@ impl<D: OnHosts> Target<D> {
     ) -> Result<Self, Diagnostics> {
         let none = std::collections::BTreeMap::<String, NodeConfig>::new();
         let mut hosts = Hosts::new(context, &nodes.entries)?;
-        hosts.hurry(|key| desired.can_spare(key));
+        hosts.shorten_connect_timeouts(|key| desired.can_spare(key));
         Ok(Self {
             hosts,
             // Only the CA stores the keys of its hosts, and passes them on in `issuer`.

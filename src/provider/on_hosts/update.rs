@@ -168,13 +168,13 @@ async fn try_update<K: Kind>(
     }
     diagnostics.extend(K::after_change(&context, &target, &change.prior).await);
     if K::Desired::LEAVES_LAST {
-        diagnostics.extend(leave_behind::<K>(&context, change, desired).await);
+        diagnostics.extend(clean_up_removed_hosts::<K>(&context, change, desired).await);
     }
     Ok(stored::<K>(change, desired, ran, diagnostics))
 }
 
 /// Like [`leave`], but after all steps, when those hosts are no longer needed. A failure is only a warning.
-async fn leave_behind<K: Kind>(
+async fn clean_up_removed_hosts<K: Kind>(
     context: &Arc<Context>,
     change: &Change,
     desired: &K::Desired,

@@ -19,7 +19,7 @@ use crate::{
     lifecycle::{diagnostics::HostError, executor::Ensure},
     pki::root_certificate,
     remote::{
-        hosts::{Hosts, soon},
+        hosts::{Hosts, join_with_grace},
         requests::ensured,
     },
 };
@@ -249,7 +249,7 @@ pub(crate) async fn issue(
 }
 
 /// How long to wait for the other nodes of a CA after one has signed.
-pub(crate) const OTHERS: Duration = Duration::from_secs(2);
+pub(crate) const STANDBY_GRACE: Duration = Duration::from_secs(2);
 
 /// Sends the request to all nodes of the CA concurrently. The active node signs it, and the
 /// standbys record the consumer for a later failover.
@@ -266,7 +266,9 @@ pub(crate) async fn sign(
         async move { (key, signed.await) }
     });
     let mut failed = None;
-    for (key, answer) in soon(requests, |(_, answer)| answer.is_ok(), OTHERS).await {
+    for (key, answer) in
+        join_with_grace(requests, |(_, answer)| answer.is_ok(), STANDBY_GRACE).await
+    {
         match answer {
             Ok(signed) => return Ok(signed),
             // A standby's refusal must not hide the active node's error.

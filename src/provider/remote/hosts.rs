@@ -26,16 +26,16 @@ use crate::{
 };
 
 /// The TCP connect timeout for a host that a resource can do without. It allows for two lost packets.
-const SPARED: Duration = Duration::from_secs(3);
+const OPTIONAL_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a host may be unreachable during a change before the change fails.
-const PATIENCE: Duration = Duration::from_mins(1);
+const UNREACHABLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// How long to wait for another run's lock.
-const LOCK_PATIENCE: Duration = Duration::from_mins(2);
+const LOCK_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The timeout of a call that only writes a record or takes a lock. The helper waits up to a minute for a host lock.
-const NOTE_LIMIT: Duration = Duration::from_mins(2);
+const RECORD_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The timeout of any other call. The slowest one removes the data of a large member.
 const CALL_LIMIT: Duration = Duration::from_mins(15);
@@ -45,7 +45,7 @@ const CALL_LIMIT: Duration = Duration::from_mins(15);
 fn limit(call: &str) -> Duration {
     match call {
         "BuildImage" | "ReadSnapshot" | "KeepSnapshot" | "BackUp" => Duration::from_hours(24),
-        "Lock" | "Unlock" | "WriteJournal" | "ClearJournal" => NOTE_LIMIT,
+        "Lock" | "Unlock" | "WriteJournal" | "ClearJournal" => RECORD_TIMEOUT,
         _ => CALL_LIMIT,
     }
 }
@@ -116,10 +116,10 @@ impl Hosts {
     }
 
     /// Shortens the connect timeout of nodes that a resource can do without.
-    pub(crate) fn hurry(&mut self, can_spare: impl Fn(&NodeKey) -> bool) {
+    pub(crate) fn shorten_connect_timeouts(&mut self, can_spare: impl Fn(&NodeKey) -> bool) {
         let spared = self.targets.iter_mut().filter(|(key, _)| can_spare(key));
         for (_, target) in spared {
-            *target = target.accepting_within(SPARED);
+            *target = target.accepting_within(OPTIONAL_CONNECT_TIMEOUT);
         }
     }
 
@@ -230,14 +230,14 @@ impl Hosts {
             HostError::Ca { retry, .. } => return *retry,
             HostError::Download(_) | HostError::Refused { .. } => return Retry::Permanent,
             HostError::Connect { source, .. } if !source.is_transient() => return Retry::Permanent,
-            HostError::Connect { key, .. } => (key, PATIENCE, Retry::Transient),
+            HostError::Connect { key, .. } => (key, UNREACHABLE_TIMEOUT, Retry::Transient),
             HostError::Call { key, source } if source.is_lost() => {
-                (key, PATIENCE, Retry::Transient)
+                (key, UNREACHABLE_TIMEOUT, Retry::Transient)
             }
             HostError::Call { key, source } => match source.failure().map(Failure::kind) {
-                Some(Kind::Locked) => (key, LOCK_PATIENCE, Retry::Transient),
-                Some(Kind::NotYet) => (key, LOCK_PATIENCE, Retry::NotYet),
-                Some(Kind::CaUnavailable) => (key, PATIENCE, Retry::Transient),
+                Some(Kind::Locked) => (key, LOCK_TIMEOUT, Retry::Transient),
+                Some(Kind::NotYet) => (key, LOCK_TIMEOUT, Retry::NotYet),
+                Some(Kind::CaUnavailable) => (key, UNREACHABLE_TIMEOUT, Retry::Transient),
                 _ => return Retry::Permanent,
             },
         };
@@ -252,7 +252,7 @@ impl Hosts {
 }
 
 /// Runs queries concurrently, and drops those that finish more than `grace` after the first result that matters.
-pub(crate) async fn soon<T>(
+pub(crate) async fn join_with_grace<T>(
     calls: impl Iterator<Item = impl Future<Output = T>>,
     matters: impl Fn(&T) -> bool,
     grace: Duration,

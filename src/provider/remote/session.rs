@@ -35,7 +35,7 @@ pub(crate) fn new_id() -> String {
 }
 
 /// How long a finished creation can be resumed. A user whose apply lost its result applies again promptly.
-const LOST_MS: i64 = 15 * 60 * 1000;
+const RESUMABLE_MS: i64 = 15 * 60 * 1000;
 
 /// Drops the journal entries of finished creations, so that a run treats them as existing resources. An entry is kept
 /// if its result may have been lost: it is recent, has the same configuration and origin, and is in no state of this
@@ -56,7 +56,7 @@ pub(crate) fn drop_finished(
             let may_be_lost = |entry: &JournalFact| {
                 entry.by == origin
                     && entry.fingerprint == fingerprint
-                    && now_ms - entry.since_ms < LOST_MS
+                    && now_ms - entry.since_ms < RESUMABLE_MS
                     && !in_state.has(&entry.id)
                     && is_everywhere(&entry.id)
             };
@@ -88,7 +88,7 @@ pub(crate) async fn lock<'a>(
     facts: &Facts,
 ) -> Result<Locked<'a>, HostError> {
     let (locked, count) = lock_reached(hosts, name, facts).await?;
-    if locked.is_enough(count) {
+    if locked.is_sufficient(count) {
         return Ok(locked);
     }
     locked.release().await;
@@ -139,7 +139,7 @@ pub(crate) async fn lock_reached<'a>(
 }
 
 impl Locked<'_> {
-    fn is_enough(&self, count: usize) -> bool {
+    fn is_sufficient(&self, count: usize) -> bool {
         Quorum::of(self.nodes).is_met_by(count)
     }
 
@@ -172,7 +172,7 @@ impl Locked<'_> {
             }
         }
         match unreachable {
-            Some(error) if !self.is_enough(count) => Err(error),
+            Some(error) if !self.is_sufficient(count) => Err(error),
             _ => Ok(()),
         }
     }
@@ -212,7 +212,7 @@ pub(crate) async fn begin(
 
 /// Records that a creation has finished. From then on only a run of the same origin may resume it, and only
 /// until a refresh sees it in a state.
-pub(crate) async fn hand_back(hosts: &Hosts, owner: &str, id: &str, fingerprint: &str) {
+pub(crate) async fn record_finished(hosts: &Hosts, owner: &str, id: &str, fingerprint: &str) {
     for written in write(hosts, owner, id, fingerprint, FINISHED).await {
         if let Err(error) = written {
             tracing::warn!(error = %error, "closing a journal entry failed");
@@ -418,7 +418,7 @@ mod tests {
             let Fact::Known(mut host) = finished() else {
                 unreachable!("an observed host")
             };
-            host.now_ms += LOST_MS;
+            host.now_ms += RESUMABLE_MS;
             Fact::Known(host)
         };
         assert_eq!(found("ops", [late(), late(), late()]), None);

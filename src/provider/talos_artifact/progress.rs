@@ -10,7 +10,7 @@ pub(crate) struct Progress {
 }
 
 /// The bytes between two log lines if the size is unknown.
-const STRIDE: u64 = 100_000_000;
+const LOG_INTERVAL_BYTES: u64 = 100_000_000;
 
 impl Progress {
     pub(crate) fn new(what: impl Into<String>) -> Self {
@@ -24,7 +24,7 @@ impl Progress {
     pub(crate) fn at(&self, done: u64, all: Option<u64>) {
         let reached = match all {
             Some(all) if all > 0 => done.saturating_mul(10) / all,
-            _ => done / STRIDE,
+            _ => done / LOG_INTERVAL_BYTES,
         };
         if self.reported.fetch_max(reached, Ordering::Relaxed) >= reached {
             return;

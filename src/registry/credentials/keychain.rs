@@ -38,7 +38,7 @@ impl Keychain {
     }
 
     /// Uses the default files of Docker and Podman, located through the environment.
-    pub fn usual() -> Self {
+    pub fn from_default_files() -> Self {
         Self {
             explicit: BTreeMap::new(),
             files: default_paths(|name| {

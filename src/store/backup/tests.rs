@@ -275,7 +275,7 @@ async fn kms_encrypts_the_identity_of_a_backup() {
         panic!("a key guards it");
     };
     assert_eq!(key_id, cloud::KEY);
-    let guarded = crate::Guarded {
+    let guarded = crate::KmsCiphertext {
         key_id,
         secret: identity,
     };

@@ -80,7 +80,7 @@ async fn attempt(root: &Root, request: &RenewCertificateRequest) -> Result<(), S
 }
 
 /// Runs a dry run if one is due. The timer calls this when the certificate itself is not due.
-pub(super) async fn by_timer(
+pub(super) async fn run_if_due(
     root: &Root,
     request: &RenewCertificateRequest,
     current: &CertificateFact,
@@ -109,7 +109,7 @@ pub(super) async fn by_timer(
 }
 
 /// Adds the result of the last dry run to a certificate's facts.
-pub(crate) fn recall(root: &Root, fact: &mut CertificateFact) {
+pub(crate) fn add_last_result(root: &Root, fact: &mut CertificateFact) {
     if let Some(last_run) = DryRun::load(root, &fact.path).filter(|last_run| {
         // Ignore a result that predates the current certificate.
         fact.key_present && last_run.tried_ms >= fact.not_before_ms

@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 
 mod dry_run;
 
-pub(crate) use dry_run::{confirm, recall};
+pub(crate) use dry_run::{add_last_result, confirm};
 
 use super::{ca, certificate, x509};
 use crate::{
@@ -126,7 +126,7 @@ pub async fn run(
     let result = renew(&root, request.clone(), "timer").await;
     let (outcome, answer) = match result {
         Ok(response) if response.outcome() == Outcome::NotNeeded => {
-            return dry_run::by_timer(&root, &request, &response.certificate.unwrap_or_default())
+            return dry_run::run_if_due(&root, &request, &response.certificate.unwrap_or_default())
                 .await;
         }
         Ok(response) => {

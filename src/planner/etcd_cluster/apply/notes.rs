@@ -22,7 +22,7 @@ pub enum Note {
     /// No change.
     Nothing,
     /// The member needs a restart, regardless of its files.
-    OwesRestart,
+    NeedsRestart,
     /// The member starts with its current files.
     Started,
     /// The cluster has reached quorum for the first time.
@@ -56,7 +56,7 @@ impl Notes {
         let mut noted = self.0.get(key).cloned().unwrap_or_default();
         match note {
             Note::Nothing => {}
-            Note::OwesRestart => noted.started_with.clear(),
+            Note::NeedsRestart => noted.started_with.clear(),
             Note::Started => {
                 noted.started_with = fingerprint(desired, key, &desired.nodes[key]);
                 noted.restart_trigger.clone_from(&desired.restart_trigger);

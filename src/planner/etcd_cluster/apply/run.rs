@@ -292,7 +292,7 @@ mod tests {
         assert_eq!(notes.phase(), InitialState::New);
         notes.take(&observed(&desired));
         assert_eq!(notes.phase(), InitialState::Existing);
-        let owed = notes.manifest(&desired, &one, Note::OwesRestart);
+        let owed = notes.manifest(&desired, &one, Note::NeedsRestart);
         assert_eq!((&*owed.started_with, owed.bootstrapped), ("", true));
         notes.wrote(&one, &owed);
         assert_eq!(

@@ -139,7 +139,7 @@ impl Desired {
 
     /// Path of the roots that the helper verifies its member with. New `trusted_roots` are not yet
     /// on the host when their change starts.
-    pub fn checking_path(&self) -> String {
+    pub fn verification_path(&self) -> String {
         if self.change.has_new_roots && self.change.overlap.is_none() {
             self.issuer.root_path()
         } else {

@@ -8,7 +8,7 @@ use crate::{
         render::install::{idle_timers, units},
         state::{manifest::Manifest, root_certificate::other_root},
     },
-    host::permissions::{PUBLIC, exposed, shut},
+    host::permissions::{PUBLIC, directory_drift, exposed},
     name::NodeKey,
     observation::facts::HostFacts,
     release::{
@@ -53,7 +53,10 @@ pub(super) fn prepared(
     }
     // A missing directory is reported through the files that are missing from it.
     for (path, mode) in names::DIRECTORIES {
-        let sentence = host.files.get(path).and_then(|fact| shut(path, fact, mode));
+        let sentence = host
+            .files
+            .get(path)
+            .and_then(|fact| directory_drift(path, fact, mode));
         found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Prepare)));
     }
     let root = desired.issuer.root_path();
@@ -127,7 +130,7 @@ pub(super) fn binaries(desired: &Desired, host: &HostFacts, found: &mut Vec<Find
         let sentence = host
             .files
             .get(&path)
-            .and_then(|fact| shut(&path, fact, PUBLIC));
+            .and_then(|fact| directory_drift(&path, fact, PUBLIC));
         found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Install)));
     }
 }

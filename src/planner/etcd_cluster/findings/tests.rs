@@ -202,7 +202,7 @@ fn finds_inaccessible_binaries_and_directories() {
             node 2 (10.0.1.12): /opt/bin/etcd-3.5.35 does not lead to /opt/etcd/3.5.35/etcd
             node 3 (10.0.1.13): /opt/bin/etcd-3.5.35 is missing"#]],
     );
-    let shut = |observed: &mut Observed| {
+    let directory_drift = |observed: &mut Observed| {
         for path in ["/etc/etcd", "/etc/etcd/ssl", "/var/lib/etcd"] {
             file_mut(observed, "2", path).mode = 0o750;
         }
@@ -213,7 +213,7 @@ fn finds_inaccessible_binaries_and_directories() {
         (opt.is_created, opt.mode) = (false, 0o700);
     };
     check(
-        shut,
+        directory_drift,
         &expect![[r#"
             node 2 (10.0.1.12): /etc/etcd has mode 0750 and owner root, expected 0755 and root
             node 2 (10.0.1.12): /etc/etcd/ssl has mode 0750 and owner root, expected 0755 and root

@@ -6,7 +6,7 @@ use crate::etcd_cluster::{
     state::{
         cluster::ClusterState,
         reachability::rejected_move,
-        split_brain::{outvoted, split_brain},
+        split_brain::{split_brain, waits_for_unstarted_voter},
     },
 };
 
@@ -15,7 +15,8 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let blocker = split_brain(desired, observed)
         .map(|diagnosis| Blocker::SplitBrain { diagnosis })
         .or_else(|| {
-            outvoted(desired, observed).map(|diagnosis| Blocker::UnstartedVoter { diagnosis })
+            waits_for_unstarted_voter(desired, observed)
+                .map(|diagnosis| Blocker::UnstartedVoter { diagnosis })
         })
         .or_else(|| {
             rejected_move(desired, observed)

@@ -66,8 +66,11 @@ pub(crate) fn force_new_cluster(
         // A killed apply can leave the option behind, and the member's next start would then split the cluster.
         let configuration = state.observed.configuration(&state.desired.name, node);
         if configuration.is_some_and(|text| text.contains(FORGETS_OTHERS)) {
-            let (node, owes_restart) = (node.clone(), false);
-            plan.push(Step::WriteFiles { node, owes_restart });
+            let (node, requires_restart) = (node.clone(), false);
+            plan.push(Step::WriteFiles {
+                node,
+                requires_restart,
+            });
         }
         return;
     }

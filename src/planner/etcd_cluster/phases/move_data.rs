@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// The smallest cluster that keeps two copies of the data while one member is removed.
-pub(crate) const FEWEST: usize = 3;
+pub(crate) const MIN_MEMBERS_TO_MOVE: usize = 3;
 
 /// Adds the steps for voters whose data is in other directories: first one that is down, the leader last.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
@@ -71,8 +71,10 @@ pub(crate) fn replaces_start(state: &ClusterState<'_>, key: &NodeKey) -> bool {
 
 /// The ID of a member that may be removed. A move is not urgent, so all other members must be healthy.
 fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, String> {
-    if state.desired.nodes.len() < FEWEST {
-        return Err(format!("moving data requires at least {FEWEST} members"));
+    if state.desired.nodes.len() < MIN_MEMBERS_TO_MOVE {
+        return Err(format!(
+            "moving data requires at least {MIN_MEMBERS_TO_MOVE} members"
+        ));
     }
 
     let mut others = state.nodes().filter(|other| *other != key);

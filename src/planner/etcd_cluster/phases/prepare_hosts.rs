@@ -12,7 +12,7 @@ use crate::{
             move_data::replaces_start,
             restart_all,
         },
-        render::{files::fingerprint, running::is_torn},
+        render::{files::fingerprint, running::has_ownership_mismatch},
         state::{
             cluster::ClusterState,
             peer_urls::{is_expected_back, is_renamed},
@@ -79,7 +79,7 @@ pub(crate) fn for_restore(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         if findings.has(key, Remedy::Write) {
             plan.push(Step::WriteFiles {
                 node: key.clone(),
-                owes_restart: false,
+                requires_restart: false,
             });
         }
     }
@@ -127,11 +127,11 @@ fn issue_certificates(key: &NodeKey, roles: &[Role], plan: &mut Draft<'_>) {
 
 fn write_files(key: &NodeKey, plan: &mut Draft<'_>) {
     let findings = plan.findings();
-    let owes_restart = findings.has(key, Remedy::WriteAndRestart);
-    if owes_restart || findings.has(key, Remedy::Write) {
+    let requires_restart = findings.has(key, Remedy::WriteAndRestart);
+    if requires_restart || findings.has(key, Remedy::Write) {
         plan.push(Step::WriteFiles {
             node: key.clone(),
-            owes_restart,
+            requires_restart,
         });
     }
     if findings.has(key, Remedy::Enable) {
@@ -173,5 +173,5 @@ fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey
     let unit = names::unit(&desired.name, key);
     let unit = observed.host(key).and_then(|host| host.units.get(&unit));
     let is_down = !unit.is_some_and(UnitFact::is_up) && may_disrupt_now(state, key).is_ok();
-    !is_proven && !is_broken && !is_down && !is_torn(desired, observed, key)
+    !is_proven && !is_broken && !is_down && !has_ownership_mismatch(desired, observed, key)
 }

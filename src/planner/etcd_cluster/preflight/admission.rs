@@ -8,7 +8,7 @@ use crate::{
     etcd_cluster::{
         change::{Desired, nodes::staying},
         names,
-        preflight::{loopback, remains::is_remains, user::check_user},
+        preflight::{loopback, remains::is_leftover_member, user::check_user},
         spec::trust::Trust,
         state::{
             machines::{clone, is_clone},
@@ -263,7 +263,7 @@ fn check_exists(desired: &Desired, observed: &Observed, id: Option<&str>, proble
     };
     let owner = |key: &NodeKey| observed.host(key).and_then(|host| host.owner.as_ref());
     for key in desired.nodes.keys() {
-        if let Some(owner) = owner(key).filter(|_| is_remains(desired, observed, key)) {
+        if let Some(owner) = owner(key).filter(|_| is_leftover_member(desired, observed, key)) {
             let host = &desired.nodes[key].host;
             problems.error(
                 &["nodes", key.as_str(), "host"],
@@ -282,7 +282,7 @@ fn check_exists(desired: &Desired, observed: &Observed, id: Option<&str>, proble
     }
     let exists = hosts(&|key| {
         let is_another = owner(key).is_some_and(|owner| Some(owner.id.as_str()) != id);
-        is_another && !is_remains(desired, observed, key)
+        is_another && !is_leftover_member(desired, observed, key)
     });
     if exists.is_empty() {
         return;

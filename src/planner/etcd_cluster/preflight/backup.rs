@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// etcd's default for `max-request-bytes`.
-const REQUEST: u64 = 3 << 19;
+const DEFAULT_MAX_REQUEST_BYTES: u64 = 3 << 19;
 
 /// The first version whose `etcdutl` has [`backup::revision_flags`].
 const FIRST_WITH_BUMP: Version = Version::new(3, 5, 10);
@@ -35,7 +35,7 @@ pub fn check_backup(desired: &Desired, backup: &backup::Manifest) -> Option<Refu
     }
     let request = "max-request-bytes";
     let limit = match desired.options.number(request) {
-        0 => REQUEST,
+        0 => DEFAULT_MAX_REQUEST_BYTES,
         chosen => chosen,
     };
     let previous = backup.limits.get(request);

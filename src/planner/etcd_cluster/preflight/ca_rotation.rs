@@ -6,7 +6,7 @@ use crate::{
     etcd_cluster::{
         change::{Desired, ca_rotation::BOTH},
         names,
-        phases::transitions::rotate_ca::{configurations, owes_restart, trusted},
+        phases::transitions::rotate_ca::{configurations, requires_restart, trusted},
         spec::trust::Trust,
         state::{safety::is_unavailable, voters::tolerance},
     },
@@ -52,7 +52,7 @@ pub(crate) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut
     };
     let is_behind = |key| {
         path.as_ref().is_some_and(|path| {
-            !trusted(desired, observed, key).contains(path) || owes_restart(observed, key)
+            !trusted(desired, observed, key).contains(path) || requires_restart(observed, key)
         })
     };
     let mut observed_nodes = desired

@@ -1,7 +1,7 @@
 //! Checks of `data_dir` and `wal_dir`.
 
 use crate::{
-    etcd_cluster::{change::Desired, phases::move_data::FEWEST},
+    etcd_cluster::{change::Desired, phases::move_data::MIN_MEMBERS_TO_MOVE},
     host::disk_space,
     observation::{facts::FileKind, observed::Observed},
     problem::Problems,
@@ -17,7 +17,7 @@ pub(crate) fn refuse(
     if before.disks == desired.disks {
         return;
     }
-    if desired.nodes.len() < FEWEST {
+    if desired.nodes.len() < MIN_MEMBERS_TO_MOVE {
         let attribute = if before.disks.data == desired.disks.data {
             "wal_dir"
         } else {
@@ -25,7 +25,7 @@ pub(crate) fn refuse(
         };
         problems.error(
             &[attribute],
-            format!("Moving data requires at least {FEWEST} members"),
+            format!("Moving data requires at least {MIN_MEMBERS_TO_MOVE} members"),
             "Each member replicates its data from the others after the move. Nothing was \
              changed.\nHint: Add nodes first, or restore a snapshot into a new cluster that uses \
              these directories.",

@@ -6,7 +6,7 @@ use crate::{etcd_cluster::change::Desired, name::NodeKey, observation::observed:
 
 /// Whether the member on a node's host can never regain quorum: its cluster was bootstrapped, and
 /// too many of that cluster's hosts no longer have it.
-pub(crate) fn is_remains(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
+pub(crate) fn is_leftover_member(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     let manifest = observed.manifest(key);
     let Some(manifest) = manifest.filter(|manifest| manifest.bootstrapped) else {
         return false;

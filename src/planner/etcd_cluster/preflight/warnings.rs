@@ -14,7 +14,7 @@ use crate::{
             quota::{is_nearly_full, mebibytes},
             resolution,
             root_certificate::{ca_firewall_advice, without_ca},
-            status::{Unavailable, raised, raiser, unavailable, why_not_healthy},
+            status::{Unavailable, alarm_source, raised, unavailable, why_not_healthy},
         },
     },
     host::drop_in,
@@ -211,7 +211,7 @@ fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mu
 /// fixed.
 fn alarms(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
     for (id, kind) in raised(desired, observed) {
-        let who = raiser(desired, observed, id);
+        let who = alarm_source(desired, observed, id);
         let detail = match kind.as_str() {
             "NOSPACE" => {
                 "The database has reached its quota, and the cluster rejects all writes except deletions.\nHint: Apply. The apply \

@@ -113,7 +113,7 @@ pub fn kept_copies(
 }
 
 /// Removes the stand-in for an adopted member's client certificate, so that the new certificate gets its own key.
-pub fn borrowed_client(desired: &Desired, key: &NodeKey) -> [Item; 2] {
+pub fn remove_borrowed_client(desired: &Desired, key: &NodeKey) -> [Item; 2] {
     let stem = names::certificate_stem(&desired.name, key, Role::Client.as_str());
     ["crt", "key"].map(|ending| Item::Absent(format!("{stem}.{ending}")))
 }
@@ -162,7 +162,7 @@ fn timers(desired: &Desired) -> [String; 3] {
 }
 
 /// Transfers a stopped member's data, keys and unit to the configured user.
-pub fn handed_over(desired: &Desired, key: &NodeKey) -> Vec<Item> {
+pub fn ownership_transfer(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     let owned = |path: String, mode: u32| Item::Owned {
         path,
         user: desired.user.clone(),
@@ -235,7 +235,7 @@ pub fn to_start(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<It
 
 /// Removes the join marker before a learner is promoted. Otherwise a voter that lost its disk would start empty and
 /// lose writes that it had acknowledged.
-pub fn to_vote(desired: &Desired, key: &NodeKey) -> Vec<Item> {
+pub fn before_promotion(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     vec![Item::Absent(names::joining(&desired.name, key))]
 }
 
@@ -267,7 +267,7 @@ mod tests {
             ]
         );
         assert_eq!(
-            to_vote(&desired, &key("2")),
+            before_promotion(&desired, &key("2")),
             [Item::Absent("/etc/etcd/etcd-k8s-2-joins".to_owned())]
         );
     }

@@ -34,7 +34,11 @@ pub(crate) fn former_user<'a>(
 }
 
 /// Whether a member cannot start because its unit's user does not match the current or next owner of its data.
-pub(crate) fn is_torn(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
+pub(crate) fn has_ownership_mismatch(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+) -> bool {
     let name = names::unit(&desired.name, key);
     let unit = observed.host(key).and_then(|host| host.units.get(&name));
     let expected = as_it_runs(desired, observed, key);

@@ -28,7 +28,7 @@ pub fn other_trusted_roots<'a>(
     let is_intact = !observed.host(key)?.files.get(&path)?.is_edited();
     let roots = written(desired, observed, key, "  trusted-ca-file")?;
     let is_hidden = desired.trust == Trust::Issuer && observed.member(key).is_none();
-    (is_intact && is_hidden && roots != desired.checking_path()).then_some(roots)
+    (is_intact && is_hidden && roots != desired.verification_path()).then_some(roots)
 }
 
 /// An option in the configuration file of a node, without its quotes.

@@ -119,7 +119,7 @@ fn is_of(desired: &Desired, observed: &Observed, key: &NodeKey, member: &MemberF
         && member
             .peer_urls
             .iter()
-            .any(|url| observed.is_entered(key, url));
+            .any(|url| observed.is_recorded_peer_url(key, url));
     answers || is_noted || is_written(desired, observed, key, member)
 }
 

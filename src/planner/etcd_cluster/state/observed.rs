@@ -75,7 +75,7 @@ impl Observed {
     }
 
     /// Whether any host has recorded that an apply assigns this peer URL to a node's member.
-    pub(crate) fn is_entered(&self, key: &NodeKey, url: &str) -> bool {
+    pub(crate) fn is_recorded_peer_url(&self, key: &NodeKey, url: &str) -> bool {
         let mut manifests = self.hosts.keys().filter_map(|host| self.manifest(host));
         manifests.any(|manifest| manifest.entered.get(url) == Some(key))
     }

@@ -43,7 +43,7 @@ pub(crate) fn is_expected_back(desired: &Desired, observed: &Observed, key: &Nod
             .host(key)
             .is_some_and(|host| host.files.contains_key(&unit))
         && was.is_some_and(|was| was != url)
-        && !observed.is_entered(key, &url)
+        && !observed.is_recorded_peer_url(key, &url)
 }
 
 /// The entry of a voter whose peer URL differs from the configured one. A learner rejoins instead, because updating its

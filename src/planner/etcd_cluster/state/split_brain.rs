@@ -181,7 +181,7 @@ fn discard(desired: &Desired, observed: &Observed, key: &NodeKey) -> String {
 }
 
 /// The only member waits for a second voter that never started. etcd refuses such an addition in larger clusters.
-pub(crate) fn outvoted(desired: &Desired, observed: &Observed) -> Option<String> {
+pub(crate) fn waits_for_unstarted_voter(desired: &Desired, observed: &Observed) -> Option<String> {
     let key = desired
         .nodes
         .keys()

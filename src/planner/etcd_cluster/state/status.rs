@@ -91,7 +91,7 @@ fn alarms(desired: &Desired, observed: &Observed) -> Vec<String> {
     raised(desired, observed)
         .into_iter()
         .map(|(id, kind)| {
-            let who = raiser(desired, observed, id);
+            let who = alarm_source(desired, observed, id);
             format!("{who} raised the alarm {kind}")
         })
         .collect()
@@ -104,7 +104,7 @@ pub(crate) fn raised(desired: &Desired, observed: &Observed) -> BTreeSet<(u64, S
 }
 
 /// Names the member that raised an alarm.
-pub(crate) fn raiser(desired: &Desired, observed: &Observed, id: u64) -> String {
+pub(crate) fn alarm_source(desired: &Desired, observed: &Observed, id: u64) -> String {
     let is_it = |key: &&NodeKey| {
         observed
             .member(key)

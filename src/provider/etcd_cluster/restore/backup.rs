@@ -16,7 +16,7 @@ use tokio::{
 };
 
 /// Size of one read, in bytes.
-const PIECE: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 
 /// Largest file that is decrypted as a whole, in bytes.
 const ENVELOPE: u64 = 32 << 30;
@@ -63,7 +63,7 @@ impl Backup {
     /// than its content. Hosts check the content before a member is stopped.
     pub(super) async fn verified(mut self) -> Result<Self, store::Error> {
         let (head, size) = match &self.place {
-            Place::Bucket { bucket, path } => bucket.head(path, PIECE).await?,
+            Place::Bucket { bucket, path } => bucket.head(path, CHUNK_BYTES).await?,
             Place::File(path) => file_head(path).map_err(|error| unreadable(path, &error))?,
         };
         match &self.key {
@@ -122,9 +122,9 @@ impl Backup {
                 Box::new(|| Ok(Box::new(store::Pieces::new(pieces))))
             }
         };
-        let (reader, mut writer) = duplex(PIECE);
+        let (reader, mut writer) = duplex(CHUNK_BYTES);
         let feeding = tokio::task::spawn_blocking(move || {
-            let (mut content, mut piece) = (content()?, vec![0; PIECE]);
+            let (mut content, mut piece) = (content()?, vec![0; CHUNK_BYTES]);
             loop {
                 let count = content
                     .read(&mut piece)
@@ -175,14 +175,14 @@ fn unreadable(path: &Path, error: &io::Error) -> store::Error {
 fn file_head(path: &Path) -> io::Result<(Vec<u8>, u64)> {
     let (file, mut head) = (std::fs::File::open(path)?, Vec::new());
     let size = file.metadata()?.len();
-    file.take(PIECE as u64).read_to_end(&mut head)?;
+    file.take(CHUNK_BYTES as u64).read_to_end(&mut head)?;
     Ok((head, size))
 }
 
 fn read_file(path: &Path, sender: &mpsc::Sender<io::Result<Vec<u8>>>) -> io::Result<()> {
     let mut file = std::fs::File::open(path)?;
     loop {
-        let mut piece = vec![0; PIECE];
+        let mut piece = vec![0; CHUNK_BYTES];
         let count = file.read(&mut piece)?;
         piece.truncate(count);
         if count == 0 || sender.blocking_send(Ok(piece)).is_err() {

@@ -8,7 +8,7 @@ use planner::{
     backup::{BackupName, Kms, MANIFEST_FORMAT, Manifest, S3, Sealed, complete, folder},
     name::Name,
 };
-use store::{Bucket, Credentials, Guarded};
+use store::{Bucket, Credentials, KmsCiphertext};
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
 use tokio::sync::OnceCell;
 
@@ -27,7 +27,7 @@ const ENVELOPE: &str = ".kms";
 const SEALED: &str = ".age";
 
 /// Largest manifest, in bytes.
-const MANIFEST: u64 = 1 << 20;
+const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 
 pub(super) fn block() -> NestedBlock {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
@@ -72,7 +72,7 @@ pub(super) fn block() -> NestedBlock {
             "Custom endpoint URL for the KMS API. Default: the AWS endpoint of the key's region.",
         ),
     ];
-    let rights =
+    let access_key_description =
         &format!("ID of an access key that can read and list objects. Default: {AWS_CREDENTIALS}.");
     NestedBlock {
         name: "restore",
@@ -83,7 +83,7 @@ pub(super) fn block() -> NestedBlock {
                  `trigger` changes. See [Backup and restore](../guides/backup-and-restore.md)."
                     .to_owned(),
             attributes,
-            blocks: vec![bucket::block(rights)],
+            blocks: vec![bucket::block(access_key_description)],
         },
     }
 }
@@ -152,15 +152,15 @@ impl Error {
 /// cluster, if it exists.
 pub(super) async fn find(
     config: &Value,
-    own: &Name,
+    own_name: &Name,
     id: &str,
     from: &str,
 ) -> Result<Backup, Error> {
-    let backup = Box::pin(locate(config, own, id, from)).await?;
+    let backup = Box::pin(locate(config, own_name, id, from)).await?;
     Ok(Box::pin(backup.verified()).await?)
 }
 
-async fn locate(config: &Value, own: &Name, id: &str, from: &str) -> Result<Backup, Error> {
+async fn locate(config: &Value, own_name: &Name, id: &str, from: &str) -> Result<Backup, Error> {
     let block = config.get("restore");
     let s3 = match block.get("s3") {
         Value::Null => return local(block, from).await,
@@ -182,7 +182,7 @@ async fn locate(config: &Value, own: &Name, id: &str, from: &str) -> Result<Back
     }
     let cluster = match text(block, "cluster") {
         Some(name) => Name::parse(&name).map_err(|error| Error::Config(error.to_string()))?,
-        None => own.clone(),
+        None => own_name.clone(),
     };
     let folder = folder(&settings.prefix, &cluster);
     let name = if from == "latest" {
@@ -200,7 +200,10 @@ async fn locate(config: &Value, own: &Name, id: &str, from: &str) -> Result<Back
         })?
     };
     let manifest = format!("{folder}{}", name.manifest());
-    let manifest = read_manifest(&bucket.read(&manifest, MANIFEST).await?, &name.snapshot())?;
+    let manifest = read_manifest(
+        &bucket.read(&manifest, MAX_MANIFEST_BYTES).await?,
+        &name.snapshot(),
+    )?;
     let place = Place::Bucket {
         path: format!("{folder}{}", name.snapshot()),
         bucket,
@@ -302,7 +305,7 @@ impl Keys<'_> {
                 }),
                 _,
             ) => {
-                let guarded = Guarded {
+                let guarded = KmsCiphertext {
                     key_id: key_id.clone(),
                     secret: identity.clone(),
                 };

@@ -40,7 +40,11 @@ impl ClusterWork<'_> {
 
     async fn start_forced(&self, key: &NodeKey) -> Result<(), HostError> {
         let configuration = names::configuration(&self.desired.name, key);
-        let mut items = cluster::written(&self.for_now(key), key, InitialState::Existing);
+        let mut items = cluster::written(
+            &self.current_configuration(key),
+            key,
+            InitialState::Existing,
+        );
         for item in &mut items {
             if let Item::File(file) = item
                 && file.path == configuration

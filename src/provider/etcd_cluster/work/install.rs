@@ -17,7 +17,7 @@ use crate::{
 impl ClusterWork<'_> {
     pub(super) async fn prepare(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
-        let desired = &*self.for_now(key);
+        let desired = &*self.current_configuration(key);
         let mut items = cluster::prepared(desired, key, root);
         let revoked = &self.revoked | &held(&self.last).revoked();
         items.extend(cluster::revocation_list(desired, revoked));
@@ -55,7 +55,7 @@ impl ClusterWork<'_> {
     }
 
     /// The configuration that a node's host should have at this point of the change.
-    pub(super) fn for_now(&self, key: &NodeKey) -> std::borrow::Cow<'_, Desired> {
+    pub(super) fn current_configuration(&self, key: &NodeKey) -> std::borrow::Cow<'_, Desired> {
         cluster::as_it_runs(self.desired, &held(&self.last), key)
     }
 
@@ -67,7 +67,7 @@ impl ClusterWork<'_> {
         let unit = names::unit(&self.desired.name, key);
         control(self.hosts, key, &self.owner(), &unit, Verb::Stop, true).await?;
         let located = held(&self.last).located(self.desired, key);
-        self.ensure(key, cluster::handed_over(&located, key))
+        self.ensure(key, cluster::ownership_transfer(&located, key))
             .await?;
         Ok(())
     }
@@ -86,7 +86,7 @@ impl ClusterWork<'_> {
             other => drop(other?),
         }
         let mut items = vec![cluster::user(self.desired)];
-        items.extend(cluster::handed_over(self.desired, key));
+        items.extend(cluster::ownership_transfer(self.desired, key));
         self.write_with_note(key, Note::Relocated, self.request(items))
             .await
     }
@@ -98,7 +98,7 @@ impl ClusterWork<'_> {
         phase: InitialState,
         note: Note,
     ) -> Result<Ensure, HostError> {
-        let items = cluster::written(&self.for_now(key), key, phase);
+        let items = cluster::written(&self.current_configuration(key), key, phase);
         self.write_with_note(key, note, self.request(items)).await
     }
 

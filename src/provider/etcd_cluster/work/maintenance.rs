@@ -70,7 +70,7 @@ impl ClusterWork<'_> {
         let version = format!("{line}.0");
         let done = self.maintain(key, Work::Downgrade, &version).await?;
         let joiners = absent(self.desired, &held(&self.last));
-        self.all_write(line, &joiners).await?;
+        self.check_storage_version(line, &joiners).await?;
         Ok(done)
     }
 }

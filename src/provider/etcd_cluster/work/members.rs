@@ -139,7 +139,7 @@ impl ClusterWork<'_> {
             *held(&self.waiting) = None;
             return Ok(Ensure::NotNeeded);
         };
-        Err(self.waited(&first, why).await)
+        Err(self.not_healthy_error(&first, why).await)
     }
 
     /// Starts a member through systemd, and detects an immediate exit.
@@ -162,7 +162,7 @@ impl ClusterWork<'_> {
 
     /// The error for a started member that is not healthy yet. It is retried until a timeout, unless the member cannot
     /// reach its peers.
-    async fn waited(&self, key: &NodeKey, lacks: String) -> HostError {
+    async fn not_healthy_error(&self, key: &NodeKey, lacks: String) -> HostError {
         let Waiting {
             since,
             is_diagnosed,
@@ -207,7 +207,7 @@ impl ClusterWork<'_> {
                 .await;
             let again = Observed::of(facts);
             cut_off = cluster::cut_off(self.desired, &again, &[key]);
-            firewall_hint = cluster::way_to_peers(self.desired, &again);
+            firewall_hint = cluster::firewall_hint_for_peers(self.desired, &again);
         }
         if cut_off.is_empty() && !is_over {
             return HostError::NotYet(lacks);
@@ -232,7 +232,7 @@ impl ClusterWork<'_> {
         if !held(&self.notes).is_bootstrapped() {
             // etcd creates its WAL before it has parsed all options, and writes the member list to it later.
             let moves = self
-                .for_now(key)
+                .current_configuration(key)
                 .paths(key)
                 .directories()
                 .into_iter()
@@ -258,7 +258,7 @@ impl ClusterWork<'_> {
         if !error.failed_with(Kind::UnitFailed) || self.healthy_peer(key).is_err() {
             return error;
         }
-        let data = self.for_now(key).paths(key).data;
+        let data = self.current_configuration(key).paths(key).data;
         let host = &self.hosts.target(key).host;
         HostError::Refused {
             why: error.line(),
@@ -324,7 +324,13 @@ impl ClusterWork<'_> {
     pub(super) async fn set_aside(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let now_ms = held(&self.last).host(key).map_or(0, |host| host.now_ms);
         // Move the WAL first: without it, the unit does not start.
-        for path in self.for_now(key).paths(key).directories().into_iter().rev() {
+        for path in self
+            .current_configuration(key)
+            .paths(key)
+            .directories()
+            .into_iter()
+            .rev()
+        {
             let request = SetDataAsideRequest {
                 owner: self.owner(),
                 path,
@@ -379,7 +385,7 @@ impl ClusterWork<'_> {
         let leaders: Vec<_> = self.desired.change.former.iter().filter(leads).collect();
         for former in leaders {
             let request = MemberRequest {
-                etcd: Some(observe::distant(
+                etcd: Some(observe::remote_member(
                     self.desired,
                     &via,
                     former.client_url.clone(),
@@ -466,10 +472,10 @@ impl ClusterWork<'_> {
         let (has_data, runs) = self.learner(key).await?;
         if !has_data {
             let lacks = format!("{} has no data yet", self.desired.called(key));
-            return Err(self.waited(key, lacks).await);
+            return Err(self.not_healthy_error(key, lacks).await);
         }
         *held(&self.waiting) = None;
-        self.ensure(key, cluster::to_vote(self.desired, key))
+        self.ensure(key, cluster::before_promotion(self.desired, key))
             .await?;
         let request = MemberRequest {
             etcd: Some(observe::member(self.desired, &via)),
@@ -494,7 +500,7 @@ impl ClusterWork<'_> {
 
     /// Whether a joining member has its own data yet, and whether it is running.
     async fn learner(&self, key: &NodeKey) -> Result<(bool, bool), HostError> {
-        let desired = self.for_now(key);
+        let desired = self.current_configuration(key);
         let request = ObserveRequest {
             files: observe::data(&desired, key),
             units: vec![names::unit(&self.desired.name, key)],

@@ -173,7 +173,7 @@ impl<'a> ClusterWork<'a> {
     }
 
     /// Detects a brief loss of quorum that this change has just caused.
-    fn settles(&self, observed: &Observed) -> Option<HostError> {
+    fn brief_quorum_loss(&self, observed: &Observed) -> Option<HostError> {
         let changed = (*held(&self.changed))?;
         let waits = observed.members().is_none() && changed.elapsed() < ELECTION;
         waits.then(|| HostError::NotYet("no member reports a quorum yet".to_owned()))
@@ -187,7 +187,7 @@ impl Work for ClusterWork<'_> {
 
     async fn next(&self) -> Result<Next<Step>, HostError> {
         self.locked.keep().await?;
-        self.settled().await?;
+        self.await_cluster_version().await?;
         let is_creation = self.run.announced.is_none();
         let (mut facts, mut troubles) =
             observe::all(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation).await;
@@ -213,7 +213,7 @@ impl Work for ClusterWork<'_> {
             && !plan.blocked.is_empty()
             && let Some(error) = self
                 .became_unreachable(troubles)
-                .or_else(|| self.settles(&observed))
+                .or_else(|| self.brief_quorum_loss(&observed))
         {
             return Err(error);
         }
@@ -230,7 +230,7 @@ impl Work for ClusterWork<'_> {
     }
 
     async fn apply(&self, step: &Step) -> Result<Ensure, HostError> {
-        let ensure = self.carry_out(step).await?;
+        let ensure = self.run_step(step).await?;
         if ensure != Ensure::NotNeeded {
             *held(&self.changed) = Some(Instant::now());
         }
@@ -256,15 +256,18 @@ impl Work for ClusterWork<'_> {
 }
 
 impl ClusterWork<'_> {
-    async fn carry_out(&self, step: &Step) -> Result<Ensure, HostError> {
+    async fn run_step(&self, step: &Step) -> Result<Ensure, HostError> {
         match step {
             Step::PrepareHost { node } => self.prepare(node).await,
             Step::InstallTmpfilesRule { node } => self.install_tmpfiles_rule(node).await,
             Step::InstallBinaries { node, .. } => self.install(node).await,
             Step::IssueCertificate { node, role } => self.issue(node, *role).await,
-            Step::WriteFiles { node, owes_restart } => {
-                let note = if *owes_restart {
-                    Note::OwesRestart
+            Step::WriteFiles {
+                node,
+                requires_restart,
+            } => {
+                let note = if *requires_restart {
+                    Note::NeedsRestart
                 } else {
                     Note::Nothing
                 };

@@ -63,7 +63,7 @@ impl ClusterWork<'_> {
     }
 
     fn gets_another_user(&self, key: &NodeKey) -> bool {
-        self.for_now(key).user != self.desired.user
+        self.current_configuration(key).user != self.desired.user
     }
 
     async fn control_all(&self, nodes: &[&NodeKey], verb: Verb) -> Result<(), HostError> {
@@ -102,7 +102,7 @@ impl ClusterWork<'_> {
             sha256: backup.sha256(),
             user: self.desired.user.clone(),
             group: names::GROUP.to_owned(),
-            data_path: self.for_now(key).paths(key).data,
+            data_path: self.current_configuration(key).paths(key).data,
         };
         let refused = |why: String, hint: String| HostError::Refused { why, hint };
         let (snapshot, feeding) = backup.read().await?;
@@ -140,7 +140,7 @@ impl ClusterWork<'_> {
         let paths = located.paths(key);
         if replaces {
             // The member may have been a learner, and is a voter from now on.
-            self.ensure(key, cluster::to_vote(self.desired, key))
+            self.ensure(key, cluster::before_promotion(self.desired, key))
                 .await?;
             self.set_aside(key).await?;
             // A member left with `force-new-cluster` after a failed start would drop the others.

@@ -16,13 +16,13 @@ use crate::{
         executor::{self, Limits},
     },
     mutex::held,
-    on_hosts::{self, Job, Ran},
+    on_hosts::{self, Job, RunResult},
 };
 
 type Error = executor::Error<String, HostError>;
 
 /// Performs tasks until the planner has none left. After a failure, those are its rollbacks.
-pub(crate) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
+pub(crate) async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
     let mut rollout = Rollout::new(&job.view, job.desired, job.announced.clone());
     let mut apply = Apply::new(&job, limits);
     let mut result = Ok(());
@@ -105,7 +105,7 @@ impl<'a, 'b> Apply<'a, 'b> {
                 job.locked.keep().await.map_err(Error::Observe)?;
                 let work = ClusterWork::new(job, &desired, guards, &self.observed);
                 for step in &steps {
-                    Box::pin(work.carry_out(step))
+                    Box::pin(work.run_step(step))
                         .await
                         .map_err(Error::Observe)?;
                 }
@@ -165,14 +165,14 @@ impl<'a, 'b> Apply<'a, 'b> {
         };
     }
 
-    fn finish(mut self, result: Result<(), Error>) -> Ran {
+    fn finish(mut self, result: Result<(), Error>) -> RunResult {
         let archives = self
             .archives
             .remove(&self.job.desired.version)
             .into_iter()
             .flatten();
         let archives = archives.map(|(architecture, sha256)| (architecture, Value::string(sha256)));
-        Ran {
+        RunResult {
             result,
             observed: self.converged,
             exists: self.exists,

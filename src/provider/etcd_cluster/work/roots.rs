@@ -10,7 +10,7 @@ use planner::{
 use crate::{lifecycle::diagnostics::HostError, on_hosts::Job, pki::issuance, remote::requests};
 
 /// The nodes whose hosts are reachable.
-fn answering<'a>(
+fn reachable_nodes<'a>(
     job: &'a Job<'_, Desired>,
     observed: &'a Observed,
 ) -> impl Iterator<Item = &'a NodeKey> {
@@ -27,7 +27,7 @@ pub(super) async fn install_both(
 ) -> Result<(), HostError> {
     let hosts = &job.target.hosts;
     let mut former = None;
-    for key in answering(job, observed) {
+    for key in reachable_nodes(job, observed) {
         former = issuance::known_root(hosts, &overlap.former, key).await;
         if former.is_some() {
             break;
@@ -45,7 +45,7 @@ pub(super) async fn install_both(
     })?;
     let next = issuance::root(hosts, &job.target.ca, &overlap.next).await?;
     let items = [overlap.file(&former, &next)];
-    let written = answering(job, observed).map(|key| ensure(job, key, items.to_vec()));
+    let written = reachable_nodes(job, observed).map(|key| ensure(job, key, items.to_vec()));
     try_join_all(written).await.map(|_| ())
 }
 

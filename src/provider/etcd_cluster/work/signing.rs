@@ -60,7 +60,7 @@ impl ClusterWork<'_> {
         }
         let sources = last.host(key).map(|host| host.sources.clone());
         let sources = sources.unwrap_or_default();
-        let desired = self.for_now(key);
+        let desired = self.current_configuration(key);
         let order = Order {
             external_ca: issuance::external_ca(
                 &self.desired.issuer,

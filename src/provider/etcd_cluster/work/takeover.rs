@@ -77,7 +77,7 @@ impl ClusterWork<'_> {
         self.request_takeover(key, &origin, true).await?;
         let mut items = cluster::prepared(self.desired, key, root);
         items.extend(cluster::revocation_list(self.desired, self.revoked.clone()));
-        items.extend(cluster::borrowed_client(self.desired, key));
+        items.extend(cluster::remove_borrowed_client(self.desired, key));
         items.extend(cluster::written(self.desired, key, InitialState::Existing));
         let mut request = self.request(items);
         request.claims_ports = true;
@@ -112,7 +112,7 @@ impl ClusterWork<'_> {
             id: self.desired.id.clone(),
             unit: origin.unit.clone(),
             from: origin.data.clone(),
-            to: self.for_now(key).paths(key).data,
+            to: self.current_configuration(key).paths(key).data,
             copies: copies.collect(),
             replaced: files.into_iter().map(|file| file.path).collect(),
             stops,

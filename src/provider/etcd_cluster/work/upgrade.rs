@@ -19,18 +19,19 @@ use crate::{
 impl ClusterWork<'_> {
     /// Waits until the members have reached the version of the last rollout. The cluster version changes a few seconds
     /// after the last member, and the storage version follows.
-    pub(super) async fn settled(&self) -> Result<(), HostError> {
+    pub(super) async fn await_cluster_version(&self) -> Result<(), HostError> {
         let Some(version) = held(&self.awaits).clone() else {
             return Ok(());
         };
-        self.all_write(&format!("3.{}", version.minor), &[]).await?;
+        self.check_storage_version(&format!("3.{}", version.minor), &[])
+            .await?;
         *held(&self.awaits) = None;
         Ok(())
     }
 
     /// Fails while a member's cluster or storage version differs from `line`. `joiners` are skipped, because they get
     /// the format from the others.
-    pub(super) async fn all_write(
+    pub(super) async fn check_storage_version(
         &self,
         line: &str,
         joiners: &[&NodeKey],
@@ -60,7 +61,7 @@ impl ClusterWork<'_> {
     }
 
     async fn refuse_v2(&self, key: &NodeKey, binary: String) -> Result<(), HostError> {
-        let desired = self.for_now(key);
+        let desired = self.current_configuration(key);
         let paths = desired.paths(key);
         let request = FindV2ContentRequest {
             binary,
@@ -99,7 +100,7 @@ impl ClusterWork<'_> {
         )
         .await?;
         let members = desired.nodes.iter().map(|(other, node)| {
-            let query = observe::distant(desired, key, desired.client_url(node));
+            let query = observe::remote_member(desired, key, desired.client_url(node));
             (other.to_string(), query)
         });
         let request = KeepSnapshotRequest {

@@ -225,7 +225,7 @@ fn listener(progress: Progress) -> registry::Progress {
 }
 
 /// The removal steps that are still pending.
-fn left_of(steps: &[Step], recorded: &Recorded) -> Next<Step> {
+fn pending_removals(steps: &[Step], recorded: &Recorded) -> Next<Step> {
     let is_left = |step: &&Step| match step {
         Step::RemoveFile {
             storage,
@@ -252,7 +252,7 @@ impl Work for ArtifactWork<'_> {
     async fn next(&self) -> Result<Next<Step>, ArtifactError> {
         let before = self.last().clone();
         if let Some(steps) = &self.removal {
-            return Ok(left_of(steps, &before.recorded));
+            return Ok(pending_removals(steps, &before.recorded));
         }
         let mut observed = observe::all(self.context, self.desired, &before, Depth::Apply).await;
         // A file that another resource of this run wrote is adopted like one from an interrupted

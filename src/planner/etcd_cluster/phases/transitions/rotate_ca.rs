@@ -12,7 +12,7 @@ mod progress;
 use std::collections::BTreeSet;
 
 pub use progress::has_left;
-pub(crate) use progress::{configurations, owes_restart, trusted};
+pub(crate) use progress::{configurations, requires_restart, trusted};
 use progress::{overlap, trusts_only_next, unreachable_nodes};
 
 use crate::{

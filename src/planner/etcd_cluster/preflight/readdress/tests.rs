@@ -268,12 +268,12 @@ fn refuses_ports_in_use_and_missing_addresses() {
         diagnostics(&moved, &|_| {}),
         ["Host 10.0.1.13 has no address 10.0.9.9"]
     );
-    let shut = |observed: &mut Observed| {
+    let directory_drift = |observed: &mut Observed| {
         let cut_off = &mut host_mut(observed, "1").cut_off;
         cut_off.insert("10.0.1.12:2480".to_owned(), "no answer".to_owned());
     };
     assert_eq!(
-        diagnostics(&other_ports, &shut),
+        diagnostics(&other_ports, &directory_drift),
         ["Members would not reach each other"]
     );
 }
@@ -321,9 +321,9 @@ fn peer_url_of_a_reverted_change_is_recognized_without_its_host() {
 
 #[test]
 fn without_quorum_a_member_starts_at_its_listed_peer_url() {
-    let writes = |is_entered: bool| {
+    let writes = |is_recorded_peer_url: bool| {
         let (desired, mut observed) = changed(other_ports);
-        if is_entered {
+        if is_recorded_peer_url {
             note(&desired, &mut observed, "2");
         }
         stop(&mut observed, "2");

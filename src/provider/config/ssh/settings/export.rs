@@ -26,12 +26,12 @@ impl Settings {
                 block.set("config_file", portable(config.path()));
                 block
             }
-            _ => spelled_out(&target),
+            _ => explicit_settings(&target),
         })
     }
 }
 
-fn spelled_out(target: &Target) -> Value {
+fn explicit_settings(target: &Target) -> Value {
     let login = |identities, known_hosts, user: &str, port: u16| {
         let mut block = credentials(identities, known_hosts);
         block.set("user", Value::string(user));

@@ -105,7 +105,7 @@ pub(super) fn trusts_only_next(desired: &Desired, observed: &Observed) -> bool {
 fn runs_with_both_roots(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     let text = trusted(desired, observed, key);
     overlap(desired).is_some_and(|overlap| text.contains(&overlap.path()))
-        && !owes_restart(observed, key)
+        && !requires_restart(observed, key)
 }
 
 /// Whether a certificate of a member is missing, damaged or expired.
@@ -153,7 +153,7 @@ fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
             of_next += 1;
         } else if !text.contains(&next) {
             of_former += usize::from(!is_from_next(desired, key, host, Role::Peer));
-        } else if !owes_restart(observed, key) {
+        } else if !requires_restart(observed, key) {
             of_next += 1;
         }
     }
@@ -166,7 +166,7 @@ fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
 }
 
 /// Whether a member still runs with an earlier version of its files.
-pub(crate) fn owes_restart(observed: &Observed, key: &NodeKey) -> bool {
+pub(crate) fn requires_restart(observed: &Observed, key: &NodeKey) -> bool {
     let manifest = observed.manifest(key);
     manifest.is_some_and(|manifest| manifest.started_with.is_empty())
 }

@@ -409,7 +409,7 @@ fn trusted_roots_do_not_block_recovery_from_a_lost_ca() {
     check_roots(&configured, &facts, &mut problems);
     assert_eq!(problems.0, []);
     assert_eq!(
-        configurations(&configured, &facts)[0].checking_path(),
+        configurations(&configured, &facts)[0].verification_path(),
         "/etc/etcd/ssl/main-next-roots.crt"
     );
 }
@@ -433,7 +433,7 @@ fn a_ca_is_free_only_when_no_member_has_a_certificate_from_it() {
 fn owe_restart(stage: &Desired, observed: &mut Observed, node: &str) {
     let mut notes = Notes::default();
     notes.take(observed);
-    let manifest = notes.manifest(stage, &key(node), Note::OwesRestart);
+    let manifest = notes.manifest(stage, &key(node), Note::NeedsRestart);
     host_mut(observed, node)
         .owner
         .as_mut()
