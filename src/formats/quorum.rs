@@ -27,7 +27,7 @@ impl Quorum {
         healthy >= self.size()
     }
 
-    /// The further failures tolerated with this many healthy voters; `None` if they are no quorum.
+    /// The further failures tolerated with this many healthy voters; `None` if they are not a quorum.
     pub fn spare(self, healthy: usize) -> Option<usize> {
         healthy.checked_sub(self.size())
     }

@@ -278,7 +278,7 @@ impl HostKeyError {
                 )
             }
             Self::Changed { place, line, .. } => format!(
-                "run `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` on the console of the host. If it prints this fingerprint, the host was reinstalled: replace {place} with: {line}\nIf it prints another one, another machine answers at this address: do not change known hosts or apply until you know why",
+                "run `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` on the console of the host. If it prints this fingerprint, the host was reinstalled: replace {place} with: {line}\nIf it prints a different one, another machine answers at this address: do not change known hosts or apply until you know why",
                 key_file(line),
             ),
             Self::NotPinned { key, .. } => format!(

@@ -309,8 +309,7 @@ impl Refusal {
                 format!("install the named tool on {host}; it is part of coreutils or gzip.")
             }
             Self::Corrupt => {
-                "try again. If it fails again, something on the way to the host corrupts the data."
-                    .to_owned()
+                "try again. If it fails again, the data is being corrupted in transit.".to_owned()
             }
             Self::WrongArchitecture => {
                 "use a build of the provider whose helper is for the architecture of the host."

@@ -176,14 +176,11 @@ pub(crate) fn read_archives(config: &Value, diagnostics: &mut Diagnostics) -> Ar
             // An archive that was named by mistake has very long lines.
             let line: String = line.chars().take(200).collect();
             let line = host::shown(&line);
-            format!("\"{line}\" is no line of a checksum file. Write it as sha256sum does: the SHA-256 and the name.")
+            format!("\"{line}\" is not a valid line of a checksum file. Use the format of sha256sum: the SHA-256, then the file name.")
         })
     });
     archives.unwrap_or_else(|why| {
-        let summary = format!(
-            "Checksums of archives cannot be read from {}",
-            path.display()
-        );
+        let summary = format!("The checksum file cannot be read from {}", path.display());
         let place = Path::attribute("download").member("sha256sums");
         diagnostics.push(Diagnostic::error(summary, why).at(place));
         Archives::default()
@@ -247,8 +244,7 @@ impl Provider for EtcdProvider {
                         "delivery",
                         "How archives reach hosts. `upload` sends them to every host over SSH. `relay` sends each archive to \
                          one host, and the others fetch it from that host. `direct` lets hosts download from the mirror or \
-                         the release pages. With both, hosts also pass the helper to each other. If a route fails, the one before it is \
-                         used. Hosts always verify the SHA-256. \
+                         the release pages. With both, hosts also pass the helper to each other. If a route fails, the provider falls back to the previous one in this list. Hosts always verify the SHA-256. \
                          Default: `ETCD_DOWNLOAD_DELIVERY`, otherwise `upload`.",
                     ),
                     text(

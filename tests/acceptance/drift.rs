@@ -109,7 +109,7 @@ const CASES: [Case; 22] = [
     },
     Case {
         script: "ln -sfn /bin/true /opt/bin/etcd-3.5.35",
-        messages: &["/opt/bin/etcd-3.5.35 does not lead to /opt/etcd/3.5.35/etcd"],
+        messages: &["/opt/bin/etcd-3.5.35 does not point to /opt/etcd/3.5.35/etcd"],
     },
     // As after a restore by root.
     Case {

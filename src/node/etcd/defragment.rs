@@ -90,7 +90,9 @@ async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
         healthy.push(member.id);
     }
     if !Quorum::of(healthy.len() + 1).allows_disruption(healthy.len()) {
-        return Ok("postponed: the other members are no quorum without this one".to_owned());
+        return Ok(
+            "postponed: the other members would not have quorum without this one".to_owned(),
+        );
     }
     if fact.leader_id == fact.member_id
         && let Some(successor) = healthy.first()

@@ -135,7 +135,7 @@ impl UnmanagedCluster<'_> {
         else {
             let (running, known) = (&status.version, version::supported_lines());
             return Err(refusal(&format!(
-                "it running etcd {running}, but this provider supports {known}. Upgrade it with the tool that deployed it"
+                "it runs etcd {running}, but this provider supports {known}. Upgrade it with the tool that deployed it"
             )));
         };
         let nodes = self.nodes().ok_or_else(|| {
@@ -284,6 +284,6 @@ mod tests {
         let reason = clusters(&old)[0]
             .config()
             .expect_err("an unsupported version");
-        assert!(reason.contains("it running etcd 3.4.23"), "{reason}");
+        assert!(reason.contains("it runs etcd 3.4.23"), "{reason}");
     }
 }

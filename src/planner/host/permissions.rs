@@ -44,13 +44,13 @@ pub(crate) fn directory_drift(path: &str, fact: &FileFact, mode: u32) -> Option<
     let is_open_to_group = fact.mode & 0o020 != 0 && fact.group != "root";
     if fact.user != "root" || is_open_to_group || fact.mode & 0o002 != 0 {
         return Some(format!(
-            "{path} has mode {:04o} and owner {}:{}: not only root can replace its contents",
+            "{path} has mode {:04o} and owner {}:{}: users other than root can replace its contents",
             fact.mode, fact.user, fact.group
         ));
     }
     (fact.mode & 0o001 == 0).then(|| {
         let mode = fact.mode;
-        format!("{path} has mode {mode:04o}: services cannot pass it")
+        format!("{path} has mode {mode:04o}: services cannot traverse it")
     })
 }
 
@@ -167,12 +167,12 @@ mod tests {
             (0o777, "root:root"),
         ] {
             let sentence = sentence_for(mode, owner, false).expect("others can write it");
-            assert!(sentence.contains("not only root"), "{sentence}");
+            assert!(sentence.contains("users other than root"), "{sentence}");
         }
         // step-ca is not a member of the etcd group.
         assert_eq!(
             sentence_for(0o750, "root:etcd", false).as_deref(),
-            Some("/etc/etcd has mode 0750: services cannot pass it")
+            Some("/etc/etcd has mode 0750: services cannot traverse it")
         );
     }
 }

@@ -58,7 +58,7 @@ pub(crate) fn lost_link(path: &str, target: &str, host: &HostFacts) -> Option<St
     match host.files.get(path) {
         None if host.files.contains_key(OBSERVED_DIRECTORY) => Some(format!("{path} is missing")),
         Some(file) if file.kind != FileKind::Link || file.link_target != target => {
-            Some(format!("{path} does not lead to {target}"))
+            Some(format!("{path} does not point to {target}"))
         }
         None | Some(_) => None,
     }

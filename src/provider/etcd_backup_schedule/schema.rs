@@ -91,7 +91,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
         Attribute::optional(
             "secrets_version",
             Type::Number,
-            "Version of the write-only attributes, and required if any is set. The provider \
+            "Version number of the write-only attributes. Required if any of them is set. The provider \
              cannot detect changes to those attributes, so change this number to write their new \
              values to the hosts.",
         ),

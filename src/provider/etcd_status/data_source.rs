@@ -37,13 +37,13 @@ const CLUSTER_DESCRIPTIONS: [(&str, &str); 13] = [
     ("versions", "The etcd versions that the members run."),
     (
         "database_bytes",
-        "Size of the largest member's database file.",
+        "Size of the largest database file among the members, in bytes.",
     ),
     ("quota_bytes", "The database size quota."),
     ("alarms", "The active etcd alarms, such as `NOSPACE`."),
     (
         "certificates_expire_at",
-        "When the first certificate expires, in RFC 3339 format, or `null` if unknown.",
+        "The earliest expiry time of the cluster's certificates, in RFC 3339 format, or `null` if unknown.",
     ),
     (
         "last_backup_at",

@@ -155,7 +155,7 @@ fn validity_fault(role: Role, certificate: &CertificateFact, now_ms: i64) -> Opt
         ))
     } else if certificate.not_before_ms > now_ms {
         Some(format!(
-            "the {role} certificate is not valid yet by this host's clock"
+            "the {role} certificate is not valid yet according to this host's clock"
         ))
     } else {
         is_late(certificate, now_ms)

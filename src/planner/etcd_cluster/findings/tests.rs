@@ -199,7 +199,7 @@ fn finds_inaccessible_binaries_and_directories() {
     check(
         unlinked,
         &expect![[r#"
-            node 2 (10.0.1.12): /opt/bin/etcd-3.5.35 does not lead to /opt/etcd/3.5.35/etcd
+            node 2 (10.0.1.12): /opt/bin/etcd-3.5.35 does not point to /opt/etcd/3.5.35/etcd
             node 3 (10.0.1.13): /opt/bin/etcd-3.5.35 is missing"#]],
     );
     let directory_drift = |observed: &mut Observed| {
@@ -217,7 +217,7 @@ fn finds_inaccessible_binaries_and_directories() {
         &expect![[r#"
             node 2 (10.0.1.12): /etc/etcd has mode 0750 and owner root, expected 0755 and root
             node 2 (10.0.1.12): /etc/etcd/ssl has mode 0750 and owner root, expected 0755 and root
-            node 2 (10.0.1.12): /opt has mode 0700: services cannot pass it
+            node 2 (10.0.1.12): /opt has mode 0700: services cannot traverse it
             node 2 (10.0.1.12): /var/lib/etcd has mode 0750 and owner root, expected 0711 and root"#]],
     );
     // Facts from older releases do not include directories.
@@ -442,7 +442,9 @@ fn finds_certificates() {
     };
     check(
         certificate(early),
-        &expect!["node 2 (10.0.1.12): the peer certificate is not valid yet by this host's clock"],
+        &expect![
+            "node 2 (10.0.1.12): the peer certificate is not valid yet according to this host's clock"
+        ],
     );
 }
 

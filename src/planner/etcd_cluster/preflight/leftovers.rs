@@ -145,7 +145,9 @@ fn data_risk(
     let manifest = left.manifest.as_ref()?;
     let called = desired.called(&left.key);
     if manifest.bootstrapped {
-        return Some(format!("{called} recorded that the cluster had quorum"));
+        return Some(format!(
+            "{called} has a record that the cluster reached quorum"
+        ));
     }
     let reach = left.reach(&desired.name)?;
     let host = match probe {

@@ -200,8 +200,8 @@ fn check_joins(preview: &Preview, plan: &Plan, problems: &mut Problems) {
             continue;
         }
         let rule = strict.map_or_else(
-            || format!("etcd adds a member only while {needed} are, which is a quorum of the larger cluster"),
-            |version| format!("etcd {version} adds a member only while all are"),
+            || format!("etcd adds a member only while {needed} are healthy, which is a quorum of the larger cluster"),
+            |version| format!("etcd {version} adds a member only while all are healthy"),
         );
         let reasons = voters
             .unhealthy()

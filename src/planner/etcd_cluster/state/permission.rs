@@ -145,7 +145,7 @@ mod tests {
         silence(&mut facts, "1");
         etcd_mut(&mut facts, "1").denied = "etcdserver: user name not found".to_owned();
         expect![].assert_eq(&planned(&desired, &facts));
-        expect!["0 of 1 members healthy; node 1 (10.0.1.11) does not report its state (etcdserver: user name not found)"].assert_eq(&status(&desired, &facts));
+        expect!["0 of 1 members healthy; node 1 (10.0.1.11) denies access to its status (etcdserver: user name not found)"].assert_eq(&status(&desired, &facts));
         let mut configured = desired.clone();
         configured.options.set("snapshot-count", "20000");
         expect![[r#"

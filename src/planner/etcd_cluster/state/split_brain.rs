@@ -61,8 +61,7 @@ fn both_serve(desired: &Desired, observed: &Observed) -> Option<String> {
 fn separate(desired: &Desired, observed: &Observed, key: &NodeKey, others: &str) -> String {
     let data = observed.located(desired, key).paths(key).data;
     format!(
-        "{} serves as a separate cluster from {others}. Decide which side's data to keep, move the other side's data \
-         away, and apply to rejoin its members. To discard the data of node {key}, run `systemctl stop {} && mv \
+        "{} serves as a separate cluster from {others}. Decide which side's data to keep, move the other side's data aside, and apply to rejoin its members. To discard the data of node {key}, run `systemctl stop {} && mv \
          {data} {data}.before` on its host",
         Location::of(desired, key),
         names::unit(&desired.name, key)

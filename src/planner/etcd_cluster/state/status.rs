@@ -132,7 +132,7 @@ pub(crate) fn why_not_healthy(desired: &Desired, observed: &Observed, key: &Node
             }
             Some(etcd) if etcd.reachable => format!("{called} has no quorum"),
             Some(etcd) if !etcd.denied.is_empty() => {
-                format!("{called} does not report its state ({})", etcd.denied)
+                format!("{called} denies access to its status ({})", etcd.denied)
             }
             Some(_) | None => {
                 let unit = host.units.get(&names::unit(&desired.name, key));

@@ -122,7 +122,7 @@ fn is_left_out(desired: &Desired, key: &NodeKey) -> bool {
     exceptions.is_some_and(|exceptions| exceptions.without.contains(key))
 }
 
-/// Failures that a healthy cluster tolerates while one member is down; `None` if the others are no quorum. This is an
+/// Failures that a healthy cluster tolerates while one member is down; `None` if the others are not a quorum. This is an
 /// upper bound: [`Voters::with_remaining_tolerance`] lowers it for each step of a plan.
 pub(crate) fn tolerance(desired: &Desired) -> Option<usize> {
     let members = desired.nodes.len();

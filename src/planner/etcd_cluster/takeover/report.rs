@@ -85,8 +85,7 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     );
     lines.push(format!(
         "Each member is restarted once, one at a time with the leader last, and then runs as the \
-         user {}. Data, advertised URLs and certificates do not change. From then on, and \
-         {accepted}",
+         user {}. Data, advertised URLs and certificates do not change. From then on, {accepted}",
         desired.user
     ));
     let summary = if desired.converges() || (observed.bootstrapped() && !observed.is_adopted()) {

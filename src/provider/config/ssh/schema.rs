@@ -86,7 +86,7 @@ fn credentials() -> Vec<Attribute> {
         text(
             "private_key_file",
             "Path of the private key. A public key file, or an encrypted key without `passphrase`, selects that key in the \
-             SSH agent. If no credential is configured, the agent is tried, and `~/.ssh/id_ed25519`, `id_ecdsa` and `id_rsa`.",
+             SSH agent. If no credential is configured, the provider tries the agent and the files `~/.ssh/id_ed25519`, `id_ecdsa` and `id_rsa`.",
         ),
         text(
             "private_key",

@@ -46,8 +46,7 @@ pub(super) fn block() -> NestedBlock {
         text(
             "trigger",
             "Arbitrary string. Changing it triggers a restore, which stops all members and \
-             replaces the cluster's data. All writes since the backup are lost. Without it, only \
-             a new cluster is restored.",
+             replaces the cluster's data. All writes since the backup are lost. If it is unset, the backup is restored only when the cluster is created.",
         ),
         Attribute::optional(
             "gone_nodes",

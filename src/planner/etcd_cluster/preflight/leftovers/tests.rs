@@ -66,7 +66,7 @@ fn keeps_leftovers_if_any_host_recorded_quorum() {
         "{reported}"
     );
     assert!(
-        reported.contains("node 3 (10.0.1.13) recorded that the cluster had quorum"),
+        reported.contains("node 3 (10.0.1.13) has a record that the cluster reached quorum"),
         "{reported}"
     );
     assert!(
