@@ -60,6 +60,56 @@ pub(crate) fn degraded(name: &str) -> Cluster {
     }
 }
 
+/// Four clusters, one at each level of health, as in the screenshot of the guide.
+pub(crate) fn every_health() -> Fleet {
+    let problem = |health, sentence: &str| Problem::new(health, Cause::Resource, sentence);
+    let stopped = |cluster: &str, node: u8| {
+        format!("node {node} (10.0.1.1{node}): unit etcd-{cluster}-{node}.service is stopped")
+    };
+    let warnings = |drift: &[String]| -> Vec<Problem> {
+        let sentences = drift.iter();
+        sentences
+            .map(|sentence| problem(Health::Warning, sentence))
+            .collect()
+    };
+
+    let mut events = degraded("events");
+    events.drift = vec![stopped("events", 2)];
+    events.problems = warnings(&events.drift);
+
+    let mut billing = degraded("billing");
+    billing.members[2] = Member {
+        node: "3".to_owned(),
+        host: "10.0.1.13".to_owned(),
+        client_url: "https://10.0.1.13:2379".to_owned(),
+        ..billing.members[1].clone()
+    };
+    billing.members[0].role = "follower";
+    (billing.health, billing.healthy_members, billing.leader) = (Health::Critical, 0, None);
+    billing.drift = vec![stopped("billing", 2), stopped("billing", 3)];
+    let lost = "quorum is lost and the cluster rejects writes: 0 of 3 members healthy";
+    billing.problems = vec![problem(Health::Critical, lost)];
+    billing.problems.extend(warnings(&billing.drift));
+
+    let mut staging = healthy("staging");
+    for member in &mut staging.members {
+        (member.role, member.version, member.database_bytes) = ("unknown", String::new(), 0);
+        member.up_since = None;
+    }
+    let staging = Cluster {
+        name: staging.name,
+        health: Health::Unknown,
+        members: staging.members,
+        quota_bytes: staging.quota_bytes,
+        problems: vec![problem(
+            Health::Unknown,
+            "3 of 3 hosts could not be reached",
+        )],
+        ..Cluster::default()
+    };
+    fleet(vec![billing, events, healthy("k8s"), staging])
+}
+
 /// A report of these clusters and a healthy CA.
 pub(crate) fn fleet(clusters: Vec<Cluster>) -> Fleet {
     let authority = Authority {

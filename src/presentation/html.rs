@@ -150,7 +150,7 @@ fn details(cluster: &Cluster, now: Timestamp) -> Markup {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::{degraded, fleet, healthy};
+    use crate::fixture::{degraded, every_health, fleet, healthy};
 
     #[test]
     fn the_page_is_self_contained_and_readable_without_color() {
@@ -167,6 +167,13 @@ mod tests {
             assert!(page.contains(part), "{part} is not in {page}");
         }
         assert_eq!(page.matches("<details open>").count(), 1);
+    }
+
+    /// `docs/images/status-page.png` is a screenshot of this file. Retake it when the file changes:
+    /// `chromium --headless --window-size=1200,830 --screenshot=status-page.png FILE`.
+    #[test]
+    fn the_documented_page_is_current() {
+        expect_test::expect_file!["golden/status-page.html"].assert_eq(&page(&every_health()));
     }
 
     #[test]
