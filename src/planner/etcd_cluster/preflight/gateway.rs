@@ -23,16 +23,20 @@ pub(crate) fn warn(before: Option<&Desired>, desired: &Desired, problems: &mut P
         ),
         _ => {}
     }
-    let admits_unnamed = |desired: &Desired| {
-        desired.has_gateway && (desired.issuer.is_external() || desired.trusted_roots.is_set())
+    // An imported CA has signed other certificates too, and its `issuer` looks like that of a generated CA.
+    let trusts_the_same = |before: &Desired| {
+        before.has_gateway
+            && before.issuer.fingerprint == desired.issuer.fingerprint
+            && (before.trusted_roots.is_set() || !desired.trusted_roots.is_set())
     };
-    if admits_unnamed(desired) && !before.is_some_and(admits_unnamed) {
+    if desired.has_gateway && !before.is_some_and(trusts_the_same) {
         warn(
             format!("Cluster {name} will accept certificates that have no names"),
             "The HTTP gateway isolates clusters with name constraints, which do not apply to a certificate without DNS \
-             names, IP addresses, email addresses and URIs. This provider issues no such certificate, but an external CA \
-             or a CA in trusted_roots might.\nHint: Check that no CA below those roots issues them, or use an \
-             etcd_step_ca.",
+             names, IP addresses, email addresses and URIs. This provider issues no such certificate, but an imported \
+             CA, an external CA or a CA in trusted_roots may have; kubeadm's client certificates are an example.\nHint: \
+             No action is needed if the cluster trusts only keys that an etcd_step_ca generated. Otherwise, check that \
+             no such certificate exists, or first rotate to a new etcd_step_ca without an import.",
         );
     }
 }
@@ -52,14 +56,15 @@ mod tests {
         };
         let off = desired(3);
         let on = off.with(|next| next.has_gateway = true);
-        let external = on.with(|next| next.issuer.directory.clear());
-        assert_eq!(summaries(None, &on), "");
-        for unchanged in [&off, &on, &external] {
+        let rotated = on.with(|next| next.issuer.fingerprint = Some("another root".to_owned()));
+        assert_eq!(summaries(None, &off), "");
+        for unchanged in [&off, &on, &rotated] {
             assert_eq!(summaries(Some(unchanged), unchanged), "");
         }
         assert_eq!(
             summaries(Some(&off), &on),
-            "Cluster k8s will reject client certificates with additional names"
+            "Cluster k8s will reject client certificates with additional names; \
+             Cluster k8s will accept certificates that have no names"
         );
         assert_eq!(
             summaries(Some(&on), &off),
@@ -67,7 +72,7 @@ mod tests {
         );
         for before in [None, Some(&on)] {
             assert_eq!(
-                summaries(before, &external),
+                summaries(before, &rotated),
                 "Cluster k8s will accept certificates that have no names"
             );
         }
