@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use formats::{member, quorum::Quorum, revocation::OPTION};
+use formats::{
+    member,
+    quorum::Quorum,
+    revocation::{OPTION, list_path},
+};
 
 use crate::{name::Name, problem::Problems};
 
@@ -33,7 +37,7 @@ impl Delivery {
 
 /// The errors and warnings about the deliveries, by host. A majority must have the revocation, so
 /// that it survives every loss that the cluster survives.
-pub fn judge(cluster: &Name, deliveries: &BTreeMap<String, Delivery>) -> Problems {
+pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery>) -> Problems {
     let place = ["revoke_on_destroy"];
     let hosts = |wanted: &Delivery| -> Vec<&str> {
         let found = deliveries.iter().filter(|(_, found)| *found == wanted);
@@ -45,8 +49,23 @@ pub fn judge(cluster: &Name, deliveries: &BTreeMap<String, Delivery>) -> Problem
     };
     let failed: Vec<String> = deliveries.iter().filter_map(reason).collect();
     let (enforced, ignored) = (hosts(&Delivery::Enforced), hosts(&Delivery::Ignored));
+    let absent = hosts(&Delivery::NoMember);
     let instead = "To destroy it without revoking it, apply revoke_on_destroy = false first.";
     let mut problems = Problems::default();
+    if !absent.is_empty() {
+        problems.warning(
+            &place,
+            format!("The revocation found no member of cluster {cluster} on some hosts"),
+            format!(
+                "Serial number {serial:016x} was not revoked on {}. If the members have moved to \
+                 other hosts, they may still accept the certificate.\nHint: Unless the cluster was \
+                 destroyed, add the line {serial:016x} to {} on a current member's host, and apply \
+                 the cluster.",
+                absent.join(", "),
+                list_path(cluster)
+            ),
+        );
+    }
     if !ignored.is_empty() {
         problems.error(
             &place,
@@ -58,19 +77,22 @@ pub fn judge(cluster: &Name, deliveries: &BTreeMap<String, Delivery>) -> Problem
                 ignored.join(", ")
             ),
         );
-    } else if failed.is_empty() {
-        // Every host that has the cluster has the revocation.
-    } else if !Quorum::of(enforced.len() + failed.len()).is_met_by(enforced.len()) {
+    } else if absent.len() == deliveries.len() {
+        // The cluster may have been destroyed, which must not block this destroy.
+    } else if !Quorum::of(deliveries.len()).is_met_by(enforced.len()) {
+        let no_member = absent.iter().map(|host| format!("{host}: no member"));
+        let missed: Vec<String> = failed.iter().cloned().chain(no_member).collect();
         problems.error(
             &place,
             format!("The revocation did not reach a majority of cluster {cluster}"),
             format!(
                 "{}. The certificate stays in the state.\nHint: Destroy it again when those \
-                 hosts are reachable. {instead}",
-                failed.join("; ")
+                 hosts are reachable. If the members have changed, first apply the certificate with \
+                 the cluster's current `cluster` value. {instead}",
+                missed.join("; ")
             ),
         );
-    } else {
+    } else if !failed.is_empty() {
         problems.warning(
             &place,
             format!("The revocation did not reach every member of cluster {cluster}"),
@@ -95,7 +117,7 @@ mod tests {
     fn errors(deliveries: [Delivery; 3]) -> Vec<bool> {
         let hosts = ["a", "b", "c"].map(str::to_owned);
         let cluster = Name::parse("k8s").expect("a name");
-        let problems = judge(&cluster, &hosts.into_iter().zip(deliveries).collect());
+        let problems = judge(&cluster, 1, &hosts.into_iter().zip(deliveries).collect());
         problems.0.iter().map(|found| found.is_error).collect()
     }
 
@@ -103,9 +125,20 @@ mod tests {
     fn a_destroy_needs_a_majority_that_enforces_the_revocation() {
         let down = || Delivery::Failed("connection timed out".to_owned());
         assert_eq!(errors([Enforced, Enforced, Enforced]), [true; 0]);
-        assert_eq!(errors([NoMember, NoMember, NoMember]), [true; 0]);
+        assert_eq!(errors([NoMember, NoMember, NoMember]), [false]);
+        assert_eq!(errors([Enforced, Enforced, NoMember]), [false]);
+        assert_eq!(errors([Enforced, NoMember, NoMember]), [false, true]);
+        assert_eq!(errors([Enforced, NoMember, down()]), [false, true]);
         assert_eq!(errors([Enforced, Enforced, down()]), [false]);
         assert_eq!(errors([Enforced, down(), down()]), [true]);
         assert_eq!(errors([Enforced, Enforced, Ignored]), [true]);
+    }
+
+    #[test]
+    fn a_host_without_a_member_is_reported_with_the_serial_number() {
+        let cluster = Name::parse("k8s").expect("a name");
+        let problems = judge(&cluster, 255, &BTreeMap::from([("a".to_owned(), NoMember)]));
+        let detail = &problems.0[0].detail;
+        assert!(detail.starts_with("Serial number 00000000000000ff was not revoked on a."));
     }
 }

@@ -63,7 +63,7 @@ pub(crate) async fn revoke(
         (format!("node {key} ({host})"), delivery)
     });
     let deliveries: BTreeMap<_, _> = join_all(deliveries).await.into_iter().collect();
-    let found = diagnostics::problems(judge(&cluster.name, &deliveries));
+    let found = diagnostics::problems(judge(&cluster.name, serial, &deliveries));
     if found.has_errors() {
         Err(found)
     } else {
