@@ -19,7 +19,10 @@ pub(super) fn check(
             format!("Cluster {}: the client certificates of the members become root's", desired.name),
             format!(
                 "While authentication is enabled, any service that uses {}/etcd-{}-*-client.crt has full access to the \
-                 cluster.\nHint: Give each such service an etcd_client_certificate with its own common_name.",
+                 cluster. The private keys do not change, so an earlier copy of one, together with the new certificate, \
+                 also authenticates as root.\nHint: Before you apply this, give each such service an \
+                 etcd_client_certificate with its own common_name. If a member's client key was ever copied off its host, \
+                 first replace that member with a new node, in a separate apply.",
                 names::TLS,
                 desired.name
             ),
@@ -83,6 +86,14 @@ mod tests {
         assert!(!steps.contains("blocked"), "{steps}");
         let (issued, removed) = (steps.rfind("client certificate"), steps.find("remove"));
         assert!(issued.is_some() && issued < removed, "{steps}");
+    }
+
+    #[test]
+    fn warns_that_copies_of_the_keys_become_root() {
+        let (before, mut problems) = (desired(3), Problems::default());
+        check(&before, &as_root(), &observed(&before), &mut problems);
+        assert!(!problems.has_errors());
+        assert!(problems.0[0].detail.contains("an earlier copy"));
     }
 
     #[test]
