@@ -13,6 +13,7 @@ pub(crate) mod lost_ledger;
 pub(crate) mod membership;
 pub(crate) mod readdress;
 pub(crate) mod remains;
+mod revocation;
 pub(crate) mod steps;
 pub(crate) mod unapplied;
 pub(crate) mod unfinished_create;
@@ -88,6 +89,7 @@ const CHECKS: &[Check<View>] = &[
         if let Some(before) = &view.before {
             refuse(before, &view.desired, problems);
             admin_user::check(before, &view.desired, &view.observed, problems);
+            revocation::warn(before, &view.desired, problems);
             // Adopted members get their directories when they converge.
             if before
                 .nodes

@@ -11,7 +11,7 @@ use crate::{
             defragmentation,
             files::{InitialState, files, files_to_join},
             gateway,
-            revocation::revocation_timer,
+            revocation::{self, revocation_timer},
             running::as_it_runs,
         },
         spec::trust,
@@ -133,6 +133,7 @@ pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Ite
     let unwanted = defragmentation::unwanted(desired)
         .into_iter()
         .chain(gateway::unwanted(desired, key))
+        .chain(revocation::unwanted(desired))
         .map(Item::Absent);
     items.chain(unwanted).chain([Item::Reload]).collect()
 }

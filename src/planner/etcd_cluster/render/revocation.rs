@@ -6,7 +6,10 @@ use formats::revocation::{OPTION, copy_path, crl_path};
 
 use crate::{
     etcd_cluster::change::Desired,
-    host::{item::Item, rendered_file::RenderedFile},
+    host::{
+        item::Item,
+        rendered_file::{RenderedFile, unit_path},
+    },
     options::quote,
 };
 
@@ -28,6 +31,19 @@ pub(super) fn block(desired: &Desired) -> Option<(&'static str, Vec<(&'static st
 pub fn revocation_timer(desired: &Desired) -> Option<String> {
     let timer = format!("{}.timer", stem(desired));
     desired.checks_revocation.then_some(timer)
+}
+
+/// The timer, its service and its link, which must not exist without `certificate_revocation`.
+pub(super) fn unwanted(desired: &Desired) -> Vec<String> {
+    if desired.checks_revocation {
+        return Vec::new();
+    }
+    let stem = stem(desired);
+    vec![
+        unit_path(&format!("{stem}.timer")),
+        unit_path(&format!("{stem}.service")),
+        unit_path(&format!("timers.target.wants/{stem}.timer")),
+    ]
 }
 
 fn stem(desired: &Desired) -> String {
@@ -69,4 +85,23 @@ pub(super) fn files(desired: &Desired) -> Vec<RenderedFile> {
         RenderedFile::unit(&format!("{}.service", stem(desired)), service),
         RenderedFile::unit(&name, timer),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_cluster::{
+        fixture::{desired, key},
+        render::{files::InitialState, install::written},
+    };
+
+    #[test]
+    fn the_timer_is_removed_only_without_revocation() {
+        let timer = Item::Absent(unit_path("restore-crl-etcd-k8s.timer"));
+        let items = |desired: &Desired| written(desired, &key("1"), InitialState::Existing);
+        let off = desired(3);
+        let on = off.with(|next| next.checks_revocation = true);
+        assert!(items(&off).contains(&timer));
+        assert!(!items(&on).contains(&timer));
+    }
 }
