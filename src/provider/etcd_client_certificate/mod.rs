@@ -145,6 +145,10 @@ impl Kind for EtcdClientCertificate {
     ) -> Result<Diagnostics, Diagnostics> {
         revocation::revoke(context, state).await
     }
+
+    fn after_failed_removal(state: &Value) -> Diagnostics {
+        revocation::warn_already_revoked(state)
+    }
 }
 
 #[async_trait]

@@ -64,7 +64,14 @@ async fn try_delete<K: Kind>(setup: &Setup, current: &Current) -> Result<Diagnos
     let context = ready(setup)?;
     let target = Target::read::<K>(&context, state)?;
     let mut diagnostics = K::before_removal(&context, &target, state).await?;
-    diagnostics.extend(remove_from_hosts::<K>(&target, state).await?);
+    match remove_from_hosts::<K>(&target, state).await {
+        Ok(warnings) => diagnostics.extend(warnings),
+        Err(failure) => {
+            diagnostics.extend(K::after_failed_removal(state));
+            diagnostics.extend(failure);
+            return Err(diagnostics);
+        }
+    }
     diagnostics.extend(K::after_removal(&target).await);
     Ok(diagnostics)
 }

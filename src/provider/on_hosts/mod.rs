@@ -184,6 +184,11 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Ok(Diagnostics::new())
     }
 
+    /// Reports what remains in effect from [`Self::before_removal`] when the removal then fails.
+    fn after_failed_removal(_state: &Value) -> Diagnostics {
+        Diagnostics::new()
+    }
+
     /// Notifies related resources after `prior` was changed.
     async fn after_change(
         _context: &Arc<Context>,

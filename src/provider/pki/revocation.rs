@@ -71,6 +71,18 @@ pub(crate) async fn revoke(
     }
 }
 
+/// The warning for a destroy that failed after [`revoke`] had succeeded.
+pub(crate) fn warn_already_revoked(state: &Value) -> Diagnostics {
+    if state.get("revoke_on_destroy").as_bool() != Some(true) {
+        return Diagnostics::new();
+    }
+    let detail = "The revocation preceded the failed removal, and applies on all members except those \
+         that other warnings name. The resource stays in the state, and any certificate that it \
+         reissues is rejected too.\nHint: Repeat the destroy. If a host is permanently \
+         lost, apply forget_unreachable = true first.";
+    Diagnostic::warning("The certificate is already revoked", detail).into()
+}
+
 async fn deliver(
     hosts: &Hosts,
     key: &NodeKey,
