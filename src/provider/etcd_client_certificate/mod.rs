@@ -61,6 +61,7 @@ impl Kind for EtcdClientCertificate {
     fn check(values: &Value, _archives: &Archives) -> Diagnostics {
         let mut diagnostics = config::check_roots(values);
         diagnostics.extend(config::check_sans(values));
+        diagnostics.extend(revocation::check_cluster(values));
         diagnostics
     }
 

@@ -57,7 +57,9 @@ fn client_certificate() -> Type {
 pub(crate) fn cluster_argument() -> Type {
     let mut ty = cluster();
     if let Type::Object(handle) = &mut ty {
-        handle.optional = ["admin_user", "http_gateway"].map(str::to_owned).to_vec();
+        handle.optional = ["admin_user", "certificate_revocation", "http_gateway"]
+            .map(str::to_owned)
+            .to_vec();
     }
     ty
 }
@@ -69,6 +71,7 @@ fn cluster() -> Type {
         ("id", Type::String),
         ("client_name", Type::String),
         ("admin_user", Type::String),
+        ("certificate_revocation", Type::Bool),
         ("http_gateway", Type::Bool),
         ("client_port", Type::Number),
         ("peer_port", Type::Number),
@@ -403,6 +406,10 @@ fn computed() -> Vec<Attribute> {
             (
                 "admin_user",
                 "The `admin_user` of this resource, unless `take_over` is set.",
+            ),
+            (
+                "certificate_revocation",
+                "`true` if the members reject revoked certificates, otherwise null.",
             ),
             (
                 "http_gateway",

@@ -62,6 +62,14 @@ pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
         _ if is_outdated(state) => Value::Null,
         _ => Value::string(text),
     };
+    // Null instead of false, so that the handle of an existing cluster does not change.
+    let flag = |is_set: bool| {
+        if is_set {
+            Value::Bool(true)
+        } else {
+            Value::Null
+        }
+    };
     let handle = Value::object([
         ("name", Value::string(desired.name.as_str())),
         ("id", when_created(&desired.id)),
@@ -73,15 +81,8 @@ pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
             "admin_user",
             Value::optional_string(desired.admin_user.as_ref().filter(|_| desired.is_root())),
         ),
-        // Null instead of false, so that the handle of an existing cluster does not change.
-        (
-            "http_gateway",
-            if desired.has_gateway {
-                Value::Bool(true)
-            } else {
-                Value::Null
-            },
-        ),
+        ("certificate_revocation", flag(desired.checks_revocation)),
+        ("http_gateway", flag(desired.has_gateway)),
         ("client_port", Value::integer(desired.client_port)),
         ("peer_port", Value::integer(desired.peer_port)),
         ("members", members.clone()),

@@ -196,11 +196,13 @@ impl Resource for EtcdSignedCertificate {
         }
         let is_known = change.config.is_wholly_known();
         let refused = is_known.then(|| order(&change.config).err()).flatten();
+        let mut found = refused.unwrap_or_default();
+        found.extend(revocation::check_cluster(&change.config));
         Plan {
             planned,
             private: change.private,
             identity: change.identity,
-            diagnostics: refused.unwrap_or_default(),
+            diagnostics: found,
         }
     }
 

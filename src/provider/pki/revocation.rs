@@ -12,7 +12,7 @@ use planner::{
     pki::revocation::{Delivery, judge},
     revocation,
 };
-use tf_plugin::{Attribute, Diagnostic, Diagnostics, Type, Value};
+use tf_plugin::{Attribute, Diagnostic, Diagnostics, Path, Type, Value};
 
 use crate::{
     config::{cluster_handle, ssh, values::text},
@@ -30,6 +30,22 @@ pub(crate) fn attribute(note: &str) -> Attribute {
          that it has issued. The cluster must set `certificate_revocation`. {note}Default: `false`."
     );
     Attribute::optional("revoke_on_destroy", Type::Bool, &description)
+}
+
+/// Warns if the cluster would not enforce a revocation. This is not an error, because an existing
+/// certificate cannot become revocable, so it may have to be created before the members can restart.
+pub(crate) fn check_cluster(values: &Value) -> Diagnostics {
+    let cluster = values.get("cluster");
+    let is_off = cluster.as_map().is_some() && cluster.get("certificate_revocation").is_null();
+    if !is_off || values.get("revoke_on_destroy").as_bool() != Some(true) {
+        return Diagnostics::new();
+    }
+    let detail = "The members do not check for revoked certificates, so destroying or replacing this \
+         resource will fail.\nHint: Set certificate_revocation = true on the etcd_cluster, which \
+         restarts its members one at a time.";
+    Diagnostic::warning("revoke_on_destroy requires certificate_revocation", detail)
+        .at(Path::attribute("revoke_on_destroy"))
+        .into()
 }
 
 /// Revokes the certificates of the resource in `state`, if it asks for that. Returns warnings.
