@@ -50,8 +50,15 @@ impl Observed {
         self
     }
 
+    /// Adds serial numbers that are known to be revoked.
+    #[must_use]
+    pub fn with_revoked(mut self, serials: &BTreeSet<u64>) -> Self {
+        self.revoked.extend(serials);
+        self
+    }
+
     /// The serial numbers in the revocation lists of the observed hosts.
-    pub(crate) fn revoked_on_hosts(&self) -> BTreeSet<u64> {
+    fn revoked_on_hosts(&self) -> BTreeSet<u64> {
         let hosts = self.hosts.values().filter_map(Fact::known);
         let files = hosts.flat_map(|host| &host.files);
         let lists = files.filter(|(path, _)| path.ends_with(revocation::LIST_END));

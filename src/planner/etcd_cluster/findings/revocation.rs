@@ -26,7 +26,7 @@ pub(super) fn lists(desired: &Desired, observed: &Observed, host: &HostFacts) ->
     let mut sentences: Vec<String> = paths.into_iter().filter_map(check).collect();
     let list = host.files.get(&list_path(cluster));
     if let Some(own) = list.and_then(|file| file.content.as_deref()).map(parse)
-        && !own.is_superset(&observed.revoked_on_hosts())
+        && !own.is_superset(&observed.revoked())
     {
         sentences
             .push("the member accepts certificates that other members have revoked".to_owned());
@@ -92,6 +92,18 @@ mod tests {
     fn a_member_that_missed_a_revocation_catches_up() {
         let facts = with_lists([&[1, 2], &[1], &[1, 2]]);
         assert_eq!(count(&enabled(), &facts), [0, 1, 0]);
+    }
+
+    #[test]
+    fn a_revocation_that_only_the_private_state_has_is_drift() {
+        let before = with_lists([&[1, 2], &[1], &[1]]);
+        let behind = with_lists([&[1], &[1], &[1]]);
+        let remembered = behind.clone().remembering(&before);
+        assert_eq!(count(&enabled(), &remembered), [1, 1, 1]);
+        let in_apply = behind.with_revoked(&before.revoked());
+        assert_eq!(count(&enabled(), &in_apply), [1, 1, 1]);
+        let repaired = with_lists([&[1, 2], &[1, 2], &[1, 2]]).remembering(&before);
+        assert_eq!(count(&enabled(), &repaired), [0, 0, 0]);
     }
 
     #[test]

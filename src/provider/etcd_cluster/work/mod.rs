@@ -192,7 +192,7 @@ impl Work for ClusterWork<'_> {
         let (mut facts, mut troubles) =
             observe::all(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation).await;
         ca_firewalls::add(self.ca, &mut facts).await;
-        let observed = Observed::of(facts);
+        let observed = Observed::of(facts).with_revoked(&self.revoked);
         let is_observed = observed.hosts.values().any(|fact| fact.known().is_some());
         if (self.run.needs_every_host(&observed) || !is_observed) && !troubles.is_empty() {
             return Err(troubles.swap_remove(0));
