@@ -121,8 +121,18 @@ fn excluded_majority(desired: &Desired, observed: &Observed) -> Option<String> {
     if outside.iter().all(was_removed) {
         return None;
     }
-    // The provider itself shrinks a cluster to one voter only while it removes nodes.
-    let is_alone = voters == 1 && desired.change.former.is_empty();
+    // The provider itself shrinks a cluster to one voter only by removing the members that the configuration gives up.
+    let is_former = |key: &NodeKey| {
+        desired
+            .change
+            .former
+            .iter()
+            .any(|former| former.key == *key)
+    };
+    let is_alone = voters == 1
+        && outside
+            .iter()
+            .any(|key| !was_removed(key) && !is_former(key));
     let first = outside.first()?;
     if !is_alone && !quorum.is_met_by(outside.len() + unobserved) {
         return None;

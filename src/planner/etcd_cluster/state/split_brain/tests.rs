@@ -268,3 +268,17 @@ fn unreachable_hosts_alone_are_no_split_brain() {
     }
     assert_eq!(desired(3).drift(&facts), [""; 0]);
 }
+
+#[test]
+fn replacing_another_node_does_not_hide_a_forced_member() {
+    let mut replaced = desired(4);
+    replaced.nodes.retain(|node, _| *node != key("3"));
+    let replaced = replaced.succeeding(&desired(3));
+    assert_eq!(replaced.change.former.len(), 1);
+    let mut facts = forced();
+    lose(&mut facts, "3");
+    let diagnosis = excluded_majority(&replaced, &facts).expect("a split brain");
+    assert!(diagnosis.contains("excludes node 2 "), "{diagnosis}");
+    lose_data(&replaced, &mut facts, "2");
+    assert_eq!(excluded_majority(&replaced, &facts), None);
+}
