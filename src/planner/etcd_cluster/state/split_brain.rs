@@ -167,7 +167,11 @@ fn forced_and_stopped(desired: &Desired, observed: &Observed) -> Option<String> 
     };
     let forced = desired.nodes.keys().find(is_forced)?;
     let mut others = desired.nodes.keys().filter(|key| *key != forced);
-    others.any(|key| observed.has_data(desired, key)).then(|| {
+    let may_have_data = |key: &NodeKey| {
+        observed.has_data(desired, key)
+            || (observed.host(key).is_none() && !desired.change.new_nodes.contains(key))
+    };
+    others.any(may_have_data).then(|| {
         format!(
             "split brain: {} is down and has force-new-cluster in {}, so it may start as a separate cluster. To discard its \
              data, run {} and apply. To keep only its data, move the data of all other members aside and apply. If it never \

@@ -282,3 +282,39 @@ fn replacing_another_node_does_not_hide_a_forced_member() {
     lose_data(&replaced, &mut facts, "2");
     assert_eq!(excluded_majority(&replaced, &facts), None);
 }
+
+#[test]
+fn a_forced_member_is_not_started_while_its_peers_are_unreachable() {
+    use crate::etcd_cluster::spec::restore::Restore;
+
+    let (cluster, mut facts) = (desired(3), observed(&desired(3)));
+    let (file, line) = ("/etc/etcd/etcd-k8s-3-conf.yaml", "initial-cluster-state:");
+    let option = format!("force-new-cluster: true\n{line}");
+    edit(&mut facts, "3", file, line, &option);
+    stop(&mut facts, "3");
+    for node in ["1", "2"] {
+        lose(&mut facts, node);
+    }
+    let diagnosis = split_brain(&cluster, &facts).expect("a split brain");
+    let plan = crate::etcd_cluster::plan(&cluster, &facts);
+    assert_eq!(plan.steps, []);
+    assert!(
+        plan.blocked
+            .iter()
+            .any(|blocker| blocker.to_string() == diagnosis)
+    );
+
+    // A `restore` block can still give up the other hosts.
+    let restore = Restore {
+        from: "member:3".to_owned(),
+        trigger: Some("fire".to_owned()),
+        lost_nodes: ["1", "2"].iter().map(ToString::to_string).collect(),
+        scope: None,
+    };
+    let recovery = cluster.with(|next| next.restore = Some(restore));
+    let steps = crate::etcd_cluster::plan(&recovery, &facts).steps;
+    assert!(
+        steps.contains(&Step::ForceNewCluster { node: key("3") }),
+        "{steps:?}"
+    );
+}
