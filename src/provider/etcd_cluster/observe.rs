@@ -418,11 +418,13 @@ fn certificate_queries(desired: &Desired, key: &NodeKey) -> Vec<CertificateQuery
         path: desired.issuer.root_path(),
         ..CertificateQuery::default()
     });
-    if desired.trust == Trust::Kept {
+    if desired.trust != Trust::Issuer {
         certificates.push(CertificateQuery {
             path: desired.trusted_path(),
             ..CertificateQuery::default()
         });
+    }
+    if desired.trust == Trust::Kept {
         certificates.extend([Role::Peer, Role::Server].map(|role| {
             let stem = kept_stem(&desired.name, key, role);
             CertificateQuery {

@@ -18,7 +18,7 @@ use crate::{
 /// The maintenance steps. None of them stops a member.
 pub(crate) fn upkeep(desired: &Desired, observed: &Observed) -> Vec<Step> {
     let mut steps = Vec::new();
-    if desired.trust != Trust::Kept || !observed.bootstrapped() {
+    if !uses_copies(desired) || !observed.bootstrapped() {
         return steps;
     }
     for key in desired.nodes.keys() {
@@ -40,6 +40,11 @@ pub(crate) fn upkeep(desired: &Desired, observed: &Observed) -> Vec<Step> {
     steps
 }
 
+/// Members still read the copied roots in the first stage after `take_over` is removed.
+fn uses_copies(desired: &Desired) -> bool {
+    desired.trust != Trust::Issuer
+}
+
 impl Origin {
     /// The source of a node's certificate copies: the previous tool's running member, or else its
     /// last recorded setup.
@@ -58,7 +63,7 @@ impl Origin {
 /// The reasons why a node's certificates must be copied again, as drift sentences.
 pub(crate) fn stale_copies(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<String> {
     let mut found = Vec::new();
-    let Some(host) = observed.host(key).filter(|_| desired.trust == Trust::Kept) else {
+    let Some(host) = observed.host(key).filter(|_| uses_copies(desired)) else {
         return found;
     };
     let Some(origin) = Origin::of_copies(desired, observed, key) else {
@@ -77,6 +82,9 @@ pub(crate) fn stale_copies(desired: &Desired, observed: &Observed, key: &NodeKey
         .is_some_and(|fact| !fact.present)
     {
         found.push(format!("{roots} is missing"));
+    }
+    if desired.trust != Trust::Kept {
+        return found;
     }
     let kept = |role| trust::stem(&desired.name, key, role);
     let client = names::certificate_stem(&desired.name, key, Role::Client.as_str());
