@@ -54,15 +54,17 @@ pub(super) fn remove(evidence: Evidence<'_>, id: u64) -> Option<&'static str> {
     incomplete_status(evidence).or_else(|| inconsistency(evidence))
 }
 
-/// All members may stop at once only in a CA rotation, and only if no quorum serves with the new CA.
+/// All members may stop at once only in a CA rotation, and only if no quorum serves with the new CA. A serving minority
+/// may stop only if the rotation was planned with a full restart.
 pub(super) fn restart_all(evidence: Evidence<'_>) -> Option<&'static str> {
-    if evidence.desired.change.exceptions.is_none() {
+    let Some(exceptions) = &evidence.desired.change.exceptions else {
         return Some("the CA is not being rotated");
+    };
+    let serving = evidence.healthy().count();
+    if Quorum::of(evidence.desired.nodes.len()).is_met_by(serving) {
+        return Some("a quorum is serving clients");
     }
-    let quorum = Quorum::of(evidence.desired.nodes.len());
-    quorum
-        .is_met_by(evidence.healthy().count())
-        .then_some("a quorum is serving clients")
+    (serving > 0 && !exceptions.is_together).then_some("a member is serving clients")
 }
 
 /// A member must have quorum to lead, to provide a snapshot or to change the storage version.

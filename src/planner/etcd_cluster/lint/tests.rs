@@ -396,6 +396,19 @@ fn an_outage_needs_a_rotation_and_must_be_stated() {
         rule(&rotating("3"), &facts, &all),
         Some("a quorum is serving clients")
     );
+    etcd_mut(&mut facts, "2").linearizable = false;
+    assert_eq!(
+        rule(&rotating("3"), &facts, &all),
+        Some("a member is serving clients")
+    );
+    let mut together = rotating("3");
+    together
+        .change
+        .exceptions
+        .as_mut()
+        .expect("exceptions")
+        .is_together = true;
+    assert_eq!(rule(&together, &facts, &all), None);
     without_quorum(&mut facts);
     assert_eq!(rule(&rotating("3"), &facts, &all), None);
     assert_eq!(
