@@ -123,7 +123,7 @@ impl Forecast {
             self.walk(stage, facts);
         }
         if may_hide_members(stage, facts) {
-            self.blocked.clear();
+            self.blocked.retain(holds_with_hidden_members);
             let all = serving(stage, facts, &reached_by(stage, facts));
             self.add_missing(stage, &all, |step| {
                 matches!(step, Step::RestartMember { .. })
@@ -168,6 +168,18 @@ impl Forecast {
         }
         self.steps.extend(plan.steps);
     }
+}
+
+/// Whether a blocker also stops an apply that finds more healthy members than the refresh did.
+fn holds_with_hidden_members(blocker: &Blocker) -> bool {
+    matches!(
+        blocker,
+        Blocker::SplitBrain { .. }
+            | Blocker::CannotJoin { .. }
+            | Blocker::PortConflict { .. }
+            | Blocker::PeerPortRejected { .. }
+            | Blocker::WrongMachine { .. }
+    )
 }
 
 /// Whether a step only installs something on a host. Files are an exception, because each stage renders its own.

@@ -163,3 +163,21 @@ fn a_resumed_rotation_announces_the_replacement_of_a_member_that_lost_its_data()
     let forecast = forecast(&before, after, facts);
     assert!(forecast.steps.contains(&removal), "{:?}", forecast.lines);
 }
+
+#[test]
+fn a_resumed_rotation_reports_a_split_brain() {
+    let before = desired(3);
+    let after = before.with(|next| next.issuer.name = Name::parse("next").expect("a name"));
+    let mut facts = observed(&after);
+    for node in ["2", "3"] {
+        stop(&mut facts, node);
+    }
+    for etcd in facts.answers_mut() {
+        etcd.members.truncate(1);
+    }
+    let blocked = forecast(&before, after, facts).blocked;
+    assert!(
+        matches!(blocked[..], [Blocker::SplitBrain { .. }]),
+        "{blocked:?}"
+    );
+}
