@@ -13,7 +13,11 @@ use crate::{
 
 /// Whether two observations are equivalent for both the plan and the user.
 pub(crate) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> bool {
-    let agrees = |observed| check_single_leader(&ClusterState::new(desired, observed)).is_ok();
+    let has_one_leader =
+        |observed: &Observed| check_single_leader(&ClusterState::new(desired, observed)).is_ok();
+    let agrees = |observed: &Observed| {
+        has_one_leader(observed) && has_one_leader(&observed.with_members_in_rotation())
+    };
     now.on_same_machines(before)
         && volatile_facts::is_same(&now.hosts, &before.hosts)
         && plan(desired, &now.without_leader()) == plan(desired, &before.without_leader())
@@ -75,6 +79,19 @@ mod tests {
         assert!(is_same_after(&|host| host.os = "debian 14".to_owned()));
         assert!(is_same_after(&|host| host.systemd_version += 5));
         assert!(!is_same_after(&|host| host.systemd_version = 219));
+    }
+
+    #[test]
+    fn an_election_during_a_ca_rotation_is_not_kept() {
+        let desired = desired(3);
+        let mut settled = observed(&desired);
+        let host = host_mut(&mut settled, "2");
+        host.etcd_in_rotation = host.etcd.take();
+        let mut torn = settled.clone();
+        let response = host_mut(&mut torn, "2").etcd_in_rotation.as_mut();
+        response.expect("a member").leader_id += 1;
+        assert!(!is_same(&desired, &settled, &torn));
+        assert!(is_same(&desired, &torn, &settled));
     }
 
     #[test]

@@ -34,16 +34,12 @@ const ANY_LEADER: u64 = u64::MAX;
 
 /// The facts of the refresh, without those that a plan must not depend on.
 pub(crate) fn as_planned(view: &View<Desired>) -> Observed {
-    let mut observed = view.observed.clone();
-    if view.desired.change.former_issuer.is_some() {
+    let mut observed = if view.desired.change.former_issuer.is_some() {
         // The apply queries members as a client of the next CA.
-        for fact in observed.hosts.values_mut() {
-            if let Fact::Known(host) = fact {
-                host.etcd = host.etcd_in_rotation.take().or(host.etcd.take());
-            }
-        }
-    }
-    let mut observed = observed.without_leader();
+        view.observed.with_members_in_rotation().without_leader()
+    } else {
+        view.observed.without_leader()
+    };
     if let Some(before) = &view.before {
         // A host that is created in the same apply has nothing yet.
         for key in joining(before, &view.desired).nodes.keys() {

@@ -159,6 +159,17 @@ impl Observed {
         })
     }
 
+    /// The same facts with the responses of members that an unfinished CA rotation has moved to other roots.
+    pub(crate) fn with_members_in_rotation(&self) -> Self {
+        let mut observed = self.clone();
+        for fact in observed.hosts.values_mut() {
+            if let Fact::Known(host) = fact {
+                host.etcd = host.etcd_in_rotation.take().or(host.etcd.take());
+            }
+        }
+        observed
+    }
+
     /// The same facts with no node as the leader. Leadership can change at any time, so a preview must not depend on
     /// it.
     #[must_use]
