@@ -8,6 +8,7 @@ use crate::{
         change::Desired,
         forecast::projection::{as_planned, converged, reached_by, rejected, serving},
         phases::{
+            detect_split_brain::before_full_restart,
             draft::Ca,
             plan::{plan_with, stages},
             remove_members::growth,
@@ -106,6 +107,10 @@ impl Forecast {
     /// Like [`Self::walk`], for the facts of the refresh. In a CA rotation the apply queries members with other credentials.
     fn walk_first(&mut self, stage: &Desired, facts: &Observed) {
         if stage.restarts_together() {
+            if let Some(blocker) = before_full_restart(stage, facts) {
+                self.blocked.push(blocker);
+                return;
+            }
             self.walk(stage, &rejected(stage, facts));
             // The table stops at that restart. Members without data rejoin after it.
             let is_restarted = |key: &&NodeKey| {

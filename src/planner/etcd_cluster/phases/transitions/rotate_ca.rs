@@ -21,9 +21,12 @@ use crate::{
         blocker::Blocker,
         change::{Desired, ca_rotation::Overlap},
         names,
-        phases::transitions::{
-            change_version,
-            stage::{Halt, Progress, Stage, Task, Transition},
+        phases::{
+            detect_split_brain::before_full_restart,
+            transitions::{
+                change_version,
+                stage::{Halt, Progress, Stage, Task, Transition},
+            },
         },
         refusal::Refusal,
         render::install::prepared,
@@ -61,6 +64,7 @@ fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
         let as_before = first.with(|next| next.issuer = former.clone());
         stages.extend([
             Stage::Perform(Task::Observe(Box::new(as_before))),
+            Stage::decide(refuse_split_brain, &first),
             Stage::decide(refuse_cutting_off, &first),
         ]);
     }
@@ -70,6 +74,13 @@ fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
         Stage::decide(clean_up, desired),
     ]);
     Ok(stages)
+}
+
+fn refuse_split_brain(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+    before_full_restart(desired, progress.observed).map_or_else(
+        || Ok(Vec::new()),
+        |blocker| Err(Halt::Blocked(Box::new(blocker))),
+    )
 }
 
 fn refuse_cutting_off(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {

@@ -680,3 +680,34 @@ fn members_that_trust_both_roots_get_new_certificates_without_an_outage() {
         None
     );
 }
+
+#[test]
+fn a_split_brain_blocks_the_full_restart() {
+    let mut facts = damaged(3, &["2", "3"], Role::Client);
+    for etcd in facts.answers_mut() {
+        etcd.members.truncate(1);
+    }
+    let outlook = forecast(&moving(), &facts);
+    assert!(
+        outlook
+            .blocked
+            .iter()
+            .any(|reason| reason.starts_with("split brain: ")),
+        "{:?}",
+        outlook.blocked
+    );
+    assert_eq!(outlook.consent.grant(&Disruption::RestartAll), None);
+
+    // The member was forced after a plan that announced the outage.
+    let view = View::of(moving(), damaged(3, &["2", "3"], Role::Client));
+    let consent = forecast(&view.desired, &view.observed).consent;
+    let mut rollout = Rollout::new(&view, &view.desired, Some(consent));
+    assert!(matches!(
+        rollout.next_task(&view.observed),
+        Some(Ok(Task::Observe(_)))
+    ));
+    assert!(matches!(
+        rollout.next_task(&facts),
+        Some(Err(Halt::Blocked(_)))
+    ));
+}
