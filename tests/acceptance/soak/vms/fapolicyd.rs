@@ -14,13 +14,13 @@ cp 10-* 20-* 21-* 30-* 40-* 41-* 42-* 70-* 72-* 90-* 95-* /etc/fapolicyd/rules.d
 echo 'allow perm=any all : dir=/usr/' >/etc/fapolicyd/rules.d/15-packages.rules
 sed -i 's/^trust = .*/trust = file/' /etc/fapolicyd/fapolicyd.conf
 fapolicyd-cli --file add /usr/bin/env
-cp /usr/bin/true /var/tmp/untrusted
+cp /usr/bin/true /srv/untrusted
 systemctl unmask fapolicyd
 systemctl start fapolicyd
 ";
 
 /// The service counts as started before it enforces anything.
-const UNTIL_ENFORCED: &str = "timeout 300 sh -c 'while /var/tmp/untrusted; do sleep 1; done'";
+const UNTIL_ENFORCED: &str = "timeout 300 sh -c 'while /srv/untrusted; do sleep 1; done'";
 
 const RULE: &str = "allow perm=any all : dir=/opt/etcd-node/,/opt/etcd/,/opt/step/,/opt/step-ca/";
 const RULE_FILE: &str = "/etc/fapolicyd/rules.d/35-etcd.rules";
