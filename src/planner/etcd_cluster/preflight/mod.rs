@@ -188,17 +188,28 @@ const CHECKS: &[Check<View>] = &[
             takeover::check_change(before, &view.desired, &view.observed, problems);
         }
     }),
-    row(CREATIONS, |view, problems| {
-        if let Some(registered) = &view.answers.registered {
-            check_name(
-                &view.desired,
-                &view.observed,
-                view.own_id(),
-                registered,
-                problems,
+    // Only the hosts can tell whether the name is registered to an unfinished creation of this cluster.
+    row(&[Stage::PlanCreation], |view, problems| {
+        let mut hosts = view.observed.hosts.values();
+        if hosts.any(|fact| fact.known().is_some()) {
+            check_registration(view, problems);
+            return;
+        }
+        let mut refusal = Problems::default();
+        check_registration(view, &mut refusal);
+        if refusal.has_errors() {
+            problems.warning(
+                &["name"],
+                format!(
+                    "The CA {} already serves a cluster named {}",
+                    view.desired.issuer.name, view.desired.name
+                ),
+                "No host could be observed. If that cluster is an unfinished creation on these \
+                 hosts, the apply resumes it. Otherwise the apply fails before it changes them.",
             );
         }
     }),
+    row(&[Stage::Creation], check_registration),
     row(CREATIONS, on_hosts::warn_resumed),
     row(CREATIONS, |view, problems| {
         let left = leftovers::leftovers(&view.desired, &view.observed);
@@ -310,6 +321,13 @@ const CHECKS: &[Check<View>] = &[
     }),
 ];
 
+fn check_registration(view: &View, problems: &mut Problems) {
+    if let Some(registered) = &view.answers.registered {
+        let id = view.own_id();
+        check_name(&view.desired, &view.observed, id, registered, problems);
+    }
+}
+
 fn report_lost_ledger(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
     let fallback = format!(
         " If there is no backup and the other members are healthy, remove the member from its \
@@ -396,6 +414,27 @@ mod tests {
                 "{stage:?}"
             );
         }
+    }
+
+    #[test]
+    fn registered_name_fails_only_the_apply_while_no_host_is_observed() {
+        let unreachable = |view: &mut View| {
+            view.answers.registered = Some(admission::Registered {
+                id: "unfinished".to_owned(),
+                host: "10.0.1.10".to_owned(),
+                nodes: Vec::new(),
+            });
+            for node in ["1", "2", "3"] {
+                lose(&mut view.observed, node);
+            }
+        };
+        let reports = |stage, words: &str| {
+            let summaries = diagnostics(stage, unreachable);
+            summaries.iter().any(|summary| summary.contains(words))
+        };
+        assert!(reports(Stage::PlanCreation, "already serves a cluster"));
+        assert!(!reports(Stage::PlanCreation, "serves another cluster"));
+        assert!(reports(Stage::Creation, "serves another cluster"));
     }
 
     #[test]
