@@ -118,9 +118,13 @@ fn is_whole(desired: &Desired, observed: &Observed) -> bool {
 /// enabled. A refresh and the following apply must get the same result.
 fn has_format_of(desired: &Desired, observed: &Observed, next: &Version) -> bool {
     let mut members = desired.nodes.keys().filter_map(|key| observed.member(key));
+    // Without a quorum, a downgrade that has not taken effect yet never does.
+    let is_stalled = is_unavailable(desired, observed);
+    let line = format!("3.{}", next.minor);
     let is_on_the_way = members.any(|etcd| {
         let target = version::plain(&etcd.downgrade_target);
         target.is_some_and(|target| target.minor <= next.minor)
+            && (!is_stalled || has_settled(etcd, &line))
     });
     // The unit of a node that has no data was never started.
     let keys = desired
