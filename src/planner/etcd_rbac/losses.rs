@@ -115,8 +115,8 @@ fn is_administrator(user: &str, rules: &Rules) -> bool {
 
 /// The permissions of all roles of a user, ordered by their first key.
 fn permissions<'a>(user: &str, rules: &'a Rules) -> BTreeSet<&'a Permission> {
-    let roles = rules.users.get(user).into_iter().flatten();
-    roles
+    let granted = rules.users.get(user).into_iter().flatten();
+    granted
         .filter_map(|role| rules.roles.get(role))
         .flatten()
         .collect()

@@ -47,11 +47,11 @@ pub fn plan(desired: &Desired, observed: &Rules, applied: &Versions) -> Vec<Step
         .keys()
         .filter(|user| !rules.users.contains_key(*user));
     steps.extend(users.cloned().map(|user| Step::DeleteUser { user }));
-    let roles = observed
+    let unlisted = observed
         .roles
         .keys()
         .filter(|role| !rules.roles.contains_key(*role));
-    steps.extend(roles.cloned().map(|role| Step::DeleteRole { role }));
+    steps.extend(unlisted.cloned().map(|role| Step::DeleteRole { role }));
     steps.sort();
     // etcd can store several permissions for the same keys.
     steps.dedup();

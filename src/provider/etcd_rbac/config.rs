@@ -98,14 +98,18 @@ pub(super) fn describe(state: &mut Value, rules: &Rules) {
         let blocks = permissions.iter().filter_map(permission_block);
         Value::object([("permission", Value::List(blocks.collect()))])
     };
-    let (users, roles) = (rules.users.iter(), rules.roles.iter());
     state.set(
         "user",
-        Value::object(users.map(|(name, roles)| (name, user(roles)))),
+        Value::object(rules.users.iter().map(|(name, roles)| (name, user(roles)))),
     );
     state.set(
         "role",
-        Value::object(roles.map(|(name, permissions)| (name, role(permissions)))),
+        Value::object(
+            rules
+                .roles
+                .iter()
+                .map(|(name, permissions)| (name, role(permissions))),
+        ),
     );
     state.set(
         "enabled",

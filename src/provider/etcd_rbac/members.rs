@@ -155,13 +155,16 @@ fn rules(response: ReadRbacResponse) -> Rules {
             range_end: permission.range_end,
         },
     };
-    let (users, roles) = (response.users.into_iter(), response.roles.into_iter());
     let rules = Rules {
         is_enabled: response.is_enabled,
-        users: users
+        users: response
+            .users
+            .into_iter()
             .map(|user| (user.name, user.roles.into_iter().collect()))
             .collect(),
-        roles: roles
+        roles: response
+            .roles
+            .into_iter()
             .map(|role| {
                 (
                     role.name,

@@ -171,7 +171,7 @@ fn imported(certificate: &[u8], key_pem: &[u8], hours: u32) -> Result<Material, 
             ParsedExtension::SubjectKeyIdentifier(id) => Some(id.0),
             _ => None,
         });
-        let params = root_params(key_id.unwrap_or(derived.as_ref()), hours)?;
+        let params = root_params(key_id.unwrap_or_else(|| derived.as_ref()), hours)?;
         let draft = params.self_signed(&key)?;
         raw_name::replace(draft.der(), &[ISSUER, SUBJECT], subject, &key)?
     };

@@ -13,7 +13,7 @@ pub(super) fn discard(evidence: Evidence<'_>, node: &NodeKey) -> Option<&'static
 /// A node has one member at most, and etcd allows one learner.
 pub(super) fn add_learner(evidence: Evidence<'_>, node: &NodeKey) -> Option<&'static str> {
     let has_learner = evidence.listed().iter().any(|member| member.is_learner);
-    discard(evidence, node).or(has_learner.then_some("there is a learner already"))
+    discard(evidence, node).or_else(|| has_learner.then_some("there is a learner already"))
 }
 
 pub(super) fn promote(evidence: Evidence<'_>, id: u64) -> Option<&'static str> {

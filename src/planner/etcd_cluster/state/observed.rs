@@ -164,7 +164,7 @@ impl Observed {
         let mut observed = self.clone();
         for fact in observed.hosts.values_mut() {
             if let Fact::Known(host) = fact {
-                host.etcd = host.etcd_in_rotation.take().or(host.etcd.take());
+                host.etcd = host.etcd_in_rotation.take().or_else(|| host.etcd.take());
             }
         }
         observed
