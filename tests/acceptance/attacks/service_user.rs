@@ -104,7 +104,7 @@ fn the_service_user_cannot_redirect_root_to_other_users_files() -> Outcome {
     site.expect_no_change()?;
     host.root_text(&["chown", "former", "/opt/bin"])?;
     site.plan()?
-        .expect_says("/opt/bin has mode 0755 and owner former:etcd: not only root");
+        .expect_says("/opt/bin has mode 0755 and owner former:etcd: users other than root");
     site.apply()?.expect_ok();
     assert_eq!(host.root_text(&theirs)?, "");
     let attacker = Attacker::on(host)?;
