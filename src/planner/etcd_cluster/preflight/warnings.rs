@@ -168,14 +168,26 @@ fn lost_quorum(desired: &Desired, observed: &Observed, what: &str, problems: &mu
     let reasons: Vec<String> = keys()
         .map(|key| why_not_healthy(desired, observed, key))
         .collect();
+    let reasons = reasons.join("; ");
+    let unreachable = keys().filter(|key| observed.host(key).is_none()).count();
+    if Quorum::of(desired.nodes.len()).is_met_by(unreachable) {
+        return problems.warning(
+            &[],
+            format!("{what} may have lost quorum"),
+            format!(
+                "No reachable member is healthy: {reasons}.\nHint: The unreachable members may \
+                 still be serving behind a network partition. Confirm that they are down before \
+                 you follow \"Quorum is lost\" in the guide \"Disaster recovery\"."
+            ),
+        );
+    }
     problems.warning(
         &[],
         format!("{what} has lost quorum"),
         format!(
-            "The cluster rejects writes and linearizable reads: {}.\nHint: An apply starts \
+            "The cluster rejects writes and linearizable reads: {reasons}.\nHint: An apply starts \
              stopped members on the hosts that it can reach. If most members are permanently \
-             lost, see \"Quorum is lost\" in the guide \"Disaster recovery\".",
-            reasons.join("; ")
+             lost, see \"Quorum is lost\" in the guide \"Disaster recovery\"."
         ),
     );
 }
@@ -354,6 +366,18 @@ mod tests {
                 Cluster k8s has lost quorum
                 The cluster rejects writes and linearizable reads: node 1 (10.0.1.11) has no leader; node 2 (10.0.1.12) is not responding; node 3 (10.0.1.13) is unreachable: connection timed out.
                 Hint: An apply starts stopped members on the hosts that it can reach. If most members are permanently lost, see "Quorum is lost" in the guide "Disaster recovery"."#]],
+        );
+        let partitioned = |observed: &mut Observed| {
+            without_quorum(observed);
+            lose(observed, "2");
+            lose(observed, "3");
+        };
+        check(
+            partitioned,
+            &expect![[r#"
+                Cluster k8s may have lost quorum
+                No reachable member is healthy: node 1 (10.0.1.11) has no leader; node 2 (10.0.1.12) is unreachable: connection timed out; node 3 (10.0.1.13) is unreachable: connection timed out.
+                Hint: The unreachable members may still be serving behind a network partition. Confirm that they are down before you follow "Quorum is lost" in the guide "Disaster recovery"."#]],
         );
         let unknown = |observed: &mut Observed| {
             stop(observed, "1");
