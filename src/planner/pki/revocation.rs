@@ -39,8 +39,8 @@ impl Delivery {
 /// that it survives every loss that the cluster survives.
 pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery>) -> Problems {
     let place = ["revoke_on_destroy"];
-    let hosts = |wanted: &Delivery| -> Vec<&str> {
-        let found = deliveries.iter().filter(|(_, found)| *found == wanted);
+    let hosts = |expected: &Delivery| -> Vec<&str> {
+        let found = deliveries.iter().filter(|(_, found)| *found == expected);
         found.map(|(host, _)| host.as_str()).collect()
     };
     let reason = |(host, delivery): (&String, &Delivery)| match delivery {

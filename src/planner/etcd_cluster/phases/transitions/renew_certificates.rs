@@ -88,7 +88,7 @@ mod tests {
             ]
         );
         let renewed = renewing(&configured, &facts);
-        leaves(&mut facts, " anew");
+        leaves(&mut facts, " reissued");
         assert_eq!(planned(&renewed, &facts), "");
         // A trigger that is in the state has been applied.
         let same = configured.clone().succeeding(&configured);

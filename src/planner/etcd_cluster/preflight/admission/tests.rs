@@ -159,8 +159,8 @@ fn refuses_a_name_registered_to_another_cluster() {
         problems.has_errors()
     };
     assert!(refused(&bare_hosts(), None, "another"));
-    assert!(refused(&bare_hosts(), Some("begun"), "another"));
-    assert!(!refused(&bare_hosts(), Some("begun"), "begun"));
+    assert!(refused(&bare_hosts(), Some("unfinished"), "another"));
+    assert!(!refused(&bare_hosts(), Some("unfinished"), "unfinished"));
     // A cluster on the same hosts is reported by a different check.
     assert!(!refused(&observed, None, &desired.id));
 }
