@@ -28,7 +28,7 @@ impl Written {
 
     /// Gives the paths the labels of the host's policy. If that fails, they keep the inherited labels, with which the
     /// services usually run.
-    pub(crate) fn relabel(mut self, root: &Root) {
+    pub(crate) fn relabel(&mut self, root: &Root) {
         if self.0.is_empty() || !root.at(SELINUX).exists() {
             return;
         }

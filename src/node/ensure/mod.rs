@@ -67,7 +67,9 @@ pub(crate) fn ensure(
     for (item, parts) in request.items.iter().zip(&expanded) {
         let mut outcome = Outcome::NotNeeded;
         for part in parts {
-            let applied = apply(root, &mut ledger, &request.owner, part)?;
+            // A retry finds the earlier paths in place, and would not label them.
+            let applied = apply(root, &mut ledger, &request.owner, part)
+                .inspect_err(|_| written.relabel(root))?;
             if applied != Outcome::NotNeeded {
                 outcome = applied;
             }
