@@ -162,8 +162,10 @@ fn up(home: &Home, options: &Up) -> Outcome {
     status::print(home, Some(lab.name()), options.json)?;
     if !options.json {
         let name = lab.name();
-        say!("\nLook around: cargo lab ssh --lab {name} 1");
-        say!("Remove:      cargo lab down --lab {name}");
+        say!("\nLog in:        cargo lab ssh --lab {name} 1");
+        say!("SSH settings:  cargo lab status --lab {name} --json");
+        say!("Mirror:        {}", home.archives().display());
+        say!("Remove:        cargo lab down --lab {name}");
     }
     Ok(ExitCode::SUCCESS)
 }
