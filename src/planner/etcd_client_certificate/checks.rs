@@ -82,8 +82,9 @@ fn check_paths_unused(view: &View, problems: &mut Problems) {
             problems.error(
                 &[attribute],
                 format!("{path} already exists on {}", node.host),
-                "The file does not belong to this certificate. Choose a different path, or remove \
-                 the file. Nothing was changed.",
+                "The file does not belong to this certificate. Nothing was changed.\nHint: Remove \
+                 the file, or choose a different path. Certificates of one cluster that share a \
+                 host each need their own ca_file, certificate_file and key_file.",
             );
         }
     }

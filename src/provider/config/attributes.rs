@@ -90,8 +90,9 @@ pub(crate) fn reports() -> [Attribute; 3] {
         Attribute::computed(
             CHANGE_PLAN,
             strings(),
-            "In a plan, the steps that the apply will perform, in order. After the apply, the \
-             record of the last change.",
+            "In a plan, the steps that the apply will perform, in order, except that a \
+             cluster's current leader is always restarted last. After the apply, the record of \
+             the last change.",
         ),
         Attribute::computed(
             "status",

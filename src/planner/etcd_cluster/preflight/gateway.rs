@@ -31,7 +31,7 @@ pub(crate) fn warn(before: Option<&Desired>, desired: &Desired, problems: &mut P
     };
     if desired.has_gateway && !before.is_some_and(trusts_the_same) {
         warn(
-            format!("Cluster {name} will accept certificates that have no names"),
+            format!("Cluster {name} will accept certificates without subject alternative names"),
             "The HTTP gateway isolates clusters with name constraints, which do not apply to a certificate without DNS \
              names, IP addresses, email addresses and URIs. This provider issues no such certificate, but an imported \
              CA, an external CA or a CA in trusted_roots may have; kubeadm's client certificates are an example.\nHint: \
@@ -64,7 +64,7 @@ mod tests {
         assert_eq!(
             summaries(Some(&off), &on),
             "Cluster k8s will reject client certificates with additional names; \
-             Cluster k8s will accept certificates that have no names"
+             Cluster k8s will accept certificates without subject alternative names"
         );
         assert_eq!(
             summaries(Some(&on), &off),
@@ -73,7 +73,7 @@ mod tests {
         for before in [None, Some(&on)] {
             assert_eq!(
                 summaries(before, &rotated),
-                "Cluster k8s will accept certificates that have no names"
+                "Cluster k8s will accept certificates without subject alternative names"
             );
         }
     }

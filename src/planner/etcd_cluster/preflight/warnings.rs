@@ -185,7 +185,7 @@ fn lost_quorum(desired: &Desired, observed: &Observed, what: &str, problems: &mu
         &[],
         format!("{what} has lost quorum"),
         format!(
-            "The cluster rejects writes and linearizable reads: {reasons}.\nHint: An apply starts \
+            "At the time of the refresh, it rejected writes: {reasons}.\nHint: An apply starts \
              stopped members on the hosts that it can reach. If most members are permanently \
              lost, see \"Quorum is lost\" in the guide \"Disaster recovery\"."
         ),
@@ -364,7 +364,7 @@ mod tests {
             lost,
             &expect![[r#"
                 Cluster k8s has lost quorum
-                The cluster rejects writes and linearizable reads: node 1 (10.0.1.11) has no leader; node 2 (10.0.1.12) is not responding; node 3 (10.0.1.13) is unreachable: connection timed out.
+                At the time of the refresh, it rejected writes: node 1 (10.0.1.11) has no leader; node 2 (10.0.1.12) is not responding; node 3 (10.0.1.13) is unreachable: connection timed out.
                 Hint: An apply starts stopped members on the hosts that it can reach. If most members are permanently lost, see "Quorum is lost" in the guide "Disaster recovery"."#]],
         );
         let partitioned = |observed: &mut Observed| {
