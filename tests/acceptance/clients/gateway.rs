@@ -181,9 +181,9 @@ fn a_request_without_a_token_has_no_user_in_any_version() -> Outcome {
     site.apply()?.expect_ok();
     host.root_text(&["cp", "-r", "/etc/http", "/root/named"])?;
     site.write("main.tf", &enabled)?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("sans cannot be used with http_gateway");
+    let refused = site.plan()?;
+    assert_eq!(refused.code, 1, "{refused}");
+    refused.expect_says("sans cannot be used with http_gateway");
     let certificates = NAMELESS.replace("each.value", "null");
     // Whichever of the member's own certificates the gateway presented, it would be an administrator.
     for user in [

@@ -37,7 +37,7 @@ ufw allow 22/tcp
 ufw --force enable
 ";
 
-/// Plain iptables rules, and `/opt` as a symlink as on Fedora CoreOS. `/usr` is read-only.
+/// Plain iptables rules, and `/opt` as a symlink as on image-based distributions. `/usr` is read-only.
 const IMMUTABLE: &str = "
 rmdir /opt; mkdir -p /var/opt; ln -s var/opt /opt
 iptables -A INPUT -i lo -j ACCEPT

@@ -1,4 +1,4 @@
-//! The guide for Patroni: Debian's Patroni and PostgreSQL keep their primary while the cluster changes.
+//! The guide for Patroni: Debian's Patroni keeps its primary while the cluster changes.
 
 use std::{error::Error, fs};
 
