@@ -344,7 +344,7 @@ impl Call<'_> {
             .collect()
     }
 
-    /// A task is accessible to whoever started it, and to the owner of the token that did.
+    /// A task is accessible to the user who started it, and to the owner of the token that did.
     fn may_read(&self, subject: &Subject, task: &Task) -> Result<(), Reply> {
         if task.owner == *subject || subject.token.is_none() && task.owner.user == subject.user {
             return Ok(());

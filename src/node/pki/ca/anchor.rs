@@ -1,6 +1,6 @@
 //! Creates a CA that is its own trust anchor: one that a parent CA certifies, or an imported one.
 //!
-//! Its root is a self-signed certificate with the subject and the key of the intermediate. Whoever
+//! Its root is a self-signed certificate with the subject and the key of the intermediate. A client that
 //! trusts that root accepts this CA's certificates, and none that the parent CA signs for others
 //! (`docs/adr/0023-own-trust-anchor.md`).
 
