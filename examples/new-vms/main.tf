@@ -80,10 +80,11 @@ resource "etcd_cluster" "main" {
 
 # These backups are lost with the VMs. In production, use an s3 block instead of directory.
 resource "etcd_backup_schedule" "main" {
-  name       = "main"
-  cluster    = etcd_cluster.main.cluster
-  directory  = "/var/backups/etcd"
-  recipients = [var.recipient]
+  name        = "main"
+  cluster     = etcd_cluster.main.cluster
+  directory   = "/var/backups/etcd"
+  recipients  = [var.recipient]
+  compression = "zstd"
 }
 
 output "endpoints" {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use planner::{
-    backup::{Destination, Encryption, SNAPSHOT_NAME},
+    backup::{Compression, Destination, Encryption, SNAPSHOT_NAME},
     name::NodeKey,
     problem::Problems,
     timestamp::rfc3339,
@@ -36,7 +36,7 @@ use crate::{
 };
 
 /// A change to any of these attributes takes a new snapshot.
-const TRIGGERING: [&str; 8] = [
+const TRIGGERING: [&str; 9] = [
     "triggers",
     "node",
     "directory",
@@ -44,6 +44,7 @@ const TRIGGERING: [&str; 8] = [
     "recipients",
     "kms_key_id",
     "kms_endpoint",
+    "compression",
     "cluster",
 ];
 
@@ -70,8 +71,8 @@ impl EtcdSnapshot {
         }
         let hosts = Hosts::known(&context, &nodes.entries)?;
         let taken = match to {
-            Place::Host(node, encryption) => {
-                snapshot::take_on_host(&hosts, handle, &node, encryption).await
+            Place::Host(node, encryption, compression) => {
+                snapshot::take_on_host(&hosts, handle, &node, encryption, compression).await
             }
             Place::Other(to) => {
                 let credentials = bucket::credentials(change.config.get("s3"));
@@ -89,7 +90,7 @@ impl EtcdSnapshot {
 /// Where a snapshot is stored.
 enum Place {
     /// On the host of this node.
-    Host(NodeKey, Encryption),
+    Host(NodeKey, Encryption, Compression),
     /// In a bucket, or in a directory on the controller.
     Other(Destination),
 }
@@ -111,8 +112,11 @@ impl Place {
             problems.error(&["node"], "Invalid node key", error.to_string());
         });
         let encryption = bucket::keys(values).checked(None, &mut problems);
+        let compression = Compression::read(values.get("compression").as_str(), &mut problems);
         match key.ok().zip(encryption) {
-            Some((key, encryption)) if !problems.has_errors() => Ok(Self::Host(key, encryption)),
+            Some((key, encryption)) if !problems.has_errors() => {
+                Ok(Self::Host(key, encryption, compression))
+            }
             _ => Err(problems),
         }
     }

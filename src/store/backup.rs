@@ -1,15 +1,14 @@
-//! Turns a snapshot into a backup. The stream is encrypted as it arrives, the store confirms its
-//! checksum, and the manifest is written last.
-
-use std::io::Write;
+//! Turns a snapshot into a backup. The stream is compressed and encrypted as it arrives, the store
+//! confirms its checksum, and the manifest is written last.
 
 use aws_lc_rs::digest::{Context, SHA256};
-use formats::backup::{BackupName, Credentials, Encryption, Manifest, Sealed};
+use formats::backup::{BackupName, Compression, Credentials, Encryption, Manifest, Sealed};
 use tokio::{sync::mpsc, task::spawn_blocking};
 
 use crate::{
     bucket::Bucket,
     checked::{Checked, Content},
+    compression::Compressor,
     directory::{Directory, File},
     error::{Error, Kind},
     kms::Kms,
@@ -71,8 +70,8 @@ pub struct Written {
 }
 
 /// Stores a streamed snapshot, which ends with etcd's checksum. `draft` has the manifest fields
-/// that are known in advance, including the expected size. `credentials` are for KMS. After an
-/// error, no destination has a backup with this name.
+/// that are known in advance, including the expected size and the compression. `credentials` are
+/// for KMS. After an error, no destination has a backup with this name.
 pub async fn back_up(
     places: Places<'_>,
     schedule: &str,
@@ -101,7 +100,8 @@ pub async fn back_up(
         hash: Context::new(&SHA256),
         lost: None,
     };
-    let sealing = spawn_blocking(move || seal(snapshot, encryptor));
+    let compression = draft.compression;
+    let sealing = spawn_blocking(move || seal(snapshot, compression, encryptor));
     let taken = copies.take(received).await;
     let content = sealing.await;
     // A failed write also ends the encryption, so report it first.
@@ -109,7 +109,7 @@ pub async fn back_up(
         content
             .unwrap_or_else(|error| Err(Error::new(Kind::Other, "encrypting", error.to_string())))
     });
-    let content = match content {
+    let (content, compressed_size) = match content {
         Ok(content) => content,
         Err(failed) => {
             copies.abort().await;
@@ -117,15 +117,17 @@ pub async fn back_up(
         }
     };
     copies.complete().await?;
-    let manifest = Manifest {
+    let mut manifest = Manifest {
         size: content.size,
         sha256: content.sha256,
         snapshot_sha256: content.stream_sha256,
         object_sha256: hex::encode(copies.hash.finish()),
         object_size: copies.size,
+        compressed_size,
         sealed,
         ..draft
     };
+    manifest.format = manifest.required_format();
     let text = serde_json::to_vec_pretty(&manifest).expect("a manifest serializes to JSON");
     if let Some(directory) = places.directory {
         let mut file = directory.file(&name.manifest())?;
@@ -177,19 +179,25 @@ async fn recipients(
 }
 
 /// Encrypts the stream while verifying its checksum. On a mismatch the age file is not finalized,
-/// so it cannot be decrypted.
-fn seal(mut snapshot: mpsc::Receiver<Vec<u8>>, mut sealer: Sealer) -> Result<Content, Error> {
+/// so it cannot be decrypted. Also returns the size after compression.
+fn seal(
+    mut snapshot: mpsc::Receiver<Vec<u8>>,
+    compression: Compression,
+    sealer: Sealer,
+) -> Result<(Content, Option<u64>), Error> {
     let failed = |error: std::io::Error| Error::new(Kind::Other, "encrypting", error.to_string());
     let mut content = Checked::default();
+    let mut compressor = Compressor::new(compression, sealer).map_err(failed)?;
     while let Some(chunk) = snapshot.blocking_recv() {
         content.take(&chunk);
-        sealer.write_all(&chunk).map_err(failed)?;
+        compressor.write_all(&chunk).map_err(failed)?;
     }
     let content = content
         .finish()
         .map_err(|why| Error::new(Kind::Damaged, "reading the snapshot", why))?;
+    let (sealer, compressed_size) = compressor.finish().map_err(failed)?;
     sealer.finish().map_err(failed)?;
-    Ok(content)
+    Ok((content, compressed_size))
 }
 
 /// The copies that are being written. They have no final name yet.

@@ -6,6 +6,7 @@ mod backup;
 mod backup_key;
 mod bucket;
 mod checked;
+mod compression;
 mod directory;
 mod envelope;
 mod error;

@@ -14,6 +14,7 @@ use age::{
 use tokio::sync::mpsc;
 
 use crate::{
+    compression::decompressed,
     error::{Error, Kind},
     identity::parse_identities,
 };
@@ -214,8 +215,8 @@ impl Read for Pieces {
     }
 }
 
-/// A blocking reader that decrypts a file as it arrives.
-pub struct Opened(StreamReader<Box<dyn Read + Send>>);
+/// A blocking reader that decrypts a file as it arrives, and decompresses it if it is compressed.
+pub struct Opened(Box<dyn Read + Send>);
 
 impl Opened {
     /// Starts decrypting with `identities`, the content of an identity file. Fails if none of them
@@ -224,7 +225,10 @@ impl Opened {
         pieces: mpsc::Receiver<io::Result<Vec<u8>>>,
         identities: &str,
     ) -> Result<Self, Error> {
-        Self::of(Box::new(Pieces::new(pieces)), identities)
+        let content = decompressed(Self::decrypt(Pieces::new(pieces), identities)?);
+        content
+            .map(Self)
+            .map_err(|error| Error::new(Kind::Damaged, "decrypting the backup", error.to_string()))
     }
 
     /// Checks that one of these identities decrypts the header in the first bytes of a file.
@@ -232,17 +236,17 @@ impl Opened {
     /// # Errors
     /// None of them does, or it is not an `age` file.
     pub fn check(head: Vec<u8>, identities: &str) -> Result<(), Error> {
-        Self::of(Box::new(io::Cursor::new(head)), identities).map(|_| ())
+        Self::decrypt(io::Cursor::new(head), identities).map(|_| ())
     }
 
-    fn of(reader: Box<dyn Read + Send>, identities: &str) -> Result<Self, Error> {
+    fn decrypt<R: Read>(reader: R, identities: &str) -> Result<StreamReader<R>, Error> {
         let failed = |kind, why: String| Error::new(kind, "decrypting the backup", why);
         let identities = parse_identities(identities)
             .map_err(|error| failed(Kind::WrongKey, error.to_string()))?;
         let decryptor =
             Decryptor::new(reader).map_err(|error| failed(Kind::Damaged, error.to_string()))?;
         let opened = decryptor.decrypt(identities.iter().map(|identity| &**identity));
-        opened.map(Self).map_err(|error| match error {
+        opened.map_err(|error| match error {
             age::DecryptError::NoMatchingKeys => failed(
                 Kind::WrongKey,
                 "it was not encrypted to this identity".to_owned(),

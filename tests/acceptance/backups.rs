@@ -295,6 +295,8 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     hosts[1].root_text(&TAKE)?;
     let sealed = backups(&bucket, ".db.age").pop().ok_or("a backup")?;
     age.open(&sealed, site.directory())?;
+    let snapshot = fs::metadata(site.directory().join("snapshot.db"))?;
+    assert!(fs::metadata(&sealed)?.len() < snapshot.len() / 4);
     let restored = fs::read(site.directory().join("restored/member/snap/db"))?;
     assert!(restored.windows(5).any(|bytes| bytes == b"green"));
 

@@ -45,7 +45,7 @@ const BUILDS: [Prerequisite; 3] = [
 /// For the files of a release, and to unpack them as a user does.
 const RELEASES: [Prerequisite; 3] = [("gpg", "gnupg"), ("unzip", "unzip"), ("zip", "zip")];
 /// For the commands in the examples and their guides.
-const EXAMPLES: [Prerequisite; 1] = [("jq", "jq")];
+const EXAMPLES: [Prerequisite; 2] = [("jq", "jq"), ("zstd", "zstd")];
 /// Packages for the tests that need no host, some of which start their own SSH server. They are
 /// installed in the test root, not on this machine.
 const TESTS: [Prerequisite; 3] = [

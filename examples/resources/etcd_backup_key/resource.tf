@@ -6,9 +6,10 @@ resource "etcd_backup_key" "main" {
 }
 
 resource "etcd_backup_schedule" "k8s" {
-  name       = "k8s"
-  cluster    = etcd_cluster.k8s.cluster
-  kms_key_id = etcd_backup_key.main.arn
+  name        = "k8s"
+  cluster     = etcd_cluster.k8s.cluster
+  kms_key_id  = etcd_backup_key.main.arn
+  compression = "zstd"
 
   s3 {
     bucket = "acme-etcd"

@@ -1,9 +1,10 @@
 # Back up to S3 every 30 minutes. The hosts can write backups but cannot read them.
 # Without retention.node, a lifecycle rule on the bucket must delete old backups.
 resource "etcd_backup_schedule" "k8s" {
-  name       = "k8s"
-  cluster    = etcd_cluster.k8s.cluster
-  recipients = [var.recipient]
+  name        = "k8s"
+  cluster     = etcd_cluster.k8s.cluster
+  recipients  = [var.recipient]
+  compression = "zstd"
 
   s3 {
     bucket = "acme-etcd"

@@ -13,6 +13,7 @@ resource "etcd_backup_schedule" "events" {
   cluster         = etcd_cluster.events.cluster
   schedule        = "6h"
   recipients      = [var.recipient]
+  compression     = "zstd"
   secrets_version = 1
 
   s3 {

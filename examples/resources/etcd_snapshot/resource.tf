@@ -2,9 +2,10 @@
 resource "etcd_snapshot" "all" {
   for_each = { k8s = etcd_cluster.k8s.cluster }
 
-  cluster    = each.value
-  triggers   = { reason = "before the namespace migration" }
-  recipients = [var.recipient]
+  cluster     = each.value
+  triggers    = { reason = "before the namespace migration" }
+  recipients  = [var.recipient]
+  compression = "zstd"
 
   s3 {
     bucket = "acme-etcd"

@@ -1,6 +1,9 @@
 //! Validates the user's configuration of backup storage and encryption.
 
-use super::job::{Encryption, Kms, S3};
+use super::{
+    compression::Compression,
+    job::{Encryption, Kms, S3},
+};
 use crate::problem::Problems;
 
 /// An `s3` block before validation.
@@ -34,6 +37,7 @@ pub struct Destination {
     pub s3: Option<S3>,
     pub directory: Option<String>,
     pub encryption: Encryption,
+    pub compression: Compression,
 }
 
 impl Destination {
@@ -42,10 +46,12 @@ impl Destination {
         s3: Option<&S3Config>,
         directory: Option<String>,
         keys: &Keys,
+        compression: Option<&str>,
         problems: &mut Problems,
     ) -> Option<Self> {
         let s3 = s3.map(|s3| s3.checked(problems));
         let encryption = keys.checked(s3.as_ref(), problems);
+        let compression = Compression::read(compression, problems);
         if s3.is_none() && directory.is_none() {
             problems.error(
                 &[],
@@ -58,6 +64,7 @@ impl Destination {
             s3,
             directory,
             encryption: encryption?,
+            compression,
         })
     }
 }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::compression::Compression;
 use crate::{
     digest::sha256,
     name::{Name, NodeKey},
@@ -35,6 +36,8 @@ pub struct Job {
     /// The configuration file of the local member.
     pub configuration_file: String,
     pub encryption: Encryption,
+    #[serde(default, skip_serializing_if = "Compression::is_none")]
+    pub compression: Compression,
     pub s3: Option<S3>,
     /// The directory on this host for local copies.
     pub directory: Option<String>,
@@ -56,8 +59,8 @@ pub struct Job {
 }
 
 impl Job {
-    /// SHA-256 of the settings that only a successful backup can verify: destinations, keys and the
-    /// secrets version.
+    /// SHA-256 of the settings that only a successful backup can verify: destinations, keys,
+    /// compression and the secrets version.
     pub fn fingerprint(&self) -> String {
         let settings = (
             &self.s3,
@@ -65,7 +68,12 @@ impl Job {
             &self.encryption,
             self.secrets_version,
         );
-        sha256(&serde_json::to_vec(&settings).expect("plain data serializes to JSON"))
+        // Hosts store the fingerprint, so it must not change for a job without compression.
+        let text = match self.compression {
+            Compression::None => serde_json::to_vec(&settings),
+            compression @ Compression::Zstd => serde_json::to_vec(&(settings, compression)),
+        };
+        sha256(&text.expect("plain data serializes to JSON"))
     }
 }
 

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// The manifest format that this version writes. Newer formats are rejected.
-pub const FORMAT: u32 = 1;
+use super::compression::Compression;
+
+/// The newest manifest format that this version reads. See [`Manifest::required_format`].
+pub const FORMAT: u32 = 2;
 
 /// The metadata of one snapshot. It contains no secrets. All sizes are in bytes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +37,8 @@ pub struct Manifest {
     /// SHA-256 of the database in hex, as etcd appends it to the snapshot. It is not the checksum
     /// of any file.
     pub sha256: String,
-    /// What `sha256sum` prints for the decrypted snapshot; empty in manifests before 0.2.2.
+    /// What `sha256sum` prints for the decrypted and decompressed snapshot; empty in manifests
+    /// before 0.2.2.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub snapshot_sha256: String,
     /// What `sha256sum` prints for the encrypted object; empty in manifests before 0.2.2.
@@ -43,6 +46,11 @@ pub struct Manifest {
     pub object_sha256: String,
     /// Size of the encrypted object.
     pub object_size: u64,
+    #[serde(default, skip_serializing_if = "Compression::is_none")]
+    pub compression: Compression,
+    /// Size of the snapshot after compression, if it is compressed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compressed_size: Option<u64>,
     /// How it was encrypted.
     pub sealed: Sealed,
     /// The member's `quota-backend-bytes` and `max-request-bytes`, if set. A cluster with lower
@@ -55,7 +63,7 @@ impl Manifest {
     /// sizes, checksums and encryption.
     pub fn draft(cluster: &str, cluster_id: &str, member: &str, taken_ms: i64) -> Self {
         Self {
-            format: FORMAT,
+            format: 1,
             written_by: env!("CARGO_PKG_VERSION").to_owned(),
             cluster: cluster.to_owned(),
             cluster_id: cluster_id.to_owned(),
@@ -70,9 +78,22 @@ impl Manifest {
             snapshot_sha256: String::new(),
             object_sha256: String::new(),
             object_size: 0,
+            compression: Compression::None,
+            compressed_size: None,
             sealed: Sealed::Recipients(Vec::new()),
             limits: BTreeMap::new(),
         }
+    }
+
+    /// The oldest format that describes this backup. Earlier releases restore a backup of format 1,
+    /// and refuse any other with the version to use.
+    pub fn required_format(&self) -> u32 {
+        if self.compression.is_none() { 1 } else { 2 }
+    }
+
+    /// A lower bound for the size of the object, which also holds after it was re-encrypted.
+    pub fn min_object_size(&self) -> u64 {
+        self.compressed_size.unwrap_or(self.size)
     }
 }
 

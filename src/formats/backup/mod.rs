@@ -1,5 +1,6 @@
 //! Backup formats: jobs, file names, manifests and retention.
 
+mod compression;
 mod destination;
 mod files;
 mod job;
@@ -11,6 +12,7 @@ mod retention;
 mod revision;
 
 pub use crate::timestamp::rfc3339 as instant;
+pub use compression::Compression;
 pub use destination::{Destination, Keys, S3Config};
 pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secrets_file};
 pub use job::{

@@ -86,6 +86,7 @@ pub(super) async fn attempt(
     let credentials = secrets.writing.as_ref();
     let draft = Manifest {
         size,
+        compression: job.compression,
         ..Manifest::draft(
             job.cluster.as_str(),
             &job.cluster_id,

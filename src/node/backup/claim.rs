@@ -177,6 +177,7 @@ mod tests {
             tls: Tls::default(),
             configuration_file: String::new(),
             encryption: Encryption::Recipients(Vec::new()),
+            compression: formats::backup::Compression::None,
             s3: None,
             directory: None,
             retention: Retention {

@@ -266,10 +266,12 @@ impl RestoreTest<'_> {
     async fn fetch(&self, bucket: &Bucket, path: &str, identity: Secret) -> Result<(), Failed> {
         let chunks = bucket.pieces(path).await.map_err(store_failure)?;
         let place = self.snapshot();
+        // A small object can decompress to more than the disk holds. The margin is for the checksum.
+        let limit = self.manifest.size.saturating_add(CHUNK_BYTES as u64);
         let written = spawn_blocking(move || {
             let identity = String::from_utf8_lossy(identity.expose());
-            let mut content = Opened::new(chunks, &identity).map_err(|error| error.to_string())?;
-            write(&mut content, &place).map_err(|error| error.to_string())
+            let content = Opened::new(chunks, &identity).map_err(|error| error.to_string())?;
+            write(&mut content.take(limit), &place).map_err(|error| error.to_string())
         });
         let written = written.await;
         let written = written.map_err(|error| Failed::internal("rehearsal", error))?;

@@ -336,6 +336,7 @@ async fn take(
         revision_at_least: about.revision,
         keys,
         size: about.size,
+        compression: job.compression,
         limits: about.limits.into_iter().collect(),
         ..Manifest::draft(
             job.cluster.as_str(),

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::schedule;
 use crate::{
     backup::{
-        Destination, Encryption, FINAL_NAME, Keys, Retention, S3, S3Config, SNAPSHOT_NAME, Tls,
+        Compression, Destination, Encryption, FINAL_NAME, Keys, Retention, S3, S3Config,
+        SNAPSHOT_NAME, Tls,
     },
     config::node::{self, Node, NodeConfig},
     etcd_cluster::names::HOME,
@@ -80,6 +81,7 @@ pub struct Config {
     pub enabled: Option<bool>,
     /// Encryption keys.
     pub keys: Keys,
+    pub compression: Option<String>,
     /// The bucket.
     pub s3: Option<S3Config>,
     /// The backup directory on each host.
@@ -113,6 +115,7 @@ pub struct Desired {
     /// Whether timers run.
     pub is_enabled: bool,
     pub encryption: Encryption,
+    pub compression: Compression,
     pub s3: Option<S3>,
     /// The backup directory on each host.
     pub directory: Option<String>,
@@ -155,6 +158,7 @@ impl Desired {
             config.s3.as_ref(),
             config.directory.clone(),
             &config.keys,
+            config.compression.as_deref(),
             problems,
         );
         if let Some(path) = &config.directory {
@@ -186,6 +190,7 @@ impl Desired {
             s3,
             directory,
             encryption,
+            compression,
         } = destination?;
         Some(Self {
             name: name?,
@@ -195,6 +200,7 @@ impl Desired {
             calendar,
             is_enabled: config.enabled.unwrap_or(true),
             encryption,
+            compression,
             s3,
             directory,
             retention: retention?,
@@ -328,6 +334,8 @@ mod tests {
         assert_eq!(reserved, ["name: Reserved name"]);
         let lost = summaries(|config| config.directory = Some("/tmp/backups".to_owned()));
         assert_eq!(lost, ["directory: Unusable directory"]);
+        let gzip = summaries(|config| config.compression = Some("gzip".to_owned()));
+        assert_eq!(gzip, ["compression: Invalid compression"]);
     }
 
     #[test]

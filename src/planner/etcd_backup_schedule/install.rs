@@ -8,8 +8,8 @@ use super::{
 };
 use crate::{
     backup::{
-        DIRECTORIES, Encryption, JOB_FORMAT, Job, Member, Retention, SNAPSHOT_NAME, job_file,
-        record_file, secrets_file,
+        Compression, DIRECTORIES, Encryption, JOB_FORMAT, Job, Member, Retention, SNAPSHOT_NAME,
+        job_file, record_file, secrets_file,
     },
     etcd_cluster::{names::HOME, server_name},
     host::{
@@ -86,7 +86,12 @@ pub(super) fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
         secrets_file: desired.secrets_version.map(|_| secrets_file(&desired.name)),
         secrets_version: desired.secrets_version,
         rehearsal_days: rehearsal_days(desired, key),
-        ..once(&desired.cluster, key, desired.encryption.clone())?
+        ..once(
+            &desired.cluster,
+            key,
+            desired.encryption.clone(),
+            desired.compression,
+        )?
     })
 }
 
@@ -117,7 +122,12 @@ pub(super) fn time_zones(
 }
 
 /// The job for a single backup on a node's host, into the default backup directory.
-pub fn once(cluster: &Cluster, key: &NodeKey, encryption: Encryption) -> Option<Job> {
+pub fn once(
+    cluster: &Cluster,
+    key: &NodeKey,
+    encryption: Encryption,
+    compression: Compression,
+) -> Option<Job> {
     let here = cluster.members.get(key)?;
     let members = cluster.members.iter().map(|(node, member)| Member {
         node: node.clone(),
@@ -136,6 +146,7 @@ pub fn once(cluster: &Cluster, key: &NodeKey, encryption: Encryption) -> Option<
         tls: here.tls.clone(),
         configuration_file: here.configuration_file.clone(),
         encryption,
+        compression,
         s3: None,
         directory: Some(format!("{HOME}/backups")),
         retention: Retention {

@@ -38,6 +38,15 @@ pub(crate) fn key_attributes(needs: &str) -> Vec<Attribute> {
     ]
 }
 
+pub(crate) fn compression_attribute() -> Attribute {
+    Attribute::optional(
+        "compression",
+        Type::String,
+        "Compression to apply before encryption: `zstd` or `none`. `zstd` is recommended. A restore \
+         detects the compression by itself. Default: `none`.",
+    )
+}
+
 pub(crate) fn keys(values: &Value) -> Keys {
     Keys {
         recipients: texts(values, "recipients"),

@@ -8,7 +8,7 @@ use host::{
     },
 };
 use planner::{
-    backup::{BackupName, Destination, Encryption, Listed, Manifest, folder},
+    backup::{BackupName, Compression, Destination, Encryption, Listed, Manifest, folder},
     etcd_backup_schedule::{Cluster, once},
     etcd_cluster::server_name,
     name::NodeKey,
@@ -44,6 +44,7 @@ pub(crate) fn attributes() -> Vec<Attribute> {
          path.",
     )];
     attributes.extend(bucket::key_attributes("The caller needs"));
+    attributes.push(bucket::compression_attribute());
     attributes
 }
 
@@ -52,7 +53,8 @@ pub(crate) fn destination(values: &Value) -> Result<Destination, Problems> {
     let (mut problems, s3) = (bucket::check(values), values.get("s3"));
     let s3 = s3.as_map().map(|_| bucket::read(s3));
     let directory = text(values, "directory");
-    let found = Destination::read(s3.as_ref(), directory, &bucket::keys(values), &mut problems);
+    let (keys, compression) = (bucket::keys(values), values.get("compression").as_str());
+    let found = Destination::read(s3.as_ref(), directory, &keys, compression, &mut problems);
     found.filter(|_| !problems.has_errors()).ok_or(problems)
 }
 
@@ -165,9 +167,10 @@ pub(crate) async fn take_on_host(
     handle: &Value,
     node: &NodeKey,
     encryption: Encryption,
+    compression: Compression,
 ) -> Result<Taken, HostError> {
     let cluster = cluster_handle::identify(handle, &mut Diagnostics::new());
-    let job = cluster.and_then(|cluster| once(&cluster, node, encryption));
+    let job = cluster.and_then(|cluster| once(&cluster, node, encryption, compression));
     let job = job.ok_or_else(|| HostError::Refused {
         why: format!("the cluster has no node \"{node}\""),
         hint: "Set node to one of the cluster's node keys.".to_owned(),
@@ -262,7 +265,10 @@ async fn receive(
         }
         Ok(())
     };
-    let draft = draft(cluster, source);
+    let draft = Manifest {
+        compression: to.compression,
+        ..draft(cluster, source)
+    };
     let writing = back_up(
         store.places(),
         label,

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Attributes and blocks that must be known before anything can be planned.
-const REQUIRED_FOR_PLANNING: [&str; 15] = [
+const REQUIRED_FOR_PLANNING: [&str; 16] = [
     "nodes",
     "name",
     "cluster",
@@ -31,6 +31,7 @@ const REQUIRED_FOR_PLANNING: [&str; 15] = [
     "recipients",
     "kms_key_id",
     "kms_endpoint",
+    "compression",
     "directory",
     "secrets_version",
     "s3",
@@ -232,6 +233,7 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         schedule: text("schedule"),
         enabled: values.get("enabled").as_bool(),
         keys: bucket::keys(values),
+        compression: text("compression"),
         s3: s3.as_map().map(|_| bucket::read(s3)),
         directory: text("directory"),
         days: number(retention, of_retention("days"), "days"),

@@ -97,6 +97,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
         ),
     ];
     attributes.extend(bucket::key_attributes("The hosts need"));
+    attributes.push(bucket::compression_attribute());
     attributes.extend(attributes::deletion(
         "backup schedule",
         "Has no effect on this resource: destroying a schedule never deletes its backups.",

@@ -7,6 +7,7 @@ resource "etcd_backup_schedule" "this" {
   schedule            = try(coalesce(var.backup_schedule, try(var.backup.schedule, null)), null)
   recipients          = try(var.backup.recipients, null)
   kms_key_id          = try(var.backup.kms_key_id, null)
+  compression         = try(var.backup.compression, "zstd")
   directory           = try(var.backup.directory, null)
   deletion_protection = local.deletion_protection
   forget_unreachable  = var.forget_unreachable

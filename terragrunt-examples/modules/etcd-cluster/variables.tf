@@ -246,14 +246,14 @@ variable "timeouts" {
 }
 
 variable "backup" {
-  description = "Arguments for etcd_backup_schedule: recipients or kms_key_id, s3 or directory, and schedule. If null, no backups are scheduled."
+  description = "Arguments for etcd_backup_schedule: recipients or kms_key_id, s3 or directory, schedule, and compression (default: zstd). If null, no backups are scheduled."
   type        = any
   default     = null
   validation {
     condition = length(setsubtract(
-      try(keys(var.backup), []), ["recipients", "kms_key_id", "s3", "directory", "schedule"]
+      try(keys(var.backup), []), ["recipients", "kms_key_id", "s3", "directory", "schedule", "compression"]
     )) == 0
-    error_message = "backup supports only the keys recipients, kms_key_id, s3, directory and schedule."
+    error_message = "backup supports only the keys recipients, kms_key_id, s3, directory, schedule and compression."
   }
   validation {
     condition     = length(setsubtract(try(keys(var.backup.s3), []), ["bucket", "prefix", "region", "endpoint"])) == 0

@@ -486,6 +486,8 @@ mod tests {
             snapshot_sha256: String::new(),
             object_sha256: String::new(),
             object_size: 1000,
+            compression: backup::Compression::None,
+            compressed_size: None,
             sealed: backup::Sealed::Recipients(Vec::new()),
             limits: [].into(),
         };

@@ -73,7 +73,7 @@ impl Backup {
         }
         // A store that sends no Content-Length reports 0. A backup that was re-encrypted does not have its `object_size`.
         if let Some(manifest) = &self.manifest
-            && (1..manifest.size).contains(&size)
+            && (1..manifest.min_object_size()).contains(&size)
         {
             let why = format!(
                 "it has {size} bytes, but its manifest records {}",
