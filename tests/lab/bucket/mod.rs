@@ -1,0 +1,237 @@
+//! A real S3 server with one bucket, for Terraform states and backups.
+
+mod server;
+
+use std::fs;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use tempfile::TempDir;
+
+use crate::command::{self, command};
+use crate::home;
+use crate::program;
+pub use server::{MINIO_KMS_KEY, Server};
+
+/// The access key ID.
+pub const KEY: &str = "ops";
+/// The secret access key of this short-lived server.
+pub const SECRET: &str = "correct-horse-battery";
+const BUCKET: &str = "states";
+/// The parent directory for objects. They may be large, and `/tmp` may be in memory.
+const LARGE_FILES: &str = "/var/tmp";
+/// Attempts to find a port that stays free until the server binds it.
+const TRIES: usize = 10;
+const LISTENS_WITHIN: Duration = Duration::from_mins(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The server could not be started.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error(transparent)]
+    Home(#[from] home::Error),
+    /// The server binary is unavailable.
+    #[error(transparent)]
+    Program(#[from] program::Error),
+    #[error("micromamba is missing, or could not install {package} from conda-forge")]
+    Unavailable { package: &'static str },
+    /// A request or a setup command failed.
+    #[error(transparent)]
+    Command(#[from] command::Error),
+    #[error("failed to start an S3 server")]
+    Machine(#[from] io::Error),
+    /// The server exited at once, or never listened.
+    #[error("the S3 server did not listen within {} s", LISTENS_WITHIN.as_secs())]
+    Silent,
+}
+
+/// A server. Dropping it stops it and deletes its objects.
+#[derive(Debug)]
+pub struct Bucket {
+    child: Child,
+    address: SocketAddr,
+    directory: TempDir,
+    scheme: &'static str,
+    server: Server,
+}
+
+impl Bucket {
+    /// Starts a server with an empty, unversioned bucket. With versioning, this server treats a
+    /// deleted object as existing, so a lock could be taken only once.
+    pub fn start() -> Result<Self, Error> {
+        Self::start_at(Ipv4Addr::LOCALHOST.into())
+    }
+
+    /// Starts such a server at an address that the lab's hosts can reach.
+    pub fn start_at(address: IpAddr) -> Result<Self, Error> {
+        let bucket = Self::bare(Server::Versity, address, false, None)?;
+        fs::create_dir(bucket.path(""))?;
+        Ok(bucket)
+    }
+
+    /// Starts another kind of server with an empty, unversioned bucket. Check
+    /// [`Server::is_available_or_skip`] first.
+    pub fn start_on(server: Server, address: IpAddr) -> Result<Self, Error> {
+        let bucket = Self::bare(server, address, false, None)?;
+        // Some servers listen before they are ready.
+        let end = Instant::now() + LISTENS_WITHIN;
+        loop {
+            match bucket.request("PUT", "", &[]) {
+                Ok(_) => return Ok(bucket),
+                Err(error) if Instant::now() > end => return Err(error),
+                Err(_) => thread::sleep(10 * POLL_INTERVAL),
+            }
+        }
+    }
+
+    /// Starts a server with versioning and no bucket.
+    pub fn absent() -> Result<Self, Error> {
+        Self::bare(Server::Versity, Ipv4Addr::LOCALHOST.into(), true, None)
+    }
+
+    /// Starts such a server at another address, with TLS.
+    pub fn absent_with_tls(address: IpAddr, tls: [&Path; 2]) -> Result<Self, Error> {
+        Self::bare(Server::Versity, address, true, Some(tls))
+    }
+
+    fn bare(
+        server: Server,
+        ip: IpAddr,
+        keeps_versions: bool,
+        tls: Option<[&Path; 2]>,
+    ) -> Result<Self, Error> {
+        let binary = server.binary()?;
+        let directory = tempfile::tempdir_in(LARGE_FILES)?;
+        for name in ["objects", "versions"] {
+            fs::create_dir(directory.path().join(name))?;
+        }
+        for _ in 0..TRIES {
+            let address = TcpListener::bind((ip, 0))?.local_addr()?;
+            let mut process = server.command(&binary, address, directory.path())?;
+            if server == Server::Versity {
+                add_versity_options(&mut process, directory.path(), keeps_versions, tls);
+            }
+            if server == Server::SeaweedFs {
+                // It logs every step of its start there.
+                process.stderr(Stdio::null());
+            }
+            let mut child = process.stdout(Stdio::null()).spawn()?;
+            if listens(&mut child, address)? {
+                let bucket = Self {
+                    child,
+                    address,
+                    directory,
+                    scheme: if tls.is_some() { "https" } else { "http" },
+                    server,
+                };
+                server.set_up(&binary, bucket.directory.path())?;
+                return Ok(bucket);
+            }
+        }
+        Err(Error::Silent)
+    }
+
+    /// The bucket's name.
+    pub fn name(&self) -> &'static str {
+        BUCKET
+    }
+
+    /// URL of the server.
+    pub fn endpoint(&self) -> String {
+        format!("{}://{}", self.scheme, self.address)
+    }
+
+    /// The access key ID and the secret access key.
+    pub fn access_key(&self) -> (&'static str, &'static str) {
+        self.server.access_key()
+    }
+
+    /// Sends a signed request for the bucket with curl, and returns the response's body. `target`
+    /// is empty, `/key` or `?query`. Older versions of curl sign a query as it is written, so its
+    /// parameters must be sorted and encoded, each with an `=`. `options` are further arguments.
+    pub fn request(&self, method: &str, target: &str, options: &[&str]) -> Result<String, Error> {
+        let (key, secret) = self.access_key();
+        let mut curl = command(&["curl", "--silent", "--show-error", "--fail-with-body"]);
+        curl.args(["--noproxy", "*", "--max-time", "300", "--request", method]);
+        curl.args(["--aws-sigv4", "aws:amz:us-east-1:s3"]);
+        curl.args(["--user", &format!("{key}:{secret}")]);
+        curl.args(["--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]);
+        curl.args(options);
+        curl.arg(format!("{}/{BUCKET}{target}", self.endpoint()));
+        Ok(command::output(&mut curl)?)
+    }
+
+    /// The keys of the first 1,000 objects.
+    pub fn keys(&self) -> Result<Vec<String>, Error> {
+        let listing = self.request("GET", "?list-type=2", &[])?;
+        let keys = listing.split("<Key>").skip(1);
+        let keys = keys.filter_map(|rest| rest.split_once("</Key>"));
+        Ok(keys.map(|(key, _)| key.to_owned()).collect())
+    }
+
+    /// Copies an object into a file.
+    pub fn download(&self, key: &str, file: &Path) -> Result<(), Error> {
+        let options = ["--output", &file.to_string_lossy()];
+        self.request("GET", &format!("/{key}"), &options).map(drop)
+    }
+
+    /// Stores a file as an object.
+    pub fn upload(&self, key: &str, file: &Path) -> Result<(), Error> {
+        let options = ["--upload-file", &file.to_string_lossy()];
+        self.request("PUT", &format!("/{key}"), &options).map(drop)
+    }
+
+    /// The path of an object of the bucket. Only [`Server::Versity`] stores objects as files.
+    pub fn path(&self, key: &str) -> PathBuf {
+        self.directory.path().join("objects").join(BUCKET).join(key)
+    }
+}
+
+impl Drop for Bucket {
+    fn drop(&mut self) {
+        // It may have exited already.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+fn add_versity_options(
+    server: &mut Command,
+    directory: &Path,
+    keeps_versions: bool,
+    tls: Option<[&Path; 2]>,
+) {
+    if let Some([certificate, key]) = tls {
+        server.arg("--cert").arg(certificate).arg("--key").arg(key);
+    }
+    server.arg("posix");
+    if keeps_versions {
+        server
+            .arg("--versioning-dir")
+            .arg(directory.join("versions"));
+    }
+    server.arg(directory.join("objects"));
+}
+
+/// Waits until the port is open. Returns false if the server exited because its port was taken.
+fn listens(child: &mut Child, address: SocketAddr) -> Result<bool, Error> {
+    let end = Instant::now() + LISTENS_WITHIN;
+    while !has_ended(child) && TcpStream::connect(address).is_err() {
+        if Instant::now() > end {
+            child.kill()?;
+            child.wait()?;
+            return Err(Error::Silent);
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+    // The listener may belong to another process.
+    Ok(!has_ended(child))
+}
+
+fn has_ended(child: &mut Child) -> bool {
+    !matches!(child.try_wait(), Ok(None))
+}
