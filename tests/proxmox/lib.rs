@@ -7,8 +7,8 @@
 //! pve-manager 9.1; `real/` verifies it with a real provider.
 //!
 //! A [`Server`] runs in the test's process, and has methods for inspection and fault injection. It
-//! implements only files on storages and the cluster firewall: no VMs, containers or user
-//! management.
+//! implements only files on storages, the cluster firewall and EVPN networks: no VMs, containers
+//! or user management.
 
 #![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
 
@@ -28,6 +28,7 @@ mod parameters;
 mod privilege;
 mod reply;
 mod route;
+mod sdn;
 mod server;
 mod spec;
 mod task;

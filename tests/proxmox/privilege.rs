@@ -22,13 +22,14 @@ impl Subject {
 }
 
 /// The privileges that the calls require. root has all of them.
-const ALL: [&str; 13] = [
+const ALL: [&str; 14] = [
     "Datastore.Allocate",
     "Datastore.AllocateSpace",
     "Datastore.AllocateTemplate",
     "Datastore.Audit",
     "Permissions.Modify",
     "Pool.Audit",
+    "SDN.Allocate",
     "SDN.Audit",
     "Sys.AccessNetwork",
     "Sys.Audit",

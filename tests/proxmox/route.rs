@@ -11,6 +11,7 @@ use crate::{
     parameters::{self, Parameters},
     privilege::{self, Subject},
     reply::{Answer, Reply},
+    sdn,
     task::Task,
 };
 
@@ -67,6 +68,7 @@ impl Call<'_> {
             ("GET", ["cluster", "status"]) => Ok(Reply::data(self.cluster_status())),
             ("GET", ["cluster", "resources"]) => Ok(Reply::data(self.resources(subject))),
             (_, ["cluster", "firewall", rest @ ..]) => firewall::answer(&self, subject, rest),
+            (_, ["cluster", "sdn", rest @ ..]) => sdn::answer(&self, subject, rest),
             ("GET", ["cluster", "tasks"]) => Ok(Reply::data(json!(self.tasks(subject, |_| true)))),
             ("GET", ["storage"]) => Ok(Reply::data(self.storages(subject))),
             ("GET", ["storage", id]) => self.configuration(subject, id),

@@ -234,6 +234,11 @@ impl Server {
         self.cluster.firewall().shown()
     }
 
+    /// The zones and VNets that are in effect. Pending changes are not shown.
+    pub fn sdn(&self) -> serde_json::Value {
+        self.cluster.sdn().shown()
+    }
+
     /// The calls so far, in the order of their responses.
     pub fn calls(&self) -> Vec<LoggedCall> {
         self.cluster.call_log().clone()
