@@ -78,9 +78,14 @@ impl World {
         what
     }
 
+    /// The configurations from which the next plan may start: that of the state, and that of an apply in progress.
+    pub(super) fn possible_states(&self) -> impl Iterator<Item = &Config> {
+        self.applied.iter().chain(&self.planned)
+    }
+
     /// Whether a change of ports, addresses or disks is pending. No other change that restarts all members is made meanwhile.
     pub(super) fn has_pending_relocation(&self) -> bool {
-        self.applied.as_ref().is_some_and(|applied| {
+        self.possible_states().any(|applied| {
             let mut nodes = applied.nodes.iter().filter_map(|(key, was)| {
                 let now = self.desired.nodes.get(key)?;
                 (now.host == was.host).then_some((was, now))

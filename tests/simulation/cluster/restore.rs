@@ -53,7 +53,10 @@ impl World {
     /// Configures a restore from a backup.
     pub(super) fn restore_backup(&mut self) -> &'static str {
         // A member whose node is removed in the same apply would keep running with the old data.
-        let is_steady = self.has_applied_nodes && !self.has_pending_relocation();
+        let removes = self
+            .possible_states()
+            .any(|state| state.has_node_missing_from(&self.desired));
+        let is_steady = self.has_applied_nodes && !removes && !self.has_pending_relocation();
         if self.is_recovering() || self.acknowledged == 0 || !is_steady {
             return "a restore is not possible now";
         }

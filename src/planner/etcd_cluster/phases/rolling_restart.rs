@@ -38,6 +38,26 @@ pub(crate) fn learners(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
 }
 
+/// Restarts the voters that only a restart can repair, because etcd refuses a new member while too many are down.
+pub(crate) fn before_joins(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let findings = plan.findings();
+    if findings.nodes_with(Remedy::Rejoin).next().is_none() {
+        return;
+    }
+    let mut broken = pending_voters(state, &findings);
+    broken.retain(|key| {
+        findings.has(key, Remedy::Await)
+            && findings.needs_restart(key)
+            && !state.recovering().contains(key)
+            && may_disrupt(state, key).is_ok()
+    });
+    one_at_a_time(state, broken.clone(), plan);
+    plan.retain_findings(|key, remedy| {
+        let is_done = [Remedy::Restart, Remedy::WriteAndRestart, DEFRAGMENT].contains(&remedy);
+        !(is_done && broken.contains(&key))
+    });
+}
+
 pub(crate) fn voters(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let pending = pending_voters(state, &plan.findings());
     one_at_a_time(state, pending, plan);

@@ -40,7 +40,8 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let with_data = findings
         .nodes()
         .filter(|key| !findings.has(key, Remedy::Rejoin))
-        .count();
+        .count()
+        + state.voters().healthy_others();
     if quorum.is_met_by(with_data) {
         plan.push(Step::AwaitHealthy { nodes: waiting });
     } else {

@@ -74,6 +74,7 @@ pub(crate) const PHASES: &[Phase] = &[
     Phase::Steps(When::Existing, update_peer_urls::plan),
     Phase::Steps(When::Existing, start_members::plan),
     Phase::Steps(When::Existing, rolling_restart::learners),
+    Phase::Steps(When::Existing, rolling_restart::before_joins),
     Phase::Steps(When::Existing, join_members::plan),
     Phase::Steps(When::Existing, remove_members::live),
 

@@ -15,7 +15,7 @@ use crate::{
             running::as_it_runs,
         },
         spec::trust,
-        state::origin::Origin,
+        state::{origin::Origin, peer_urls::is_expected_back},
     },
     host::{item::Item, rendered_file::RenderedFile},
     name::NodeKey,
@@ -216,8 +216,12 @@ pub fn next_disks(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<
     data(&desired.with(|next| next.user = user), key)
 }
 
-/// The items that let a learner start with an empty data directory. Empty for all other members.
+/// The items that a member needs only to start: a learner's permission to start with an empty data directory, or the
+/// missing unit of a member that starts with its previous configuration.
 pub fn to_start(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<Item> {
+    if is_expected_back(desired, observed, key) {
+        return missing_unit(desired, observed, key);
+    }
     let node = &desired.nodes[key];
     let url = desired.peer_url(node);
     let mut members = observed.members().into_iter().flatten();
@@ -232,6 +236,18 @@ pub fn to_start(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<It
     );
     let configuration = files.filter(|file| !file.unit);
     configuration.chain([permission]).map(Item::File).collect()
+}
+
+fn missing_unit(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<Item> {
+    let path = format!("/etc/systemd/system/{}", names::unit(&desired.name, key));
+    let host = observed.host(key);
+    if host.is_some_and(|host| host.files.contains_key(&path)) {
+        return Vec::new();
+    }
+    let running = as_it_runs(desired, observed, key);
+    let files = files(&running, key, &desired.nodes[key], InitialState::Existing).into_iter();
+    let unit = files.filter(|file| file.path == path).map(Item::File);
+    unit.chain([Item::Reload]).collect()
 }
 
 /// Removes the join marker before a learner is promoted. Otherwise a voter that lost its disk would start empty and

@@ -3,7 +3,6 @@
 use crate::{
     etcd_cluster::{
         change::Desired,
-        names,
         state::{
             configuration_file::written,
             membership::{Standing, standing},
@@ -35,13 +34,9 @@ pub(crate) fn is_renamed(desired: &Desired, observed: &Observed, key: &NodeKey) 
 pub(crate) fn is_expected_back(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     let url = desired.peer_url(&desired.nodes[key]);
     let was = written(desired, observed, key, "initial-advertise-peer-urls");
-    let unit = format!("/etc/systemd/system/{}", names::unit(&desired.name, key));
     desired.nodes.len() > 1
         && observed.members().is_none()
         && desired.change.former_places.contains_key(key)
-        && observed
-            .host(key)
-            .is_some_and(|host| host.files.contains_key(&unit))
         && was.is_some_and(|was| was != url)
         && !observed.is_recorded_peer_url(key, &url)
 }

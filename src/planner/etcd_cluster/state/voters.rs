@@ -98,6 +98,14 @@ impl Voters {
         all.filter(|is_healthy| **is_healthy).count()
     }
 
+    /// The healthy voters that belong to no configured node.
+    pub(crate) fn healthy_others(&self) -> usize {
+        self.others
+            .values()
+            .filter(|is_healthy| **is_healthy)
+            .count()
+    }
+
     /// Nodes whose members vote and are not known to be healthy.
     pub(crate) fn unhealthy(&self) -> impl Iterator<Item = &NodeKey> {
         let nodes = self.nodes.iter();

@@ -114,17 +114,15 @@ fn is_whole(desired: &Desired, observed: &Observed) -> bool {
     desired.nodes.keys().all(|key| observed.is_healthy(key))
 }
 
-/// Whether this version can read the members' data: one of them runs it or an older one, or the downgrade to it is
-/// enabled. A refresh and the following apply must get the same result.
+/// Whether this version can read the members' data: one of them runs it or an older one, or the downgrade to it has
+/// taken effect. A refresh and the following apply must get the same result.
 fn has_format_of(desired: &Desired, observed: &Observed, next: &Version) -> bool {
     let mut members = desired.nodes.keys().filter_map(|key| observed.member(key));
-    // Without a quorum, a downgrade that has not taken effect yet never does.
-    let is_stalled = is_unavailable(desired, observed);
+    // A downgrade that has not taken effect yet does not while a member is down.
     let line = format!("3.{}", next.minor);
-    let is_on_the_way = members.any(|etcd| {
+    let is_downgraded = members.any(|etcd| {
         let target = version::plain(&etcd.downgrade_target);
-        target.is_some_and(|target| target.minor <= next.minor)
-            && (!is_stalled || has_settled(etcd, &line))
+        target.is_some_and(|target| target.minor <= next.minor) && has_settled(etcd, &line)
     });
     // The unit of a node that has no data was never started.
     let keys = desired
@@ -132,7 +130,7 @@ fn has_format_of(desired: &Desired, observed: &Observed, next: &Version) -> bool
         .keys()
         .filter(|key| observed.has_data(desired, key));
     let mut versions = keys.filter_map(|key| running(desired, observed, key));
-    is_on_the_way || versions.any(|version| version.minor <= next.minor)
+    is_downgraded || versions.any(|version| version.minor <= next.minor)
 }
 
 /// The downgrade path through each minor version, newest first. A patch release that cannot run beside the next minor
