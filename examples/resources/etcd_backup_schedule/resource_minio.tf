@@ -24,9 +24,11 @@ resource "etcd_backup_schedule" "events" {
   }
 
   retention {
-    node      = "1"
-    days      = 30
-    keep_last = 20
+    node    = "1"
+    days    = 2
+    daily   = 14
+    weekly  = 8
+    monthly = 12
   }
 
   ping {

@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::compression::Compression;
+use super::{compression::Compression, tiers::Tiers};
 use crate::{
     digest::sha256,
     name::{Name, NodeKey},
 };
 
-/// The job format that this version writes.
-pub const FORMAT: u32 = 1;
+/// The newest job format that this version reads. See [`Job::required_format`].
+pub const FORMAT: u32 = 2;
 
 /// One host's configuration for backing up one cluster. It contains no secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,6 +59,16 @@ pub struct Job {
 }
 
 impl Job {
+    /// The oldest format that describes this job. A helper ignores fields that it does not know, and
+    /// one without tiers would delete the backups that they keep.
+    pub fn required_format(&self) -> u32 {
+        if self.retention.tiers.is_empty() {
+            1
+        } else {
+            2
+        }
+    }
+
     /// SHA-256 of the settings that only a successful backup can verify: destinations, keys,
     /// compression and the secrets version.
     pub fn fingerprint(&self) -> String {
@@ -127,13 +137,15 @@ pub struct S3 {
     pub ca_pem: Option<String>,
 }
 
-/// How long backups are kept.
+/// How long backups are kept. A backup is deleted only if no rule keeps it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
-    /// Backups older than this are deleted.
+    /// All backups of this many days are kept.
     pub days: u32,
     /// The number of newest backups to keep regardless of age. At least one is always kept.
     pub keep_last: usize,
+    #[serde(default, skip_serializing_if = "Tiers::is_empty")]
+    pub tiers: Tiers,
 }
 
 /// AWS credentials. They must never be printed.

@@ -10,6 +10,7 @@ mod name;
 mod record;
 mod retention;
 mod revision;
+mod tiers;
 
 pub use crate::timestamp::rfc3339 as instant;
 pub use compression::Compression;
@@ -22,5 +23,6 @@ pub use key::{BackupKey, ObservedKey};
 pub use manifest::{FORMAT as MANIFEST_FORMAT, Manifest, Sealed};
 pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder};
 pub use record::{FORMAT as RECORD_FORMAT, Record};
-pub use retention::{Listed, Owner, Rehearsed, UNFINISHED, complete, expired, rehearsed};
+pub use retention::{Listed, Owner, Rehearsed, UNFINISHED, complete, expired, rehearsed, retained};
 pub use revision::{REVISION_BUMP, revision_flags};
+pub use tiers::Tiers;

@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{
     job::Retention,
     name::{BackupName, CLAIMS},
+    tiers::DAY_S,
 };
-
-const DAY_S: i64 = 24 * 3600;
 
 /// The suffix of a local file that is still being written.
 pub const UNFINISHED: &str = ".part";
@@ -93,29 +92,42 @@ impl Owner<'_> {
     }
 }
 
-/// The files of one schedule that can be deleted. The newest `keep_last` complete backups (at least
-/// one) are kept regardless of age. Files of other owners are ignored.
+/// The complete backups of one schedule, newest first.
+fn owned(files: &[Listed], owner: Owner<'_>) -> Vec<BackupName> {
+    let names = complete(files).into_iter().map(|(name, _)| name);
+    names.filter(|name| owner.has(name)).collect()
+}
+
+/// The complete backups of one schedule that any rule keeps. The newest one is always among them.
+pub fn retained(
+    files: &[Listed],
+    owner: Owner<'_>,
+    now_s: i64,
+    retention: &Retention,
+) -> BTreeSet<BackupName> {
+    let (backups, rehearsed) = (owned(files, owner), rehearsed(files));
+    // Backups from a host whose clock is ahead must not use up the periods of a tier.
+    let past = &backups[backups.partition_point(|name| name.taken_s > now_s)..];
+    let has_failed = |name: &BackupName| rehearsed.get(name) == Some(&Rehearsed::Failed);
+    let mut kept = retention.tiers.select(past, has_failed);
+    let oldest_s = now_s - i64::from(retention.days) * DAY_S;
+    kept.extend(backups.iter().filter(|name| name.taken_s >= oldest_s));
+    kept.extend(backups.iter().take(retention.keep_last.max(1)));
+    // Also keep the newest backup that passed a restore test: all later ones may be unusable.
+    let has_passed = |name: &&BackupName| matches!(rehearsed.get(*name), Some(Rehearsed::At(_)));
+    kept.extend(backups.iter().find(has_passed));
+    kept.into_iter().cloned().collect()
+}
+
+/// The files of one schedule that can be deleted. Files of other owners are ignored.
 pub fn expired(
     files: &[Listed],
     owner: Owner<'_>,
     now_s: i64,
     retention: &Retention,
 ) -> Vec<String> {
-    let complete_backups = complete(files).into_iter().map(|(name, _)| name);
-    let complete_backups: Vec<BackupName> =
-        complete_backups.filter(|name| owner.has(name)).collect();
-    let mut kept: BTreeSet<&BackupName> = complete_backups
-        .iter()
-        .take(retention.keep_last.max(1))
-        .collect();
-    // Also keep the newest backup that passed a restore test: all later ones may be unusable.
-    let rehearsed = rehearsed(files);
-    kept.extend(
-        complete_backups
-            .iter()
-            .find(|name| matches!(rehearsed.get(name), Some(Rehearsed::At(_)))),
-    );
-    let oldest_s = now_s - i64::from(retention.days) * DAY_S;
+    let complete_backups: BTreeSet<BackupName> = owned(files, owner).into_iter().collect();
+    let kept = retained(files, owner, now_s, retention);
     let markers: BTreeMap<String, &BackupName> = complete_backups
         .iter()
         .flat_map(|name| [(name.rehearsed(), name), (name.unrestored(), name)])
@@ -123,11 +135,11 @@ pub fn expired(
     let is_expired = |file: &&Listed| {
         let path = file.path.strip_suffix(UNFINISHED).unwrap_or(&file.path);
         if let Some(name) = markers.get(path) {
-            return !kept.contains(name) && name.taken_s < oldest_s;
+            return !kept.contains(*name);
         }
         match BackupName::parse(path) {
             Some((name, _)) if !owner.has(&name) || kept.contains(&name) => false,
-            Some((name, _)) if complete_backups.contains(&name) => name.taken_s < oldest_s,
+            Some((name, _)) if complete_backups.contains(&name) => true,
             // Left by an interrupted run. A run in progress is less than a day old.
             Some(_) => file.written_s < now_s - DAY_S,
             None => owner.has_claimed(path) && file.written_s < now_s - DAY_S,
@@ -140,6 +152,7 @@ pub fn expired(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::backup::Tiers;
 
     const OURS: Owner<'_> = Owner {
         cluster_id: "0123456789abcdef",
@@ -156,6 +169,14 @@ mod tests {
         },
     ];
     const NOW: i64 = 1_797_845_400;
+
+    fn keep(days: u32, keep_last: usize) -> Retention {
+        Retention {
+            days,
+            keep_last,
+            tiers: Tiers::default(),
+        }
+    }
 
     fn file(path: String, age_days: i64) -> Listed {
         Listed {
@@ -189,7 +210,7 @@ mod tests {
             .flat_map(|age| backup(OURS, age))
             .collect();
         let deleted = |days, keep_last| {
-            let retention = Retention { days, keep_last };
+            let retention = keep(days, keep_last);
             ages(&expired(&files, OURS, NOW, &retention))
         };
         assert_eq!(deleted(90, 0), [200, 200, 150, 150, 120, 120]);
@@ -202,6 +223,19 @@ mod tests {
     }
 
     #[test]
+    fn tiers_keep_backups_in_addition_to_the_other_rules() {
+        // Two are dated in the future. The last four are in different months.
+        let files: Vec<Listed> = [-90, -60, 0, 1, 3, 40, 80, 120]
+            .into_iter()
+            .flat_map(|age| backup(OURS, age))
+            .collect();
+        let mut retention = keep(1, 1);
+        retention.tiers.monthly = 3;
+        let deleted = expired(&files, OURS, NOW, &retention);
+        assert_eq!(ages(&deleted), [3, 3, 120, 120]);
+    }
+
+    #[test]
     fn ignores_other_clusters_and_schedules() {
         let claim =
             |owner: Owner<'_>| format!("{CLAIMS}1-{}-{}.1", owner.cluster_id, owner.schedule);
@@ -210,10 +244,7 @@ mod tests {
             files.extend(backup(owner, 400));
             files.push(file(claim(owner), 400));
         }
-        let retention = Retention {
-            days: 1,
-            keep_last: 1,
-        };
+        let retention = keep(1, 1);
         assert_eq!(expired(&files, OURS, NOW, &retention), Vec::<String>::new());
     }
 
@@ -232,10 +263,7 @@ mod tests {
             .map(|(name, _)| (NOW - name.taken_s) / DAY_S)
             .collect();
         assert_eq!(found, [100]);
-        let retention = Retention {
-            days: 90,
-            keep_last: 1,
-        };
+        let retention = keep(90, 1);
         assert_eq!(
             expired(&files, OURS, NOW, &retention),
             [interrupted.path, claim.path]
@@ -255,15 +283,7 @@ mod tests {
                 .map(|(name, _)| file(name.rehearsed(), 110)),
         );
         files.push(file(names[1].0.unrestored(), 100));
-        let deleted = expired(
-            &files,
-            OURS,
-            NOW,
-            &Retention {
-                days: 90,
-                keep_last: 1,
-            },
-        );
+        let deleted = expired(&files, OURS, NOW, &keep(90, 1));
         assert_eq!(ages(&deleted), [200, 200, 120, 120]);
         assert!(deleted.contains(&names[1].0.unrestored()));
     }

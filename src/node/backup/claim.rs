@@ -183,6 +183,7 @@ mod tests {
             retention: Retention {
                 days: 1,
                 keep_last: 1,
+                tiers: formats::backup::Tiers::default(),
             },
             cleans_bucket: false,
             secrets_file: None,

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::schedule;
+use super::{
+    retention::{self, RetentionConfig},
+    schedule,
+};
 use crate::{
     backup::{
         Compression, Destination, Encryption, FINAL_NAME, Keys, Retention, S3, S3Config,
@@ -86,10 +89,7 @@ pub struct Config {
     pub s3: Option<S3Config>,
     /// The backup directory on each host.
     pub directory: Option<String>,
-    /// Days after which backups are deleted.
-    pub days: Option<i64>,
-    /// How many backups are kept regardless of their age.
-    pub keep_last: Option<i64>,
+    pub retention: RetentionConfig,
     /// The node whose host deletes expired backups from the bucket.
     pub cleaner: Option<String>,
     /// The node whose host runs restore tests.
@@ -170,7 +170,8 @@ impl Desired {
                 problems,
             );
         }
-        let retention = read_retention(config, days, problems);
+        let is_enforced = config.cleaner.is_some() || config.directory.is_some();
+        let retention = retention::read(&config.retention, days, is_enforced, problems);
         let cleaner = config.cleaner.as_deref().and_then(|key| {
             let found = nodes.keys().find(|node| node.as_str() == key).cloned();
             if found.is_none() {
@@ -274,33 +275,6 @@ fn read_rehearsal(
     Some((key?, calendar))
 }
 
-fn read_retention(config: &Config, days: i64, problems: &mut Problems) -> Option<Retention> {
-    let days = u32::try_from(config.days.unwrap_or(days))
-        .ok()
-        .filter(|days| (1..=36_500).contains(days));
-    if days.is_none() {
-        problems.error(
-            &["retention", "days"],
-            "Invalid number of days",
-            "retention.days must be between 1 and 36500.",
-        );
-    }
-    let keep_last = usize::try_from(config.keep_last.unwrap_or(10))
-        .ok()
-        .filter(|count| (1..=100_000).contains(count));
-    if keep_last.is_none() {
-        problems.error(
-            &["retention", "keep_last"],
-            "Invalid number of backups",
-            "retention.keep_last must be between 1 and 100000. The latest backup is never deleted.",
-        );
-    }
-    Some(Retention {
-        days: days?,
-        keep_last: keep_last?,
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -381,11 +355,11 @@ mod tests {
     #[test]
     fn the_last_backup_never_expires() {
         assert_eq!(
-            summaries(|config| config.keep_last = Some(0)),
+            summaries(|config| config.retention.keep_last = Some(0)),
             ["retention.keep_last: Invalid number of backups"]
         );
         assert_eq!(
-            summaries(|config| config.days = Some(0)),
+            summaries(|config| config.retention.days = Some(0)),
             ["retention.days: Invalid number of days"]
         );
         assert_eq!(

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     backup::{
-        Compression, DIRECTORIES, Encryption, JOB_FORMAT, Job, Member, Retention, SNAPSHOT_NAME,
+        Compression, DIRECTORIES, Encryption, Job, Member, Retention, SNAPSHOT_NAME, Tiers,
         job_file, record_file, secrets_file,
     },
     etcd_cluster::{names::HOME, server_name},
@@ -76,7 +76,7 @@ pub fn timers(desired: &Desired, key: &NodeKey) -> Vec<String> {
 
 pub(super) fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
     let order = desired.nodes.keys().position(|node| node == key)?;
-    Some(Job {
+    Some(with_format(Job {
         name: desired.name.clone(),
         order: u32::try_from(order).unwrap_or(u32::MAX),
         s3: desired.s3.clone(),
@@ -92,7 +92,14 @@ pub(super) fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
             desired.encryption.clone(),
             desired.compression,
         )?
-    })
+    }))
+}
+
+fn with_format(job: Job) -> Job {
+    Job {
+        format: job.required_format(),
+        ..job
+    }
 }
 
 /// The calendar expression of the restore test, if this node runs it.
@@ -133,8 +140,8 @@ pub fn once(
         node: node.clone(),
         url: member.url.clone(),
     });
-    Some(Job {
-        format: JOB_FORMAT,
+    Some(with_format(Job {
+        format: 0,
         name: Name::parse(SNAPSHOT_NAME).expect("a name"),
         cluster: cluster.name.clone(),
         cluster_id: cluster.id.clone(),
@@ -152,13 +159,14 @@ pub fn once(
         retention: Retention {
             days: u32::MAX,
             keep_last: usize::MAX,
+            tiers: Tiers::default(),
         },
         cleans_bucket: false,
         secrets_file: None,
         secrets_version: None,
         ca_directory: cluster.ca_directory.clone(),
         rehearsal_days: None,
-    })
+    }))
 }
 
 /// The job file and the units. They contain no secrets.

@@ -2,7 +2,7 @@
 
 use planner::{
     backup::Secrets,
-    etcd_backup_schedule::{Cluster, Config, Desired, check_schedule},
+    etcd_backup_schedule::{Cluster, Config, Desired, RetentionConfig, check_schedule},
     name::NodeKey,
     problem::Problems,
 };
@@ -236,8 +236,14 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         compression: text("compression"),
         s3: s3.as_map().map(|_| bucket::read(s3)),
         directory: text("directory"),
-        days: number(retention, of_retention("days"), "days"),
-        keep_last: number(retention, of_retention("keep_last"), "keep_last"),
+        retention: RetentionConfig {
+            days: number(retention, of_retention("days"), "days"),
+            keep_last: number(retention, of_retention("keep_last"), "keep_last"),
+            hourly: number(retention, of_retention("hourly"), "hourly"),
+            daily: number(retention, of_retention("daily"), "daily"),
+            weekly: number(retention, of_retention("weekly"), "weekly"),
+            monthly: number(retention, of_retention("monthly"), "monthly"),
+        },
         cleaner: crate::config::values::text(retention, "node"),
         rehearser: crate::config::values::text(rehearsal, "node"),
         rehearsal_schedule: crate::config::values::text(rehearsal, "schedule"),

@@ -132,17 +132,28 @@ fn s3() -> NestedBlock {
 
 fn retention() -> NestedBlock {
     let number = |name, description: &str| Attribute::optional(name, Type::Number, description);
+    let tier = |name, period: &str, periods: &str| {
+        let description = format!(
+            "Keeps the last backup of each {period}, for this many of the most recent {periods} that \
+             have a backup. Default: `0`."
+        );
+        number(name, &description)
+    };
     let attributes = vec![
         number(
             "days",
-            "Age in days at which a backup expires, from 1 to 36500. Default: `90` for a cluster, \
-             `365` for a CA.",
+            "Number of days for which every backup is kept, from 1 to 36500. Required with `hourly`, \
+             `daily`, `weekly` or `monthly`. Default: `90` for a cluster, `365` for a CA.",
         ),
         number(
             "keep_last",
             "Number of most recent backups to keep regardless of their age, at least 1. Default: \
              `10`.",
         ),
+        tier("hourly", "hour", "hours"),
+        tier("daily", "day (UTC)", "days"),
+        tier("weekly", "week (Monday to Sunday, UTC)", "weeks"),
+        tier("monthly", "month (UTC)", "months"),
         text(
             "node",
             "Key of the node whose host deletes expired backups from the bucket. If unset, the \
@@ -163,7 +174,8 @@ fn retention() -> NestedBlock {
     ];
     block(
         "retention",
-        "Controls when old backups are deleted. Backups of other clusters are never deleted.",
+        "Controls when old backups are deleted. A backup is deleted only if no rule keeps it. Backups \
+         of other clusters and schedules are never deleted.",
         attributes,
     )
 }

@@ -12,6 +12,19 @@ resource "etcd_backup_schedule" "this" {
   deletion_protection = local.deletion_protection
   forget_unreachable  = var.forget_unreachable
 
+  dynamic "retention" {
+    for_each = try(var.backup.retention, null) == null ? [] : [var.backup.retention]
+    content {
+      node      = try(retention.value.node, null)
+      days      = try(retention.value.days, null)
+      keep_last = try(retention.value.keep_last, null)
+      hourly    = try(retention.value.hourly, null)
+      daily     = try(retention.value.daily, null)
+      weekly    = try(retention.value.weekly, null)
+      monthly   = try(retention.value.monthly, null)
+    }
+  }
+
   dynamic "s3" {
     for_each = try(var.backup.s3, null) == null ? [] : [var.backup.s3]
     content {

@@ -246,14 +246,20 @@ variable "timeouts" {
 }
 
 variable "backup" {
-  description = "Arguments for etcd_backup_schedule: recipients or kms_key_id, s3 or directory, schedule, and compression (default: zstd). If null, no backups are scheduled."
+  description = "Arguments for etcd_backup_schedule: recipients or kms_key_id, s3 or directory, schedule, retention, and compression (default: zstd). If null, no backups are scheduled."
   type        = any
   default     = null
   validation {
     condition = length(setsubtract(
-      try(keys(var.backup), []), ["recipients", "kms_key_id", "s3", "directory", "schedule", "compression"]
+      try(keys(var.backup), []), ["recipients", "kms_key_id", "s3", "directory", "schedule", "retention", "compression"]
     )) == 0
-    error_message = "backup supports only the keys recipients, kms_key_id, s3, directory, schedule and compression."
+    error_message = "backup supports only the keys recipients, kms_key_id, s3, directory, schedule, retention and compression."
+  }
+  validation {
+    condition = length(setsubtract(
+      try(keys(var.backup.retention), []), ["node", "days", "keep_last", "hourly", "daily", "weekly", "monthly"]
+    )) == 0
+    error_message = "backup.retention supports only the keys node, days, keep_last, hourly, daily, weekly and monthly."
   }
   validation {
     condition     = length(setsubtract(try(keys(var.backup.s3), []), ["bucket", "prefix", "region", "endpoint"])) == 0

@@ -1,0 +1,131 @@
+//! Validates the `retention` block.
+
+use crate::{
+    backup::{Retention, Tiers},
+    problem::Problems,
+};
+
+/// The numbers of the `retention` block, not yet validated.
+#[derive(Clone, Debug, Default)]
+#[allow(missing_docs, reason = "some names need no explanation")]
+pub struct RetentionConfig {
+    /// Days for which all backups are kept.
+    pub days: Option<i64>,
+    /// How many backups are kept regardless of their age.
+    pub keep_last: Option<i64>,
+    pub hourly: Option<i64>,
+    pub daily: Option<i64>,
+    pub weekly: Option<i64>,
+    pub monthly: Option<i64>,
+}
+
+/// `days` is the default. `is_enforced` is whether any host deletes backups.
+pub(super) fn read(
+    config: &RetentionConfig,
+    days: i64,
+    is_enforced: bool,
+    problems: &mut Problems,
+) -> Option<Retention> {
+    let days = u32::try_from(config.days.unwrap_or(days))
+        .ok()
+        .filter(|days| (1..=36_500).contains(days));
+    if days.is_none() {
+        problems.error(
+            &["retention", "days"],
+            "Invalid number of days",
+            "retention.days must be between 1 and 36500.",
+        );
+    }
+    let keep_last = usize::try_from(config.keep_last.unwrap_or(10))
+        .ok()
+        .filter(|count| (1..=100_000).contains(count));
+    if keep_last.is_none() {
+        problems.error(
+            &["retention", "keep_last"],
+            "Invalid number of backups",
+            "retention.keep_last must be between 1 and 100000. The latest backup is never deleted.",
+        );
+    }
+    let tiers = read_tiers(config, is_enforced, problems);
+    Some(Retention {
+        days: days?,
+        keep_last: keep_last?,
+        tiers,
+    })
+}
+
+fn read_tiers(config: &RetentionConfig, is_enforced: bool, problems: &mut Problems) -> Tiers {
+    let mut count = |name: &str, count: Option<i64>| {
+        let count = usize::try_from(count.unwrap_or(0)).ok();
+        count.filter(|count| *count <= 100_000).unwrap_or_else(|| {
+            let detail = format!("retention.{name} must be between 0 and 100000.");
+            problems.error(&["retention", name], "Invalid number of backups", detail);
+            0
+        })
+    };
+    let tiers = Tiers {
+        hourly: count("hourly", config.hourly),
+        daily: count("daily", config.daily),
+        weekly: count("weekly", config.weekly),
+        monthly: count("monthly", config.monthly),
+    };
+    // The default would hide the tiers, and a shorter one would delete backups when a tier is added.
+    if !tiers.is_empty() && config.days.is_none() {
+        problems.error(
+            &["retention"],
+            "Missing retention.days",
+            "hourly, daily, weekly and monthly select among the backups that are older than days. \
+             Set days to the number of days for which to keep every backup, such as days = 2.",
+        );
+    }
+    if !tiers.is_empty() && !is_enforced {
+        problems.error(
+            &["retention"],
+            "Missing retention.node",
+            "No host would delete backups from the bucket, so hourly, daily, weekly and monthly \
+             would have no effect. Set node to the key of the node whose host deletes them.",
+        );
+    }
+    tiers
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::etcd_backup_schedule::{
+        desired::Config,
+        fixture::{config, desired, key, problems},
+        install::job,
+    };
+
+    #[test]
+    fn tiers_need_days_and_a_host_that_deletes() {
+        let summaries = |config: &Config| -> Vec<String> {
+            let problems = problems(config).into_iter();
+            problems.map(|problem| problem.summary).collect()
+        };
+        let mut config = config();
+        config.retention.weekly = Some(4);
+        assert_eq!(
+            summaries(&config),
+            ["Missing retention.days", "Missing retention.node"]
+        );
+        (config.retention.days, config.cleaner) = (Some(2), Some("1".to_owned()));
+        assert_eq!(summaries(&config), [""; 0]);
+        config.retention.hourly = Some(-1);
+        assert_eq!(summaries(&config), ["Invalid number of backups"]);
+    }
+
+    #[test]
+    fn only_a_job_with_tiers_is_refused_by_earlier_helpers() {
+        let mut desired = desired();
+        let text = serde_json::to_string(&job(&desired, &key("1"))).expect("JSON");
+        assert!(text.starts_with(r#"{"format":1,"#), "{text}");
+        assert!(
+            text.contains(r#""retention":{"days":90,"keep_last":10},"#),
+            "{text}"
+        );
+        assert!(!text.contains("compression"), "{text}");
+        desired.retention.tiers.monthly = 12;
+        assert_eq!(job(&desired, &key("1")).expect("a job").format, 2);
+    }
+}
