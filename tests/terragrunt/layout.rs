@@ -218,11 +218,11 @@ fn one_setting_selects_the_image_builder() -> Outcome {
     let own = inputs(&tree)?;
     assert_eq!(
         own["custom_extensions"],
-        json!(["ghcr.io/sulibot/talos-frr-extension:v1.0.18"])
+        json!(["registry.example.org/infra/talos-frr-extension:v1.0.18"])
     );
     assert_eq!(
         own["installer"],
-        json!({"repository": "ghcr.io/sulibot/talos-frr-installer", "tag": "v1.11.5", "platform": "metal"})
+        json!({"repository": "registry.example.org/infra/talos-frr-installer", "tag": "v1.11.5", "platform": "metal"})
     );
     assert_eq!(own["iso_name"], "talos-frr-v1.11.5-nocloud-amd64.iso");
     let pinned = own["system_extensions"].to_string();

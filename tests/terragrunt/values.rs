@@ -75,7 +75,7 @@ fn cluster_values_derive_from_the_cluster_number() -> Outcome {
         assert!(machines.keys().eq(&names), "{machines:?}");
         let text = fs::read_to_string(tree.live(&cluster).join("cluster.hcl"))?;
         let hostnames = NODES
-            .map(|node| format!("\"{node}.sulibot.com\""))
+            .map(|node| format!("\"{node}.example.org\""))
             .join(", ");
         let line = format!("  proxmox_hostnames = [{hostnames}]\n");
         assert!(text.contains(&line), "{text}");

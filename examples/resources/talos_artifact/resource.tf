@@ -39,7 +39,7 @@ resource "talos_artifact" "frr" {
   mode          = "imager"
 
   # For a private image, use an OCI layout on the build host: "oci:/srv/images/talos-frr-extension-v1.0.18".
-  extension_images = ["ghcr.io/sulibot/talos-frr-extension:v1.0.18"]
+  extension_images = ["registry.example.org/infra/talos-frr-extension:v1.0.18"]
 
   builder {
     host = "10.0.0.5" # reached over SSH; needs Podman or Docker

@@ -37,15 +37,15 @@ pub(super) fn imager_config() -> Config {
     Config {
         talos_version: "v1.11.5".to_owned(),
         mode: Some("imager".to_owned()),
-        extension_images: vec!["ghcr.io/sulibot/talos-frr-extension:v1.0.18".to_owned()],
+        extension_images: vec!["registry.example.org/infra/talos-frr-extension:v1.0.18".to_owned()],
         builder: Some(BuilderConfig {
             host: "10.0.0.5".to_owned(),
             ..BuilderConfig::default()
         }),
         proxmox: vec![proxmox("local", &["pve01"])],
-        artifact_repository: Some("ghcr.io/sulibot/talos-images".to_owned()),
+        artifact_repository: Some("registry.example.org/infra/talos-images".to_owned()),
         installer: Some(InstallerConfig {
-            repository: "ghcr.io/sulibot/talos-frr-installer".to_owned(),
+            repository: "registry.example.org/infra/talos-frr-installer".to_owned(),
             ..InstallerConfig::default()
         }),
         ..Config::default()

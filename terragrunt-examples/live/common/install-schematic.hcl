@@ -28,13 +28,13 @@ locals {
 
   # Custom extensions. Imager mode only.
   install_custom_extensions = [
-    "ghcr.io/sulibot/talos-frr-extension:v1.0.18",
+    "registry.example.org/infra/talos-frr-extension:v1.0.18",
   ]
 
   # Whether to build the FRR extension in artifacts/extension instead of using the published image. Its tag ends with a short
   # content hash: v1.0.18-1a2b3c4d.
   build_extension      = false
-  extension_repository = "ghcr.io/sulibot/talos-frr-extension"
+  extension_repository = "registry.example.org/infra/talos-frr-extension"
   extension_version    = "v1.0.18"
 
   # Talos 1.11 and later support only the unified cgroup hierarchy; the argument is for older versions. Never set
@@ -46,9 +46,9 @@ locals {
   # Imager mode: the published names. A name that already refers to different content is rejected, so changing extensions
   # within one Talos version requires new names, such as the tag v1.12.0-frr-1.0.19. null generates names with a short
   # content hash, as in factory mode.
-  installer_repository = "ghcr.io/sulibot/talos-frr-installer"
+  installer_repository = "registry.example.org/infra/talos-frr-installer"
   installer_tag        = local.versions.talos_version
   iso_name             = "talos-frr-${local.versions.talos_version}-${local.versions.talos_platform}-${local.versions.talos_architecture}.iso"
-  artifact_repository  = "ghcr.io/sulibot/talos-frr-images"
+  artifact_repository  = "registry.example.org/infra/talos-frr-images"
   build_host           = get_env("TALOS_BUILD_HOST", "")
 }

@@ -50,7 +50,7 @@ impl Shop {
         for name in ["installer", "images", "extension"] {
             tree.edit(
                 "common/install-schematic.hcl",
-                &format!("\"ghcr.io/sulibot/talos-frr-{name}\""),
+                &format!("\"registry.example.org/infra/talos-frr-{name}\""),
                 &format!("\"{}/talos-frr-{name}\"", registry.host()),
             )?;
         }

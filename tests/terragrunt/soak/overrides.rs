@@ -8,7 +8,7 @@ use crate::tree::{SHARED_INSTALLER, SHARED_ISO, Tree};
 
 const STAGING: &str = "clusters/cluster-102";
 const OWN_ISO: &str = "resources:iso/talos-frr-v1.12.0-nocloud-amd64.iso";
-const OWN_INSTALLER: &str = "ghcr.io/sulibot/talos-frr-installer:v1.12.0-frr-1.0.19";
+const OWN_INSTALLER: &str = "registry.example.org/infra/talos-frr-installer:v1.12.0-frr-1.0.19";
 
 /// A tree with shared artifacts, in which staging has this override.
 fn overridden(overrides: &str) -> Result<Tree, Box<dyn std::error::Error>> {

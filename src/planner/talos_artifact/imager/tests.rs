@@ -10,7 +10,7 @@ fn inputs() -> ImagerInputs {
         secure_boot: false,
         imager: default_imager(&version),
         base_installer: default_base_installer(&version),
-        extension_images: vec!["ghcr.io/sulibot/talos-frr-extension:v1.0.18".to_owned()],
+        extension_images: vec!["registry.example.org/infra/talos-frr-extension:v1.0.18".to_owned()],
         kernel_args: vec!["-console".to_owned(), "console=ttyS0".to_owned()],
         meta: vec![(10, "a=b".to_owned())],
         overlay: None,
@@ -35,7 +35,7 @@ fn builds_flags_for_each_output() {
         ImagerOutput::Iso,
         "nocloud",
         &expect![[r#"
-        iso --arch amd64 --platform nocloud --system-extension-image ghcr.io/sulibot/talos-frr-extension:v1.0.18 --extra-kernel-arg -console --extra-kernel-arg console=ttyS0 --meta 10=a=b
+        iso --arch amd64 --platform nocloud --system-extension-image registry.example.org/infra/talos-frr-extension:v1.0.18 --extra-kernel-arg -console --extra-kernel-arg console=ttyS0 --meta 10=a=b
         nocloud-amd64.iso"#]],
     );
     check(
@@ -43,7 +43,7 @@ fn builds_flags_for_each_output() {
         ImagerOutput::Disk,
         "nocloud",
         &expect![[r#"
-        nocloud --arch amd64 --platform nocloud --system-extension-image ghcr.io/sulibot/talos-frr-extension:v1.0.18 --extra-kernel-arg -console --extra-kernel-arg console=ttyS0 --meta 10=a=b
+        nocloud --arch amd64 --platform nocloud --system-extension-image registry.example.org/infra/talos-frr-extension:v1.0.18 --extra-kernel-arg -console --extra-kernel-arg console=ttyS0 --meta 10=a=b
         nocloud-amd64.raw.zst"#]],
     );
     check(
@@ -51,7 +51,7 @@ fn builds_flags_for_each_output() {
         ImagerOutput::Installer,
         "metal",
         &expect![[r#"
-        installer --arch amd64 --platform metal --base-installer-image ghcr.io/siderolabs/installer-base:v1.11.5 --system-extension-image ghcr.io/sulibot/talos-frr-extension:v1.0.18 --extra-kernel-arg -console --extra-kernel-arg console=ttyS0
+        installer --arch amd64 --platform metal --base-installer-image ghcr.io/siderolabs/installer-base:v1.11.5 --system-extension-image registry.example.org/infra/talos-frr-extension:v1.0.18 --extra-kernel-arg -console --extra-kernel-arg console=ttyS0
         installer-amd64.tar"#]],
     );
 }
@@ -74,7 +74,7 @@ fn an_installer_before_1_10_has_no_kernel_arguments() {
         ImagerOutput::Installer,
         "metal",
         &expect![[r#"
-        installer --arch amd64 --platform metal --base-installer-image ghcr.io/siderolabs/installer:v1.9.2 --system-extension-image ghcr.io/sulibot/talos-frr-extension:v1.0.18 --overlay-name rpi_generic --overlay-image ghcr.io/siderolabs/sbc-raspberrypi:v0.1.5 --overlay-option configTxt=x
+        installer --arch amd64 --platform metal --base-installer-image ghcr.io/siderolabs/installer:v1.9.2 --system-extension-image registry.example.org/infra/talos-frr-extension:v1.0.18 --overlay-name rpi_generic --overlay-image ghcr.io/siderolabs/sbc-raspberrypi:v0.1.5 --overlay-option configTxt=x
         installer-amd64.tar"#]],
     );
 }
@@ -90,7 +90,7 @@ fn secure_boot_uses_separate_profiles() {
         ImagerOutput::Disk,
         "nocloud",
         &expect![[r#"
-        secureboot-metal --arch amd64 --platform nocloud --system-extension-image ghcr.io/sulibot/talos-frr-extension:v1.0.18 --extra-kernel-arg -console --extra-kernel-arg console=ttyS0 --meta 10=a=b
+        secureboot-metal --arch amd64 --platform nocloud --system-extension-image registry.example.org/infra/talos-frr-extension:v1.0.18 --extra-kernel-arg -console --extra-kernel-arg console=ttyS0 --meta 10=a=b
         nocloud-amd64-secureboot.raw.zst"#]],
     );
     let arguments = secure.arguments(ImagerOutput::Iso, "nocloud", true);
@@ -155,7 +155,7 @@ fn oci_layouts_are_passed_in_a_profile() {
         expect![[r#"
         -
         extension-1: /srv/layouts/frr
-        {"arch":"amd64","baseProfileName":"iso","customization":{"extraKernelArgs":["-console","console=ttyS0"],"metaContents":[{"key":10,"value":"a=b"}]},"input":{"overlayInstaller":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"systemExtensions":[{"imageRef":"ghcr.io/sulibot/talos-frr-extension:v1.0.18"},{"ociPath":"/layouts/extension-1"}]},"overlay":{"image":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"name":"rpi_generic","options":{"a":"b"}},"platform":"metal"}"#]],
+        {"arch":"amd64","baseProfileName":"iso","customization":{"extraKernelArgs":["-console","console=ttyS0"],"metaContents":[{"key":10,"value":"a=b"}]},"input":{"overlayInstaller":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"systemExtensions":[{"imageRef":"registry.example.org/infra/talos-frr-extension:v1.0.18"},{"ociPath":"/layouts/extension-1"}]},"overlay":{"image":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"name":"rpi_generic","options":{"a":"b"}},"platform":"metal"}"#]],
     );
     check(
         ImagerOutput::Installer,
@@ -163,7 +163,7 @@ fn oci_layouts_are_passed_in_a_profile() {
         -
         base-installer: /srv/layouts/installer-base
         extension-1: /srv/layouts/frr
-        {"arch":"amd64","baseProfileName":"installer","customization":{"extraKernelArgs":["-console","console=ttyS0"]},"input":{"baseInstaller":{"ociPath":"/layouts/base-installer"},"overlayInstaller":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"systemExtensions":[{"imageRef":"ghcr.io/sulibot/talos-frr-extension:v1.0.18"},{"ociPath":"/layouts/extension-1"}]},"overlay":{"image":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"name":"rpi_generic","options":{"a":"b"}},"platform":"metal"}"#]],
+        {"arch":"amd64","baseProfileName":"installer","customization":{"extraKernelArgs":["-console","console=ttyS0"]},"input":{"baseInstaller":{"ociPath":"/layouts/base-installer"},"overlayInstaller":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"systemExtensions":[{"imageRef":"registry.example.org/infra/talos-frr-extension:v1.0.18"},{"ociPath":"/layouts/extension-1"}]},"overlay":{"image":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"name":"rpi_generic","options":{"a":"b"}},"platform":"metal"}"#]],
     );
     // A run that reads no layout uses flags.
     inputs_by_flags();

@@ -71,7 +71,7 @@ fn derives_outputs_at_plan_time() {
 fn uses_explicit_file_name_and_tag() {
     let desired = read(&Config {
         file_name: text("talos-frr-v1.11.5-nocloud-amd64.iso"),
-        installer: installer("ghcr.io/sulibot/talos-frr-installer", Some("v1.11.5"), None),
+        installer: installer("registry.example.org/infra/talos-frr-installer", Some("v1.11.5"), None),
         ..imager_config()
     });
     assert_eq!(
@@ -80,7 +80,7 @@ fn uses_explicit_file_name_and_tag() {
     );
     assert_eq!(
         desired.installer_image().as_deref(),
-        Some("ghcr.io/sulibot/talos-frr-installer:v1.11.5")
+        Some("registry.example.org/infra/talos-frr-installer:v1.11.5")
     );
 }
 

@@ -91,13 +91,13 @@ fn validates_tags_repositories_and_images() {
         assert_eq!(tag_error(tag).is_none(), good, "{tag}");
     }
     for (repository, good) in [
-        ("ghcr.io/sulibot/talos-frr-installer", true),
+        ("registry.example.org/infra/talos-frr-installer", true),
         ("127.0.0.1:5000/x", true),
         ("[::1]:5000/x", true),
         ("localhost/x", true),
         ("ghcr.io/a/b__c.d-e--f", true),
         ("talos-frr-installer", false),
-        ("sulibot/talos", false),
+        ("example/talos", false),
         ("https://ghcr.io/x", false),
         ("ghcr.io/X", false),
         ("ghcr.io/x:v1", false),
@@ -108,7 +108,7 @@ fn validates_tags_repositories_and_images() {
         assert_eq!(repository_error(repository).is_none(), good, "{repository}");
     }
     for (image, good) in [
-        ("ghcr.io/sulibot/talos-frr-extension:v1.0.18", true),
+        ("registry.example.org/infra/talos-frr-extension:v1.0.18", true),
         ("127.0.0.1:5000/x:v1", true),
         ("127.0.0.1:5000/x", false),
         ("ghcr.io/x", false),

@@ -9,7 +9,7 @@ locals {
   storage_default = "rbd-vm"
 
   # For operators and scripts that connect to a Proxmox node directly. No unit reads this list.
-  proxmox_hostnames = ["pve01.sulibot.com", "pve02.sulibot.com", "pve03.sulibot.com"]
+  proxmox_hostnames = ["pve01.example.org", "pve02.example.org", "pve03.example.org"]
 
   network = {
     bridge_public = "vmbr0"

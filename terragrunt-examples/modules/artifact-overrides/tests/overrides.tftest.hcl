@@ -25,7 +25,7 @@ run "a_complete_one_is_accepted" {
   command = plan
   variables {
     overrides = {
-      installer_image    = "ghcr.io/sulibot/talos-frr-installer:v1.12.0-frr-1.0.19"
+      installer_image    = "registry.example.org/infra/talos-frr-installer:v1.12.0-frr-1.0.19"
       iso_file_id        = "resources:iso/talos-frr-v1.12.0-nocloud-amd64.iso"
       talos_version      = "v1.12.0"
       kubernetes_version = "v1.32.0"

@@ -8,7 +8,7 @@ variables {
   proxmox_nodes        = ["pve01"]
   network              = { public_mtu = 1500, mesh_mtu = 8930, use_sdn = true }
   gua_prefix           = "2001:db8:101::/64"
-  installer_image      = "ghcr.io/sulibot/talos-frr-installer:v1.11.5"
+  installer_image      = "registry.example.org/infra/talos-frr-installer:v1.11.5"
   talos_version        = "v1.11.5"
   kubernetes_version   = "v1.31.4"
   shared_talos_version = "v1.11.5"
@@ -16,7 +16,7 @@ variables {
 
 run "the_installer_and_the_addresses_are_those_of_the_plan" {
   assert {
-    condition     = yamldecode(output.machine_configurations["solcp01"]).machine.install.image == "ghcr.io/sulibot/talos-frr-installer:v1.11.5"
+    condition     = yamldecode(output.machine_configurations["solcp01"]).machine.install.image == "registry.example.org/infra/talos-frr-installer:v1.11.5"
     error_message = "the configuration must use installer_image"
   }
   assert {
@@ -56,10 +56,10 @@ run "the_upgrade_goes_node_by_node_and_kubernetes_comes_last" {
   }
   assert {
     condition = output.upgrade_commands == [
-      "talosctl upgrade --nodes fd00:101::11 --image ghcr.io/sulibot/talos-frr-installer:v1.11.5",
-      "talosctl upgrade --nodes fd00:101::12 --image ghcr.io/sulibot/talos-frr-installer:v1.11.5",
-      "talosctl upgrade --nodes fd00:101::13 --image ghcr.io/sulibot/talos-frr-installer:v1.11.5",
-      "talosctl upgrade --nodes fd00:101::21 --image ghcr.io/sulibot/talos-frr-installer:v1.11.5",
+      "talosctl upgrade --nodes fd00:101::11 --image registry.example.org/infra/talos-frr-installer:v1.11.5",
+      "talosctl upgrade --nodes fd00:101::12 --image registry.example.org/infra/talos-frr-installer:v1.11.5",
+      "talosctl upgrade --nodes fd00:101::13 --image registry.example.org/infra/talos-frr-installer:v1.11.5",
+      "talosctl upgrade --nodes fd00:101::21 --image registry.example.org/infra/talos-frr-installer:v1.11.5",
       "talosctl upgrade-k8s --nodes fd00:101::11 --to 1.31.4",
     ]
     error_message = join("\n", output.upgrade_commands)

@@ -33,11 +33,11 @@ run "the_imager_is_given_images_and_names" {
       "ghcr.io/siderolabs/intel-ucode:20250812@sha256:31142ac037235e6779eea9f638e6399080a1f09e7c323ffa30b37488004057a5",
       "ghcr.io/siderolabs/qemu-guest-agent:10.0.2@sha256:9720300de00544eca155bc19369dfd7789d39a0e23d72837a7188f199e13dc6c",
     ]
-    custom_extensions   = ["ghcr.io/sulibot/talos-frr-extension:v1.0.18"]
+    custom_extensions   = ["registry.example.org/infra/talos-frr-extension:v1.0.18"]
     builder             = { host = "10.0.0.5" }
     iso_name            = "talos-frr-v1.11.5-nocloud-amd64.iso"
-    artifact_repository = "ghcr.io/sulibot/talos-frr-images"
-    installer           = { repository = "ghcr.io/sulibot/talos-frr-installer", tag = "v1.11.5" }
+    artifact_repository = "registry.example.org/infra/talos-frr-images"
+    installer           = { repository = "registry.example.org/infra/talos-frr-installer", tag = "v1.11.5" }
   }
   assert {
     condition     = talos_artifact.this.extension_images == tolist(concat(var.system_extensions, var.custom_extensions))
@@ -52,7 +52,7 @@ run "the_imager_is_given_images_and_names" {
     error_message = "the name that is published"
   }
   assert {
-    condition     = talos_artifact.this.installer.repository == "ghcr.io/sulibot/talos-frr-installer" && talos_artifact.this.installer.tag == "v1.11.5" && talos_artifact.this.installer.platform == "metal"
+    condition     = talos_artifact.this.installer.repository == "registry.example.org/infra/talos-frr-installer" && talos_artifact.this.installer.tag == "v1.11.5" && talos_artifact.this.installer.platform == "metal"
     error_message = "the installer that is published"
   }
 }
@@ -60,7 +60,7 @@ run "the_imager_is_given_images_and_names" {
 run "custom_extensions_need_the_imager" {
   command = plan
   variables {
-    custom_extensions = ["ghcr.io/sulibot/talos-frr-extension:v1.0.18"]
+    custom_extensions = ["registry.example.org/infra/talos-frr-extension:v1.0.18"]
   }
   expect_failures = [var.custom_extensions]
 }
@@ -90,8 +90,8 @@ run "the_imager_is_given_no_names" {
     mode                = "imager"
     system_extensions   = ["siderolabs/crun"]
     builder             = { host = "10.0.0.5" }
-    artifact_repository = "ghcr.io/sulibot/talos-frr-images"
-    installer           = { repository = "ghcr.io/sulibot/talos-frr-installer" }
+    artifact_repository = "registry.example.org/infra/talos-frr-images"
+    installer           = { repository = "registry.example.org/infra/talos-frr-installer" }
   }
   expect_failures = [var.system_extensions]
 }

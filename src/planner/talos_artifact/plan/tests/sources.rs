@@ -97,9 +97,9 @@ fn the_imager_builds_once_for_all_machines() {
     expect![[r#"
         build the ISO for nocloud
         build the installer for nocloud
-        push the image to ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b
-        push the installer to ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5
-        upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01"#]].assert_eq(&world.run(&desired));
+        push the image to registry.example.org/infra/talos-images:v1.11.5-nocloud-amd64-iso-7648bc06f4f2ca2fbc56fa48e6392cba
+        push the installer to registry.example.org/infra/talos-frr-installer:v1.11.5-7648bc06
+        upload local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso on pve01"#]].assert_eq(&world.run(&desired));
     assert_eq!(world.describe(&desired), "status: ready");
     // A second machine with its own state needs the same image on another node.
     let elsewhere = read(&Config {
@@ -111,25 +111,25 @@ fn the_imager_builds_once_for_all_machines() {
         ..world.clone()
     };
     expect![[r#"
-        fetch the image from ghcr.io/sulibot/talos-images@sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
-        adopt tag ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b, which points to sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
-        upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve02
-        adopt tag ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5, which points to sha256:61f8fe51e58185925d8fee6c95dcbc48ba673b81d0a0656361c5c9223b4c997a"#]].assert_eq(&other.run(&elsewhere));
+        fetch the image from registry.example.org/infra/talos-images@sha256:38c337b14d8958d190894e9ba4c208e8a9412b8c38b8c250321d84f18a1924ea
+        adopt tag registry.example.org/infra/talos-images:v1.11.5-nocloud-amd64-iso-7648bc06f4f2ca2fbc56fa48e6392cba, which points to sha256:38c337b14d8958d190894e9ba4c208e8a9412b8c38b8c250321d84f18a1924ea
+        upload local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso on pve02
+        adopt tag registry.example.org/infra/talos-frr-installer:v1.11.5-7648bc06, which points to sha256:61f8fe51e58185925d8fee6c95dcbc48ba673b81d0a0656361c5c9223b4c997a"#]].assert_eq(&other.run(&elsewhere));
     assert_eq!(other.describe(&elsewhere), "status: ready");
     assert_eq!(other.builds, 2);
     // A missing file is restored from the registry, and is not rebuilt while the registry is
     // unreachable.
     world.files.clear();
     expect![[r#"
-        fetch the image from ghcr.io/sulibot/talos-images@sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
-        upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01"#]].assert_eq(&world.clone().run(&desired));
+        fetch the image from registry.example.org/infra/talos-images@sha256:38c337b14d8958d190894e9ba4c208e8a9412b8c38b8c250321d84f18a1924ea
+        upload local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso on pve01"#]].assert_eq(&world.clone().run(&desired));
     world.registry_is_down = true;
     expect![[r#"
-        drift: pve01: local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso is missing
-        waits: the registry of ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b is unreachable and may already have the image: connection refused
-        unreachable: the registry of ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b is unreachable: connection refused
-        unreachable: the registry of ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5 is unreachable: connection refused
-        status: pve01: local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso is missing"#]]
+        drift: pve01: local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso is missing
+        waits: the registry of registry.example.org/infra/talos-images:v1.11.5-nocloud-amd64-iso-7648bc06f4f2ca2fbc56fa48e6392cba is unreachable and may already have the image: connection refused
+        unreachable: the registry of registry.example.org/infra/talos-images:v1.11.5-nocloud-amd64-iso-7648bc06f4f2ca2fbc56fa48e6392cba is unreachable: connection refused
+        unreachable: the registry of registry.example.org/infra/talos-frr-installer:v1.11.5-7648bc06 is unreachable: connection refused
+        status: pve01: local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso is missing"#]]
     .assert_eq(&world.describe(&desired));
     assert_eq!(world.builds, 2);
 }
@@ -145,10 +145,10 @@ fn the_first_of_two_concurrent_builds_in_the_registry_wins() {
     second.tags = first.tags;
     second.manifests = first.manifests;
     expect![[r#"
-        fetch the image from ghcr.io/sulibot/talos-images@sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
-        adopt tag ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b, which points to sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
-        upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01
-        adopt tag ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5, which points to sha256:61f8fe51e58185925d8fee6c95dcbc48ba673b81d0a0656361c5c9223b4c997a"#]].assert_eq(&second.run(&desired));
+        fetch the image from registry.example.org/infra/talos-images@sha256:38c337b14d8958d190894e9ba4c208e8a9412b8c38b8c250321d84f18a1924ea
+        adopt tag registry.example.org/infra/talos-images:v1.11.5-nocloud-amd64-iso-7648bc06f4f2ca2fbc56fa48e6392cba, which points to sha256:38c337b14d8958d190894e9ba4c208e8a9412b8c38b8c250321d84f18a1924ea
+        upload local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso on pve01
+        adopt tag registry.example.org/infra/talos-frr-installer:v1.11.5-7648bc06, which points to sha256:61f8fe51e58185925d8fee6c95dcbc48ba673b81d0a0656361c5c9223b4c997a"#]].assert_eq(&second.run(&desired));
     assert_eq!(second.describe(&desired), "status: ready");
     assert_eq!(first.recorded.image, second.recorded.image);
 }
@@ -161,12 +161,12 @@ fn rebuilds_for_all_destinations_if_the_registry_lost_the_image() {
     expect![[r#"
         build the ISO for nocloud
         build the installer for nocloud
-        push the image to ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b
-        push the installer to ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5
+        push the image to registry.example.org/infra/talos-images:v1.11.5-nocloud-amd64-iso-7648bc06f4f2ca2fbc56fa48e6392cba
+        push the installer to registry.example.org/infra/talos-frr-installer:v1.11.5-7648bc06
         the facts changed"#]].assert_eq(&world.run(&desired));
     expect![[r#"
-        fetch the image from ghcr.io/sulibot/talos-images@sha256:2ef78fdafbf20cbc9619a73642f0f0b89e6831394fe34cfff1ac9d87129b8276
-        upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01, replacing the existing one"#]].assert_eq(&world.run(&desired));
+        fetch the image from registry.example.org/infra/talos-images@sha256:a026ffc4b76c4f5b9987a9dbd05b5d6b3c13181ba5dd27ac8338953c4d5182cd
+        upload local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso on pve01, replacing the existing one"#]].assert_eq(&world.run(&desired));
     assert_eq!(world.describe(&desired), "status: ready");
 }
 
@@ -175,9 +175,9 @@ fn resumes_an_interrupted_apply_without_rebuilding() {
     let (desired, mut world) = applied(&imager_config(), &[]);
     world.recorded = Recorded::default();
     expect![[r#"
-        adopt tag ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b, which points to sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
-        adopt local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01 if its size matches the image
-        adopt tag ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5, which points to sha256:61f8fe51e58185925d8fee6c95dcbc48ba673b81d0a0656361c5c9223b4c997a"#]].assert_eq(&world.run(&desired));
+        adopt tag registry.example.org/infra/talos-images:v1.11.5-nocloud-amd64-iso-7648bc06f4f2ca2fbc56fa48e6392cba, which points to sha256:38c337b14d8958d190894e9ba4c208e8a9412b8c38b8c250321d84f18a1924ea
+        adopt local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso on pve01 if its size matches the image
+        adopt tag registry.example.org/infra/talos-frr-installer:v1.11.5-7648bc06, which points to sha256:61f8fe51e58185925d8fee6c95dcbc48ba673b81d0a0656361c5c9223b4c997a"#]].assert_eq(&world.run(&desired));
     assert_eq!(world.describe(&desired), "status: ready");
     assert_eq!(world.builds, 2);
 }

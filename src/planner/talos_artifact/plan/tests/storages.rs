@@ -19,9 +19,9 @@ fn plans_a_create_without_an_observation() {
     expect![[r#"
         build the ISO for nocloud
         build the installer for nocloud
-        push the image to ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b
-        push the installer to ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5
-        upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01"#]].assert_eq(&describe_creation(&read(&imager_config())).join("\n"));
+        push the image to registry.example.org/infra/talos-images:v1.11.5-nocloud-amd64-iso-7648bc06f4f2ca2fbc56fa48e6392cba
+        push the installer to registry.example.org/infra/talos-frr-installer:v1.11.5-7648bc06
+        upload local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso on pve01"#]].assert_eq(&describe_creation(&read(&imager_config())).join("\n"));
 }
 
 #[test]

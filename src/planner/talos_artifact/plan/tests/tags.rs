@@ -46,18 +46,18 @@ fn moving_a_tag_of_a_different_image_requires_overwrite_tag() {
     world.tags.insert(place.to_string(), other);
     expect![[r#"
         build the ISO for nocloud
-        push the image to ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b
-        upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01
+        push the image to registry.example.org/infra/talos-images:v1.11.5-nocloud-amd64-iso-7648bc06f4f2ca2fbc56fa48e6392cba
+        upload local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso on pve01
         refused at installer.tag: Tag points to a different image
-        status: ghcr.io/x/installer:v1.11.5-4cd0adb5 points to a different installer, sha256:other. Overwriting the tag would change what nodes install from it. Choose another tag (the default includes the image ID), or set overwrite_tag = true."#]].assert_eq(&world.describe(&read(&configured)));
+        status: ghcr.io/x/installer:v1.11.5-7648bc06 points to a different installer, sha256:other. Overwriting the tag would change what nodes install from it. Choose another tag (the default includes the image ID), or set overwrite_tag = true."#]].assert_eq(&world.describe(&read(&configured)));
     let installer = configured.installer.as_mut().expect("an installer");
     installer.overwrite_tag = true;
     expect![[r#"
         build the ISO for nocloud
         build the installer for nocloud
-        push the image to ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b
-        push the installer to ghcr.io/x/installer:v1.11.5-4cd0adb5, replacing the existing one
-        upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01"#]].assert_eq(&world.run(&read(&configured)));
+        push the image to registry.example.org/infra/talos-images:v1.11.5-nocloud-amd64-iso-7648bc06f4f2ca2fbc56fa48e6392cba
+        push the installer to ghcr.io/x/installer:v1.11.5-7648bc06, replacing the existing one
+        upload local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso on pve01"#]].assert_eq(&world.run(&read(&configured)));
     // The same tag for new content.
     let tagged = |version: &str, overwrite_tag| Config {
         talos_version: version.to_owned(),

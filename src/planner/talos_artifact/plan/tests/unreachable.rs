@@ -41,8 +41,8 @@ fn an_outage_is_not_drift() {
         &[],
         registry,
         &expect![[r#"
-            unreachable: the registry of ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b is unreachable: connection refused
-            unreachable: the registry of ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5 is unreachable: connection refused
+            unreachable: the registry of registry.example.org/infra/talos-images:v1.11.5-nocloud-amd64-iso-7648bc06f4f2ca2fbc56fa48e6392cba is unreachable: connection refused
+            unreachable: the registry of registry.example.org/infra/talos-frr-installer:v1.11.5-7648bc06 is unreachable: connection refused
             status: ready"#]],
     );
 }
