@@ -2330,7 +2330,7 @@ pub struct BuildImageRequest {
     pub output: ::prost::alloc::string::String,
     #[prost(message, repeated, tag = "6")]
     pub layouts: ::prost::alloc::vec::Vec<OciLayout>,
-    /// Run privileged and with the host's devices. Disk images of Talos before 1.12 need loop devices.
+    /// Run privileged and with the host's devices. Disk images of Talos before 1.13 need loop devices.
     #[prost(bool, tag = "7")]
     pub privileged: bool,
     /// Timeout for the pull and the build together. 0 means one hour.

@@ -335,6 +335,15 @@ impl Engine {
                 "Free up space on the file systems of {BUILDS} and of {}.",
                 self.name
             )),
+            _ if mentions(&ran, "error setting selinux xattr") => failed(
+                Kind::BuildFailed,
+                format!("{image} cannot unpack an image whose files have SELinux labels"),
+            )
+            .hint(
+                "Only the imager of Talos 1.12 sets these labels, which an unprivileged container \
+                 may not do. Rebuild the extension without security.selinux attributes, or use \
+                 Talos 1.13 or later.",
+            ),
             Exit::Engine => failed(
                 Kind::CommandFailed,
                 format!("{self} could not start a container from {image}"),
@@ -463,7 +472,12 @@ fn is_not_found(failed: &Failed, name: &str) -> bool {
 }
 
 fn is_out_of_space(ran: &Finished) -> bool {
+    mentions(ran, "no space left on device")
+}
+
+/// Whether the last lines of output contain `words`, which are in lowercase.
+fn mentions(ran: &Finished, words: &str) -> bool {
     ran.last
         .iter()
-        .any(|line| line.to_lowercase().contains("no space left on device"))
+        .any(|line| line.to_lowercase().contains(words))
 }

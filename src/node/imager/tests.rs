@@ -208,6 +208,12 @@ async fn each_failure_is_classified_and_cleaned_up() {
         "echo 'write /out/x: no space left on device' >&2\n(exit 1)\n",
     );
     build_err(&host, request(), Kind::DiskFull).await;
+    builder(
+        &host,
+        "echo 'Error: error setting selinux xattr for x' >&2\n(exit 1)\n",
+    );
+    let failure = build_err(&host, request(), Kind::BuildFailed).await;
+    assert!(failure.hint.contains("Talos 1.13"), "{failure:?}");
     builder(&host, "(exit 127)\n");
     build_err(&host, request(), Kind::BuildFailed).await;
     builder(&host, "(exit 125)\n");

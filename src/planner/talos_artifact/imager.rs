@@ -13,6 +13,19 @@ pub(super) use profile::{LAYOUT, layout_error};
 /// Version of the encoding that IDs are hashed from. Changing it changes the ID of every image.
 const FORMAT: u32 = 1;
 
+/// Platforms that have no built-in profile, or one whose output is not a raw image compressed with
+/// zstd (Talos 1.8 to 1.13, `pkg/imager/profile/default.go`).
+const WITHOUT_RAW_PROFILE: [&str; 8] = [
+    "akamai",
+    "azure",
+    "digital-ocean",
+    "equinixMetal",
+    "exoscale",
+    "gcp",
+    "oracle",
+    "vmware",
+];
+
 /// All inputs that determine the imager's output. The ID hashes their serialized form.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImagerInputs {
@@ -79,6 +92,12 @@ impl ImagerInputs {
         }
     }
 
+    /// Whether the container must be privileged. Before Talos 1.13, the imager attaches a disk image
+    /// to a loop device (`pkg/imager/out.go`).
+    pub fn needs_privileges(&self, output: ImagerOutput) -> bool {
+        output == ImagerOutput::Disk && !self.version.at_least(1, 13)
+    }
+
     /// The SHA-256 of the inputs, in lowercase hexadecimal.
     pub fn id(&self) -> String {
         let text =
@@ -134,6 +153,7 @@ impl ImagerInputs {
             ImagerOutput::Installer => "installer",
             // Only `metal` has a Secure Boot profile. The `--platform` flag overrides its platform.
             ImagerOutput::Disk if self.secure_boot => "metal",
+            ImagerOutput::Disk if WITHOUT_RAW_PROFILE.contains(&platform) => "metal",
             ImagerOutput::Disk => platform,
         };
         let secure = if self.secure_boot { "secureboot-" } else { "" };

@@ -77,8 +77,7 @@ impl Builder {
             standard_input: run.input.into_bytes(),
             output: inputs.output_name(output, platform),
             layouts: layouts.collect(),
-            // Up to Talos 1.11, the imager mounts disk images through loop devices.
-            privileged: output == ImagerOutput::Disk && !inputs.version.at_least(1, 12),
+            privileged: inputs.needs_privileges(output),
             timeout_ms: u32::try_from(limit.as_millis()).unwrap_or(u32::MAX).max(1),
         };
         let is_compressed = Path::new(&request.output)

@@ -57,6 +57,34 @@ fn builds_flags_for_each_output() {
 }
 
 #[test]
+fn only_disk_images_before_1_13_need_privileges() {
+    for (version, expected) in [("v1.11.5", true), ("v1.12.11", true), ("v1.13.0", false)] {
+        let inputs = ImagerInputs {
+            version: TalosVersion::parse(version).expect("a version"),
+            ..inputs()
+        };
+        assert_eq!(
+            inputs.needs_privileges(ImagerOutput::Disk),
+            expected,
+            "{version}"
+        );
+        assert!(!inputs.needs_privileges(ImagerOutput::Iso));
+        assert!(!inputs.needs_privileges(ImagerOutput::Installer));
+    }
+}
+
+#[test]
+fn a_platform_without_a_raw_profile_extends_metal() {
+    for (platform, profile) in [("gcp", "metal"), ("equinixMetal", "metal"), ("aws", "aws")] {
+        let arguments = inputs().arguments(ImagerOutput::Disk, platform, false);
+        assert_eq!(
+            arguments[..5],
+            [profile, "--arch", "amd64", "--platform", platform]
+        );
+    }
+}
+
+#[test]
 fn an_installer_before_1_10_has_no_kernel_arguments() {
     let version = TalosVersion::parse("v1.9.2").expect("a version");
     let old = ImagerInputs {
@@ -101,7 +129,7 @@ fn secure_boot_uses_separate_profiles() {
 #[test]
 fn every_input_is_part_of_the_id() {
     // The ID is pinned, because changing it would rebuild every user's images.
-    expect!["48318337c4e00741022fd3f5ffecc3cdfb75e762c6cf778caca02a7a5e3feae9"]
+    expect!["6c0b1d29ecaee84c58de14a1324be6591d580a7037ed69ae4282f288e37cb45b"]
         .assert_eq(&inputs().id());
     let changes: [fn(&mut ImagerInputs); 10] = [
         |inputs| inputs.version = TalosVersion::parse("v1.11.6").expect("a version"),
