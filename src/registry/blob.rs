@@ -396,18 +396,13 @@ impl Upload<'_> {
             let range = HeaderValue::from_str(&range).expect("digits fit a header");
             call.headers.insert(CONTENT_RANGE, range);
         }
-        let slot = Slot::default();
-        let meter = self.meter.clone();
-        let body = self
-            .content
-            .body(self.descriptor, offset, meter, slot.clone())
-            .await?;
-        let sent = self.registries.send_once(&call, Some(body));
-        let result = self.watch(&call, sent).await;
-        if let Some(error) = slot.lock().expect("no panic while it is locked").take() {
-            return Err(error);
+        let mut response = self.stream(&call, offset).await?;
+        // The token may have expired since the upload was started.
+        if response.status() == StatusCode::UNAUTHORIZED {
+            self.registries.authenticate(&call, response).await?;
+            self.meter.set(offset);
+            response = self.stream(&call, offset).await?;
         }
-        let response = result?;
         match response.status() {
             StatusCode::ACCEPTED | StatusCode::CREATED | StatusCode::NO_CONTENT => {
                 let location = location(&call, &response)?;
@@ -416,6 +411,20 @@ impl Upload<'_> {
             }
             _ => Err(self.registries.unexpected_status(&call, response).await),
         }
+    }
+
+    /// Sends a request once, with the data from `offset` as its body.
+    async fn stream(&self, call: &Call<'_>, offset: u64) -> Result<Response, Error> {
+        let slot = Slot::default();
+        let meter = self.meter.clone();
+        let body = self
+            .content
+            .body(self.descriptor, offset, meter, slot.clone())
+            .await?;
+        let sent = self.registries.send_once(call, Some(body));
+        let result = self.watch(call, sent).await;
+        let unreadable = slot.lock().expect("no panic while it is locked").take();
+        unreadable.map_or(result, Err)
     }
 
     /// Waits for the response, and times out only if the upload stalls.

@@ -78,6 +78,18 @@ impl Registries {
         self.read_with(reference, Access::Pull).await
     }
 
+    /// Like [`Self::read`], for a reference that is about to be pushed. Some registries, such as
+    /// Quay, deny pull access to a repository that does not exist, and create it when push access
+    /// is requested.
+    pub async fn read_destination(&self, reference: &Reference) -> Result<Option<Manifest>, Error> {
+        match self.read(reference).await {
+            Err(Error::Unauthorised { .. } | Error::Denied { .. }) => {
+                self.read_with(reference, Access::Push).await
+            }
+            read => read,
+        }
+    }
+
     pub(crate) async fn read_with(
         &self,
         reference: &Reference,

@@ -2,6 +2,7 @@
 //! redirects, and malformed or hostile responses.
 
 mod server;
+mod tokens;
 
 use std::time::Duration;
 
