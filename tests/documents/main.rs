@@ -88,12 +88,7 @@ fn the_provider_has_its_page() {
     check("index.md", &page(&about, &EtcdProvider::new().schema()));
 }
 
-const NOT_IMPORTABLE: [&str; 4] = [
-    "etcd_signed_certificate",
-    "etcd_snapshot",
-    "talos_artifact",
-    "talos_artifact_copy",
-];
+const NOT_IMPORTABLE: [&str; 2] = ["etcd_signed_certificate", "etcd_snapshot"];
 
 #[test]
 fn every_resource_has_its_page_and_example() {

@@ -80,6 +80,11 @@ fn reports_configuration_errors_with_suggestions() -> Outcome {
             "name = \"rpi_generik\"",
         ),
         (
+            "  architecture = \"amd64\"\n  overlay {\n    image = \"siderolabs/sbc-raspberrypi\"\n    name = \"rpi_generic\"\n  }",
+            "The overlay requires arm64",
+            "architecture = \"amd64\"",
+        ),
+        (
             "  extensions = [null]",
             "Null element not allowed",
             "extensions = [null]",

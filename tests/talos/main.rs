@@ -3,6 +3,7 @@
 //! them with `cargo lab test real`.
 
 mod configurations;
+mod imports;
 mod lifecycle;
 mod local_file;
 mod scene;

@@ -14,7 +14,9 @@ mod findings;
 #[cfg(test)]
 mod fixture;
 mod imager;
+mod import;
 mod observed;
+mod overlay;
 mod plan;
 mod platform;
 mod read;
@@ -39,10 +41,12 @@ pub use imager::{
     ImagerInputs, ImagerLayout, ImagerOutput, ImagerOverlay, ImagerRun, default_base_installer,
     default_imager,
 };
+pub use import::{ImportedFile, check_imported};
 pub use observed::{
     Absent, Bytes, Observed, ObservedLocalFile, ObservedStorage, ObservedTag, Refused, VolumeKey,
     schematic_at,
 };
+pub use overlay::check_overlay;
 pub use plan::{
     Plan, Query, describe_creation, drift, kept_modified_files, plan, plan_removal, queries,
     sentences, status, tags,

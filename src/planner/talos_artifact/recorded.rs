@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     desired::{Desired, Source, Tagged},
+    import::ImportedFile,
     observed::{Bytes, Observed, VolumeKey},
     step::{Step, StepOutcome},
 };
@@ -25,6 +26,9 @@ pub struct Recorded {
     #[serde(default)]
     pub cluster: Option<String>,
     pub files: Vec<RecordedFile>,
+    /// Imported files, until an apply moves them to `files` as owned.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub imported: Vec<ImportedFile>,
     pub tags: Vec<RecordedTag>,
     /// Files on the machine that ran the apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -66,7 +70,7 @@ pub struct RecordedFile {
     /// The image's [`Desired::content`].
     pub content: String,
     pub bytes: Bytes,
-    /// Whether this resource wrote it. An adopted file is never removed.
+    /// Whether this resource wrote or imported it. An adopted file is never removed.
     #[serde(rename = "is_ours")]
     pub is_owned: bool,
     /// The nodes that have seen the file on a shared storage.
@@ -122,6 +126,11 @@ impl Recorded {
         self.files
             .iter()
             .find(|file| file.is_at(storage, node, volume))
+    }
+
+    /// Whether the file that `node` has at `place` was imported.
+    pub(super) fn is_imported(&self, place: &super::step::FilePlace, node: &str) -> bool {
+        self.imported.iter().any(|file| file.is_at(place, node))
     }
 
     pub fn tag(&self, place: &Tagged) -> Option<&RecordedTag> {
@@ -316,6 +325,8 @@ impl Recorded {
             self.split(place);
         }
         for node in nodes {
+            let is_owned = is_owned || self.is_imported(place, node);
+            self.imported.retain(|file| !file.is_at(place, node));
             self.files
                 .retain(|file| !file.is_at(&place.storage, node, &place.volume));
             self.files.push(RecordedFile {

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use tf_plugin::{
     Diagnostics, Schema, Value,
-    provider::{Change, Current, Outcome, Plan, Resource},
+    provider::{Change, Current, Import, Outcome, Plan, Resource},
 };
 
 use crate::{config::timeouts, provider::Shared};
@@ -103,5 +103,9 @@ impl Resource for TalosArtifact {
 
     async fn delete(&self, current: Current) -> Outcome {
         lifecycle::delete(self.kind, &self.shared.get(), current).await
+    }
+
+    async fn import(&self, target: Import) -> Outcome {
+        lifecycle::import(&self.shared.get(), &self.schema(), &target).await
     }
 }

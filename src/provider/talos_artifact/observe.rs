@@ -7,7 +7,7 @@ use planner::{
     observation::facts::Fact,
     talos_artifact::{
         self as planner_artifact, Absent, Desired, Observed, ObservedStorage, ObservedTag, Query,
-        RecordedFile, Refused, Source, Tagged, Target, Transfer, listed,
+        Recorded, RecordedFile, Refused, Source, Tagged, Target, Transfer, listed,
     },
 };
 use registry::{Reference, Registries};
@@ -26,7 +26,8 @@ use crate::{config::services::Services, context::Context};
 pub(super) enum Depth {
     /// Skips whatever is slow or makes the factory build something.
     Plan,
-    /// Also resolves the digest of the factory's installer.
+    /// Also resolves the digest of the factory's installer, and may request push access to a
+    /// repository, which creates it on some registries.
     Apply,
 }
 
@@ -50,7 +51,7 @@ pub(super) async fn all(
         schematics(services, desired),
         cluster(services, desired, before),
         storages(services, desired, before),
-        observe_tags(services, &tags),
+        observe_tags(services, &tags, depth),
         existing_manifests(services, desired, before),
         local_file::observe(desired, before),
     );
@@ -72,6 +73,33 @@ pub(super) async fn all(
         refused,
         missing_privileges,
         recorded: before.recorded.clone(),
+    }
+}
+
+/// Observes the imported files of a resource that has no arguments yet.
+pub(super) async fn imported(services: &Services, recorded: Recorded) -> Observed {
+    let mut storages = Storages::new();
+    let volumes: Vec<String> = recorded
+        .imported
+        .iter()
+        .map(|file| file.volume.clone())
+        .collect();
+    for file in &recorded.imported {
+        let query = Query {
+            storage: file.storage.clone(),
+            node: file.node.clone(),
+            volumes: volumes.clone(),
+        };
+        let fact = try_observe(storage(services, &query)).await;
+        storages
+            .entry(query.storage)
+            .or_default()
+            .insert(query.node, fact);
+    }
+    Observed {
+        storages,
+        recorded,
+        ..Observed::default()
     }
 }
 
@@ -294,10 +322,14 @@ async fn absent(client: &proxmox::Client, query: &Query, error: &proxmox::Error)
 async fn observe_tags(
     services: &Services,
     tags: &[Tagged],
+    depth: Depth,
 ) -> BTreeMap<String, Fact<Option<ObservedTag>>> {
-    let actual = tags
-        .iter()
-        .map(|place| async move { (place.to_string(), try_observe(tag(services, place)).await) });
+    let actual = tags.iter().map(|place| async move {
+        (
+            place.to_string(),
+            try_observe(tag(services, place, depth)).await,
+        )
+    });
     join_all(actual).await.into_iter().collect()
 }
 
@@ -306,13 +338,18 @@ pub(super) fn reference(text: &str) -> Result<Reference, ArtifactError> {
     Ok(text.parse::<Reference>().map_err(registry::Error::from)?)
 }
 
-pub(super) async fn tag(
+async fn tag(
     services: &Services,
     place: &Tagged,
+    depth: Depth,
 ) -> Result<Option<ObservedTag>, ArtifactError> {
     let registries = services.registries()?;
     let at = reference(&place.to_string())?;
-    let Some(manifest) = registries.read(&at).await? else {
+    let manifest = match depth {
+        Depth::Plan => registries.read(&at).await?,
+        Depth::Apply => registries.read_destination(&at).await?,
+    };
+    let Some(manifest) = manifest else {
         return Ok(None);
     };
     let mut actual = ObservedTag {

@@ -17,10 +17,10 @@ pub(super) fn schema() -> Schema {
                 "Builds a Talos Linux boot image and installer with an Image Factory, or with the \
              Talos imager on your own build host, and distributes them to Proxmox VE storages, \
              an OCI registry or a local file.\n\n-> Set `provider = etcd` in the resource \
-             block, because the type name does not start with `etcd_`.\n\n~> This resource does \
-             not support import. If the state is lost, the next apply adopts existing files \
-             whose size matches. Adopted files are never removed, because only the state \
-             records which resource wrote a file."
+             block, because the type name does not start with `etcd_`.\n\n~> If the state is lost, \
+             the next apply adopts existing tags, and existing files whose size matches. It never \
+             removes adopted files. Import the files on Proxmox storages to have the resource \
+             own them again."
                     .to_owned(),
             attributes: attributes(),
             blocks: blocks(),
@@ -146,7 +146,8 @@ fn blocks() -> Vec<NestedBlock> {
     vec![
         single(
             "overlay",
-            "Overlay with the firmware and settings for a single-board computer.",
+            "Overlay with the firmware and settings for a single-board computer. Requires \
+             `image_format` `raw` or `none`. The official overlays require `architecture = \"arm64\"`.",
             vec![
                 Attribute::required(
                     "image",

@@ -59,7 +59,8 @@ pub(super) fn proxmox_block() -> NestedBlock {
                     "storage",
                     Type::String,
                     "ID of the storage, such as `local`. It must allow the content type `iso` \
-                     for `.iso` and `.img` files, and `import` for other disk images. The plan \
+                     for `.iso` and `.img` files, and `import` for other disk images, which \
+                     requires `libpve-storage-perl` 8.3.6 (April 2025) or later on the nodes. The plan \
                      fails if the storage does not exist. If the same apply creates it, \
                      reference its name from that resource.",
                 ),

@@ -311,6 +311,9 @@ fn unmanaged(
     if known.as_ref().is_some_and(|bytes| bytes.size_bytes != size) {
         return name_conflict(desired, target, &place.nodes[0]);
     }
+    if observed.recorded.is_imported(place, &place.nodes[0]) {
+        return Finding::step(Step::AdoptFile(place.clone()));
+    }
     let detail = format!(
         "{} on {} was not written by this resource. Proxmox reports only the size of a file, so \
          if the size matches, the file is adopted as the image and is kept on destroy. To be \

@@ -71,7 +71,11 @@ fn derives_outputs_at_plan_time() {
 fn uses_explicit_file_name_and_tag() {
     let desired = read(&Config {
         file_name: text("talos-frr-v1.11.5-nocloud-amd64.iso"),
-        installer: installer("registry.example.org/infra/talos-frr-installer", Some("v1.11.5"), None),
+        installer: installer(
+            "registry.example.org/infra/talos-frr-installer",
+            Some("v1.11.5"),
+            None,
+        ),
         ..imager_config()
     });
     assert_eq!(

@@ -108,7 +108,10 @@ fn validates_tags_repositories_and_images() {
         assert_eq!(repository_error(repository).is_none(), good, "{repository}");
     }
     for (image, good) in [
-        ("registry.example.org/infra/talos-frr-extension:v1.0.18", true),
+        (
+            "registry.example.org/infra/talos-frr-extension:v1.0.18",
+            true,
+        ),
         ("127.0.0.1:5000/x:v1", true),
         ("127.0.0.1:5000/x", false),
         ("ghcr.io/x", false),

@@ -9,7 +9,10 @@ use tf_plugin::{
     provider::{Current, Outcome},
 };
 
-use super::{Kind, Target, at_attribute, cluster_error, display_name, server_id, stored, target};
+use super::{
+    Kind, Target, at_attribute, cluster_error, display_name, import::is_unapplied, server_id,
+    stored, target,
+};
 use crate::{
     config::{timeouts::limits, values::text},
     context::{Context, Setup, ready},
@@ -44,6 +47,14 @@ pub(in crate::talos_artifact) fn plan_delete(
     setup: &Setup,
     current: Current,
 ) -> (Vec<u8>, Diagnostics) {
+    if is_unapplied(&current.state) {
+        let warning = Diagnostic::warning(
+            "The imported files are kept",
+            "No apply has compared them with the configured image, so the resource is only \
+             removed from the state.",
+        );
+        return (current.private, warning.into());
+    }
     let Ok(context) = ready(setup) else {
         return (current.private, Diagnostics::new());
     };
@@ -136,6 +147,9 @@ async fn try_delete(
     let context = ready(setup)?;
     let before = stored(&current.private)?;
     let state = &current.state;
+    if is_unapplied(state) {
+        return Ok((before, Diagnostics::new()));
+    }
     let server_id = server_id(kind, state, state, Some(&context.services));
     let Target { desired, .. } = target(kind, &context, state, server_id)?;
     let mut actual = observe::all(&context, &desired, &before, Depth::Plan).await;

@@ -1,7 +1,8 @@
-//! Plan, create, read, update and delete an artifact or a copy.
+//! Plan, create, read, update, delete and import an artifact or a copy.
 
 mod apply;
 mod delete;
+mod import;
 mod plan;
 mod read;
 
@@ -23,6 +24,7 @@ use crate::{
 
 pub(super) use apply::{create, update};
 pub(super) use delete::{delete, plan_delete};
+pub(super) use import::import;
 pub(super) use plan::plan;
 pub(super) use read::read;
 

@@ -6,6 +6,7 @@ use planner::{
     problem::Problems,
     talos_artifact::{
         self as planner_artifact, Desired, FactoryCatalog, Observed, Source, Step, check_catalog,
+        check_imported, check_overlay,
     },
 };
 use tf_plugin::{
@@ -13,7 +14,10 @@ use tf_plugin::{
     provider::{Change, Plan},
 };
 
-use super::{Kind, assigns_own_ids, cluster_error, display_name, server_id, services, stored};
+use super::{
+    Kind, assigns_own_ids, cluster_error, display_name, import::is_unapplied, server_id, services,
+    stored,
+};
 use crate::{
     config::{
         change_plan,
@@ -113,6 +117,7 @@ async fn plan_creation(
             change_plan::announce(planned, &Value::Null, sentences);
         }
     }
+    diagnostics.extend(overlay_errors(desired));
     let Ok(context) = ready(setup) else { return };
     if let Some(config) = &read.config {
         diagnostics.extend(check_factory(&context.services, config, desired).await);
@@ -142,6 +147,11 @@ async fn plan_update(
         Ok(observed) => observed,
         Err(too_new) => return diagnostics.extend(too_new),
     };
+    if is_unapplied(prior) {
+        let mut problems = Problems::default();
+        check_imported(desired, &observed, &mut problems);
+        diagnostics.extend(diagnostics::problems(problems));
+    }
     if let Ok(context) = ready(setup) {
         let id = text(prior, "id").unwrap_or_default();
         diagnostics.extend(claim_files(&context, &id, desired, &observed).await);
@@ -182,6 +192,9 @@ async fn plan_update(
         .image
         .as_ref()
         .is_none_or(|image| image.content != desired.content());
+    if is_other_content {
+        diagnostics.extend(overlay_errors(desired));
+    }
     if let (Setup::Ready(context), Some(config), true) = (setup, &read.config, is_other_content) {
         diagnostics.extend(check_factory(&context.services, config, desired).await);
     }
@@ -301,6 +314,12 @@ fn report_blockers(
             wait.place,
         ));
     }
+}
+
+fn overlay_errors(desired: &Desired) -> Diagnostics {
+    let mut problems = Problems::default();
+    check_overlay(desired, &mut problems);
+    diagnostics::problems(problems)
 }
 
 /// Checks the version, extensions and overlay against what the factory offers.

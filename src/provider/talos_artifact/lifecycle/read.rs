@@ -11,7 +11,10 @@ use tf_plugin::{
     provider::{Current, Outcome},
 };
 
-use super::{Kind, Target, cluster_error, display_name, outcome, server_id, stored, target};
+use super::{
+    Kind, Target, cluster_error, display_name, import::is_unapplied, outcome, server_id, stored,
+    target,
+};
 use crate::{
     config::{change_plan, timeouts, values::text},
     context::{Setup, ready},
@@ -34,6 +37,10 @@ pub(in crate::talos_artifact) async fn read(
         Ok(before) => before,
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
     };
+    if is_unapplied(&current.state) {
+        let observed = observe::imported(&context.services, before.recorded).await;
+        return outcome(current.state, &observed, Diagnostics::new());
+    }
     // Register the files before anything slow, so that a concurrent delete knows about them.
     let id = text(&current.state, "id").unwrap_or_default();
     context.claims.register(&id, &mut before.recorded);

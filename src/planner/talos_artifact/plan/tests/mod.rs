@@ -2,6 +2,7 @@
 
 mod builds;
 mod cleanup;
+mod imports;
 mod local;
 mod name_conflicts;
 mod sources;
