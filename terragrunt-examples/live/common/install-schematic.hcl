@@ -26,12 +26,12 @@ locals {
     "ghcr.io/siderolabs/ctr:v2.1.5@sha256:73abe655f96bb40a02fc208bf2bed695aa02a85fcd93ff521a78bb92417652c5",
   ]
 
-  # Custom extensions. Imager mode only.
+  # Custom extensions. Imager mode only. registry.example.org is a placeholder for your own registry, here and below.
   install_custom_extensions = [
     "registry.example.org/infra/talos-frr-extension:v1.0.18",
   ]
 
-  # Whether to build the FRR extension in artifacts/extension instead of using the published image. Its tag ends with a short
+  # Whether to build the FRR extension in artifacts/extension instead of using the image above. Its tag ends with a short
   # content hash: v1.0.18-1a2b3c4d.
   build_extension      = false
   extension_repository = "registry.example.org/infra/talos-frr-extension"

@@ -1,4 +1,4 @@
-# Builds and pushes a Talos extension with FRR. This module is optional: you can use the published image, or run clusters
+# Builds and pushes a Talos extension with FRR. This module is optional: you can use an image that you built elsewhere, or run clusters
 # without BGP.
 
 terraform {

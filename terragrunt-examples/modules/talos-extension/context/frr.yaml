@@ -10,11 +10,4 @@ container:
   security:
     writeableRootfs: true
     writeableSysfs: true
-  mounts:
-    - source: /usr/local/etc/frr
-      destination: /usr/local/etc/frr
-      type: bind
-      options:
-        - bind
-        - ro
 restart: always

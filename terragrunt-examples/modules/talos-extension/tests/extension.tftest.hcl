@@ -18,3 +18,13 @@ run "another_engine_is_refused" {
   }
   expect_failures = [var.engine]
 }
+
+# Talos creates a missing mount source, and fails the service if that is in the read-only root. It mounts configuration files
+# into the container by itself.
+run "the_service_mounts_nothing_from_the_host" {
+  command = plan
+  assert {
+    condition     = !can(yamldecode(file("${local.context}/frr.yaml")).container.mounts)
+    error_message = "frr.yaml must have no mounts"
+  }
+}
