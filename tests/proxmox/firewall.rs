@@ -188,6 +188,7 @@ fn of_group(
                 parameters::required(query, name)?;
             }
             let mut rule = rule(query, sets)?;
+            drop_empty(&mut rule);
             rule.entry("enable").or_insert_with(|| 0.into());
             // A new rule is inserted first.
             group.rules.insert(0, rule);
@@ -196,6 +197,7 @@ fn of_group(
         ("PUT", Some(position)) => {
             let changed = rule(query, sets)?;
             group.rules[position].extend(changed);
+            drop_empty(&mut group.rules[position]);
             Ok(done())
         }
         ("DELETE", Some(position)) => {
@@ -211,6 +213,11 @@ fn of_group(
         ))),
         _ => Err(call.unknown()),
     }
+}
+
+/// An empty value unsets a property (`copy_rule_data` in pve-firewall).
+fn drop_empty(rule: &mut Map<String, Value>) {
+    rule.retain(|_, value| value.as_str() != Some(""));
 }
 
 fn done() -> Reply {

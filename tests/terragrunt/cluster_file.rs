@@ -36,7 +36,7 @@ fn names_that_nothing_reads_are_refused() -> Outcome {
             "    use_sdn ",
             "    public_ipv4 = \"192.168.1.0/24\"\n    use_sdn ",
             "network.public_ipv4",
-            "bridge_public, vlan_public, bridge_mesh, vlan_mesh, public_mtu, mesh_mtu, use_sdn. modules/address-plan \
+            "bridge_public, vlan_public, bridge_mesh, vlan_mesh, public_mtu, mesh_mtu, use_sdn, ipv6. modules/address-plan \
              derives the addresses from cluster_id.",
         ),
     ] {
@@ -121,6 +121,27 @@ fn a_cluster_without_a_mesh_has_no_mesh_settings() -> Outcome {
         tree.terragrunt(&format!("clusters/cluster-103/{unit}"), &["plan"])?
             .expect_ok();
     }
+    Ok(())
+}
+
+#[test]
+fn an_ipv4_only_cluster_plans_no_ipv6_address() -> Outcome {
+    let tree = Tree::new()?;
+    tree.pretend_artifacts()?;
+    tree.edit(FILE, "    use_sdn ", "    ipv6 = false\n    use_sdn ")?;
+    let cluster = "clusters/cluster-103";
+    tree.terragrunt(&format!("{cluster}/config"), &["apply", "-auto-approve"])?
+        .expect_ok();
+    let plan = tree.all(cluster, &["plan", "-no-color"])?;
+    plan.expect_ok();
+    for words in [
+        "\"10.0.103.11/24\"",
+        "endpoint = \"10.0.103.11\"",
+        "ipv6.enabled=false",
+    ] {
+        plan.expect_says(words);
+    }
+    assert!(!plan.text.contains("fd00:"), "{plan}");
     Ok(())
 }
 

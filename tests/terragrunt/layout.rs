@@ -109,7 +109,10 @@ fn units_run_in_order_and_clusters_only_read_what_is_shared() -> Outcome {
     assert_eq!(needs("common/1-firewall"), ["common/0-sdn-setup"]);
     for (id, _, _) in CLUSTERS {
         let cluster = format!("clusters/cluster-{id}");
-        assert_eq!(needs(&format!("{cluster}/compute")), ["artifacts/registry"]);
+        assert_eq!(
+            needs(&format!("{cluster}/compute")),
+            ["artifacts/registry", "common/0-sdn-setup"]
+        );
         assert_eq!(
             needs(&format!("{cluster}/config")),
             [

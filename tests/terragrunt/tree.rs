@@ -13,6 +13,7 @@ use lab::{
     bucket::{self, Bucket},
     provider::{Cli, Provider},
 };
+use proxmox_server::{ROOT_TOKEN, Server, Spec};
 use serde_json::{Value as Json, json};
 use tests::{Run, desk};
 
@@ -73,6 +74,16 @@ impl Tree {
         self.set("TG_STATE_ENDPOINT", &bucket.endpoint());
         self.set("AWS_ACCESS_KEY_ID", bucket::KEY);
         self.set("AWS_SECRET_ACCESS_KEY", bucket::SECRET);
+    }
+
+    /// Starts a Proxmox API server for the units that use bpg/proxmox.
+    pub(crate) fn start_proxmox(&mut self) -> Result<Server, Box<dyn Error>> {
+        let proxmox = Server::start(Spec::default()).map_err(|error| error.to_string())?;
+        self.set("PROXMOX_VE_ENDPOINT", &proxmox.endpoint("pve01"));
+        self.set("PROXMOX_VE_API_TOKEN", ROOT_TOKEN);
+        // That provider trusts only the system's roots.
+        self.set("PROXMOX_VE_INSECURE", "true");
+        Ok(proxmox)
     }
 
     /// Lets units log in to the hosts of this host's lab.

@@ -15,7 +15,7 @@ locals {
   parts = {
     for name, cluster in local.clusters : name => concat(
       [{ path = "", names = keys(cluster), known = keys(local.defaults) }],
-      [{ path = "network.", names = keys(try(merge({}, cluster.network), {})), known = ["bridge_public", "vlan_public", "bridge_mesh", "vlan_mesh", "public_mtu", "mesh_mtu", "use_sdn"] }],
+      [{ path = "network.", names = keys(try(merge({}, cluster.network), {})), known = ["bridge_public", "vlan_public", "bridge_mesh", "vlan_mesh", "public_mtu", "mesh_mtu", "use_sdn", "ipv6"] }],
       [for node, override in try(merge({}, cluster.node_overrides), {}) : { path = "node_overrides.${node}.", names = keys(try(merge({}, override), {})), known = ["cores", "memory_mb", "disk_gb", "gpu_passthrough"] }],
       [for node, override in try(merge({}, cluster.node_overrides), {}) : { path = "node_overrides.${node}.gpu_passthrough.", names = keys(try(merge({}, override.gpu_passthrough), {})), known = ["mapping", "pcie"] }],
     )

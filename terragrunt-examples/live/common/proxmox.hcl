@@ -13,9 +13,18 @@ locals {
   fingerprint = get_env("PROXMOX_VE_FINGERPRINT", "")
   insecure    = get_env("PROXMOX_VE_INSECURE", "false") == "true"
 
-  # Used by 0-sdn-setup and 1-firewall. 1-firewall can enable the firewall of the whole Proxmox cluster, but never disables
-  # it.
-  evpn_controller  = "evpn"
+  # The configuration of the Proxmox provider in every unit that uses it.
+  provider = <<-EOF
+    provider "proxmox" {
+      endpoint = ${jsonencode(local.endpoint)}
+      insecure = ${local.insecure}
+    }
+  EOF
+
+  # The existing EVPN controller with which 0-sdn-setup creates its zone. On a site without SDN, set null to skip that unit.
+  evpn_controller = "evpn"
+
+  # 1-firewall can enable the firewall of the whole Proxmox cluster, but never disables it.
   admin_networks   = ["10.0.0.0/24", "fd00::/64"]
   firewall_enabled = false
 }

@@ -1,5 +1,6 @@
 locals {
-  id = tostring(var.cluster_id)
+  id  = tostring(var.cluster_id)
+  vip = var.ipv6 ? "fd00:${local.id}::10" : "10.0.${local.id}.10"
 
   suffixes = merge(
     { for i in range(var.controlplanes) : format("%scp%02d", var.cluster_name, i + 1) => { role = "controlplane", index = i, suffix = 11 + i } },
@@ -13,6 +14,9 @@ locals {
       proxmox_node = var.proxmox_nodes[node.index % length(var.proxmox_nodes)]
       # VM IDs must be unique across the Proxmox cluster.
       vm_id = var.cluster_id * 1000 + node.suffix
+
+      # The address at which the Talos API is reached.
+      address = var.ipv6 ? "fd00:${local.id}::${node.suffix}" : "10.0.${local.id}.${node.suffix}"
 
       # IPv6 addresses reuse the decimal digits of the suffix: 11 becomes ::11.
       public_ipv6  = "fd00:${local.id}::${node.suffix}"

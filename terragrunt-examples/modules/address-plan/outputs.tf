@@ -7,7 +7,7 @@ output "network" {
     public_ipv4_gateway = "10.0.${local.id}.1"
     global_ipv6         = var.gua_prefix
     loopbacks           = "fd00:255:${local.id}::/64"
-    control_plane_vip   = "fd00:${local.id}::10"
+    control_plane_vip   = local.vip
     vnet                = "vnet${local.id}"
     pods_ipv6           = "fd00:${local.id}:1::/56"
     services_ipv6       = "fd00:${local.id}:2::/112"
@@ -30,5 +30,5 @@ output "nodes" {
 
 output "endpoint" {
   description = "URL of the Kubernetes API."
-  value       = "https://[fd00:${local.id}::10]:6443"
+  value       = var.ipv6 ? "https://[${local.vip}]:6443" : "https://${local.vip}:6443"
 }

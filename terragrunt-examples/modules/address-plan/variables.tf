@@ -53,4 +53,15 @@ variable "gua_prefix" {
     condition     = var.gua_prefix == null || (can(cidrhost(var.gua_prefix, 0)) && endswith(coalesce(var.gua_prefix, "/64"), "/64"))
     error_message = "gua_prefix is \"${coalesce(var.gua_prefix, "null")}\": it must be an IPv6 /64 prefix, such as 2001:db8:101::/64."
   }
+  validation {
+    condition     = var.gua_prefix == null || var.ipv6
+    error_message = "gua_prefix is set, but the cluster uses only IPv4. Remove its prefix from common/ipv6-prefixes.hcl."
+  }
+}
+
+variable "ipv6" {
+  description = "Whether the cluster is dual-stack, and reached over IPv6. If false, it uses only IPv4."
+  type        = bool
+  default     = true
+  nullable    = false
 }

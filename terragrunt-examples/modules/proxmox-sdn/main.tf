@@ -1,5 +1,4 @@
-# bpg/proxmox 0.80.0 has no SDN resources (zones require 0.81, VNets 0.84). Create the VNets once, manually, with the
-# commands output. The clusters refer to them by bridge name.
+# Names and tags of the VNets. This module creates nothing: proxmox-vnets does, or an operator runs the commands output.
 
 terraform {
   required_version = ">= 1.11"
@@ -38,6 +37,7 @@ variable "mtu" {
 
 locals {
   vnets = { for id in var.cluster_ids : tostring(id) => "vnet${id}" }
+  tags  = { for id in var.cluster_ids : tostring(id) => 10000 + id }
 }
 
 output "vnets" {
@@ -45,11 +45,16 @@ output "vnets" {
   value       = local.vnets
 }
 
+output "tags" {
+  description = "VXLAN ID of each cluster's VNet, by cluster ID."
+  value       = local.tags
+}
+
 output "commands" {
   description = "Commands that create the zone and the VNets. Run them as root on one Proxmox node."
   value = concat(
     ["pvesh create /cluster/sdn/zones --type evpn --zone ${var.zone} --controller ${var.controller} --vrf-vxlan ${var.vrf_vxlan} --mtu ${var.mtu}"],
-    [for id, vnet in local.vnets : "pvesh create /cluster/sdn/vnets --vnet ${vnet} --zone ${var.zone} --tag ${10000 + tonumber(id)}"],
+    [for id, vnet in local.vnets : "pvesh create /cluster/sdn/vnets --vnet ${vnet} --zone ${var.zone} --tag ${local.tags[id]}"],
     ["pvesh set /cluster/sdn"],
   )
 }

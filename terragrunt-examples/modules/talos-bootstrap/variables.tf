@@ -24,3 +24,10 @@ variable "cilium_version" {
   description = "Cilium version to install."
   type        = string
 }
+
+variable "ipv6" {
+  description = "Whether the cluster is dual-stack. If false, Cilium uses only IPv4."
+  type        = bool
+  default     = true
+  nullable    = false
+}

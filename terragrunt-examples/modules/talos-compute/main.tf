@@ -6,6 +6,7 @@ module "plan" {
   workers       = var.workers
   proxmox_nodes = var.proxmox_nodes
   gua_prefix    = var.gua_prefix
+  ipv6          = var.network.ipv6
 }
 
 module "overrides" {
@@ -116,9 +117,12 @@ resource "proxmox_virtual_environment_vm" "node" {
         address = "${each.value.public_ipv4}/24"
         gateway = module.plan.network.public_ipv4_gateway
       }
-      ipv6 {
-        address = "${each.value.public_ipv6}/64"
-        gateway = module.plan.network.public_ipv6_gateway
+      dynamic "ipv6" {
+        for_each = var.network.ipv6 ? [true] : []
+        content {
+          address = "${each.value.public_ipv6}/64"
+          gateway = module.plan.network.public_ipv6_gateway
+        }
       }
     }
   }

@@ -20,7 +20,7 @@ output "nodes" {
       role         = node.role
       proxmox_node = proxmox_virtual_environment_vm.node[name].node_name
       vm_id        = proxmox_virtual_environment_vm.node[name].vm_id
-      public_ipv6  = node.public_ipv6
+      public_ipv6  = var.network.ipv6 ? node.public_ipv6 : null
       public_ipv4  = node.public_ipv4
     }
   }
@@ -28,5 +28,8 @@ output "nodes" {
 
 output "networks" {
   description = "Networks of the VMs. Their gateways must already exist."
-  value       = "${module.plan.network.public_ipv6} with gateway ${module.plan.network.public_ipv6_gateway}, ${module.plan.network.public_ipv4} with gateway ${module.plan.network.public_ipv4_gateway}: modules/address-plan makes all addresses"
+  value = join("", [
+    var.network.ipv6 ? "${module.plan.network.public_ipv6} with gateway ${module.plan.network.public_ipv6_gateway}, " : "",
+    "${module.plan.network.public_ipv4} with gateway ${module.plan.network.public_ipv4_gateway}: modules/address-plan makes all addresses",
+  ])
 }

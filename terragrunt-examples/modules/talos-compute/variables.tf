@@ -29,7 +29,7 @@ variable "storage_default" {
 }
 
 variable "network" {
-  description = "Bridges and VLANs of the cluster."
+  description = "Bridges and VLANs of the cluster. With ipv6 = false, it uses only IPv4; decide that before you create it."
   type = object({
     bridge_public = string
     vlan_public   = number
@@ -38,6 +38,7 @@ variable "network" {
     bridge_mesh   = optional(string)
     vlan_mesh     = optional(number)
     mesh_mtu      = optional(number)
+    ipv6          = optional(bool, true)
   })
   validation {
     condition     = !var.network.use_sdn || (var.network.bridge_mesh != null && var.network.mesh_mtu != null)

@@ -6,6 +6,7 @@ module "plan" {
   workers       = var.workers
   proxmox_nodes = var.proxmox_nodes
   gua_prefix    = var.gua_prefix
+  ipv6          = var.network.ipv6
 }
 
 module "overrides" {
@@ -24,17 +25,20 @@ locals {
   talos_version      = try("v${trimprefix(var.talos_version, "v")}", null)
   kubernetes_version = try(trimprefix(var.kubernetes_version, "v"), null)
 
+  # Lists of both address families start with IPv6, which an IPv4-only cluster skips.
+  first_family = var.network.ipv6 ? 0 : 1
+
   # Loopback addresses are reachable from other nodes only if BGP advertises them.
-  node_networks = var.frr ? [module.plan.network.loopbacks] : [module.plan.network.public_ipv6, module.plan.network.public_ipv4]
+  node_networks = var.frr ? [module.plan.network.loopbacks] : slice([module.plan.network.public_ipv6, module.plan.network.public_ipv4], local.first_family, 2)
 
   # With BGP, the static routes are a fallback. FRR reads the high byte of a metric as the administrative distance, so 200
   # ranks below BGP routes (20). Any metric below 2^24 would have distance 0 and always win.
   route_preference = var.frr ? { metric = 200 * pow(2, 24) } : {}
 
-  default_routes = [
+  default_routes = slice([
     merge({ network = "::/0", gateway = module.plan.network.public_ipv6_gateway }, local.route_preference),
     merge({ network = "0.0.0.0/0", gateway = module.plan.network.public_ipv4_gateway }, local.route_preference),
-  ]
+  ], local.first_family, 2)
 
   public_interface = {
     for name, node in module.plan.nodes : name => merge(
@@ -42,7 +46,7 @@ locals {
         deviceSelector = { hardwareAddr = node.public_mac }
         dhcp           = false
         mtu            = var.network.public_mtu
-        addresses      = concat(["${node.public_ipv6}/64", "${node.public_ipv4}/24"], [for address in node.global_ipv6[*] : "${address}/64"])
+        addresses      = concat(slice(["${node.public_ipv6}/64", "${node.public_ipv4}/24"], local.first_family, 2), [for address in node.global_ipv6[*] : "${address}/64"])
         routes         = local.default_routes
       },
       node.role == "controlplane" ? { vip = { ip = module.plan.network.control_plane_vip } } : {},
@@ -54,12 +58,11 @@ locals {
       machine = {
         install = { image = var.installer_image, disk = var.install_disk, wipe = false }
         network = {
-          hostname    = name
-          nameservers = var.nameservers
+          nameservers = var.nameservers != null ? var.nameservers : slice(["2606:4700:4700::1111", "1.1.1.1"], local.first_family, 2)
           interfaces = concat(
             [local.public_interface[name]],
             [for use_sdn in [var.network.use_sdn] : { deviceSelector = { hardwareAddr = node.mesh_mac }, dhcp = false, mtu = var.network.mesh_mtu } if use_sdn],
-            [{ interface = "lo", addresses = ["${node.loopback}/128"] }],
+            [for ipv6 in [var.network.ipv6] : { interface = "lo", addresses = ["${node.loopback}/128"] } if ipv6],
           )
         }
         kubelet = { nodeIP = { validSubnets = local.node_networks } }
@@ -72,8 +75,8 @@ locals {
       network = {
         # Cilium is installed once the Kubernetes API is available.
         cni            = { name = "none" }
-        podSubnets     = [module.plan.network.pods_ipv6, "10.244.0.0/16"]
-        serviceSubnets = [module.plan.network.services_ipv6, "10.96.0.0/12"]
+        podSubnets     = slice([module.plan.network.pods_ipv6, "10.244.0.0/16"], local.first_family, 2)
+        serviceSubnets = slice([module.plan.network.services_ipv6, "10.96.0.0/12"], local.first_family, 2)
       }
       proxy = { disabled = true }
     }
@@ -124,6 +127,23 @@ resource "talos_machine_secrets" "this" {
   depends_on = [module.no_mocks, module.overrides]
 }
 
+data "talos_machine_configuration" "unpatched" {
+  cluster_name       = var.cluster_name
+  cluster_endpoint   = module.plan.endpoint
+  machine_type       = "worker"
+  machine_secrets    = talos_machine_secrets.this.machine_secrets
+  talos_version      = local.talos_version
+  kubernetes_version = local.kubernetes_version
+  docs               = false
+  examples           = false
+}
+
+module "hostname" {
+  source    = "./hostname"
+  generated = data.talos_machine_configuration.unpatched.machine_configuration
+  names     = keys(module.plan.nodes)
+}
+
 data "talos_machine_configuration" "node" {
   for_each = module.plan.nodes
 
@@ -136,7 +156,7 @@ data "talos_machine_configuration" "node" {
   docs               = false
   examples           = false
   config_patches = concat(
-    [yamlencode(local.machine[each.key]), yamlencode(local.cluster)],
+    [yamlencode(local.machine[each.key]), module.hostname.patches[each.key], yamlencode(local.cluster)],
     [for role in [each.value.role] : yamlencode(local.control_plane) if role == "controlplane"],
     [for frr in [var.frr] : yamlencode(local.frr[each.key]) if frr],
     var.config_patches,
@@ -146,6 +166,6 @@ data "talos_machine_configuration" "node" {
 data "talos_client_configuration" "this" {
   cluster_name         = var.cluster_name
   client_configuration = talos_machine_secrets.this.client_configuration
-  endpoints            = [for node in module.plan.nodes : node.public_ipv6 if node.role == "controlplane"]
-  nodes                = [for node in module.plan.nodes : node.public_ipv6]
+  endpoints            = [for node in module.plan.nodes : node.address if node.role == "controlplane"]
+  nodes                = [for node in module.plan.nodes : node.address]
 }

@@ -18,7 +18,7 @@ output "talosconfig" {
 
 output "nodes" {
   description = "Role and address of each node, by node name."
-  value       = { for name, node in module.plan.nodes : name => { role = node.role, address = node.public_ipv6 } }
+  value       = { for name, node in module.plan.nodes : name => { role = node.role, address = node.address } }
 }
 
 output "endpoint" {
@@ -44,7 +44,7 @@ output "kubernetes_version" {
 output "upgrade_commands" {
   description = "Commands that upgrade the nodes one at a time. Run them before you apply these configurations: an apply never upgrades Talos, and changes the Kubernetes version on all nodes at once."
   value = concat(
-    [for name, node in module.plan.nodes : "talosctl upgrade --nodes ${node.public_ipv6} --image ${var.installer_image}"],
-    ["talosctl upgrade-k8s --nodes ${[for node in module.plan.nodes : node.public_ipv6 if node.role == "controlplane"][0]} --to ${coalesce(local.kubernetes_version, "?")}"],
+    [for name, node in module.plan.nodes : "talosctl upgrade --nodes ${node.address} --image ${var.installer_image}"],
+    ["talosctl upgrade-k8s --nodes ${[for node in module.plan.nodes : node.address if node.role == "controlplane"][0]} --to ${coalesce(local.kubernetes_version, "?")}"],
   )
 }

@@ -24,11 +24,12 @@ variable "proxmox_nodes" {
 }
 
 variable "network" {
-  description = "Bridges and VLANs of the cluster."
+  description = "Bridges and VLANs of the cluster. With ipv6 = false, it uses only IPv4; decide that before you create it."
   type = object({
     public_mtu = number
     use_sdn    = bool
     mesh_mtu   = optional(number)
+    ipv6       = optional(bool, true)
   })
 }
 
@@ -39,10 +40,9 @@ variable "gua_prefix" {
 }
 
 variable "nameservers" {
-  description = "DNS servers of the nodes."
+  description = "DNS servers of the nodes. The default is Cloudflare's, in the cluster's address families."
   type        = list(string)
-  default     = ["2606:4700:4700::1111", "1.1.1.1"]
-  nullable    = false
+  default     = null
 }
 
 variable "install_disk" {
@@ -94,6 +94,10 @@ variable "frr" {
   description = "Whether to run BGP with the FRR extension, which the image must include."
   type        = bool
   default     = false
+  validation {
+    condition     = !var.frr || var.network.ipv6
+    error_message = "frr is true, but the cluster uses only IPv4. BGP peers over IPv6 link-local addresses and advertises IPv6 loopbacks. Set frr = false."
+  }
 }
 
 variable "mesh_interface" {

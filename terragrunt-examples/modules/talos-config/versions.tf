@@ -3,7 +3,7 @@ terraform {
   required_providers {
     talos = {
       source  = "siderolabs/talos"
-      version = "0.7.1"
+      version = ">= 0.7.1, < 0.12.0"
     }
   }
 }

@@ -80,7 +80,7 @@ fn four_values_define_a_cluster_without_a_build() -> Outcome {
     // Its network and its security group need no edit either.
     let networks = tree.all("common", &["plan", "-no-color"])?;
     networks.expect_ok();
-    networks.expect_says("pvesh create /cluster/sdn/vnets --vnet vnet104 --zone talos --tag 10104");
+    networks.expect_says("id = \"vnet104\" + tag = 10104 + zone = \"talos\"");
     networks.expect_says("name = \"talos-104\"");
     let config = "clusters/cluster-104/config";
     tree.terragrunt(config, &["apply", "-auto-approve", "-no-color"])?

@@ -136,9 +136,11 @@ fn a_site_keeps_unmanaged_objects() -> Outcome {
     inhabit(&works.proxmox).map_err(|error| error.to_string())?;
     let there = || (works.proxmox.firewall(), works.proxmox.files());
     let before = there();
-    let run = works.tree.shell("", &commands(4)?)?;
+    let run = works
+        .tree
+        .shell("", &page::code(GUIDE, "## 4. ", "shell")?[0])?;
     run.expect_ok();
-    run.expect_says("pvesh create /cluster/sdn/vnets --vnet vnet101");
+    assert_eq!(works.proxmox.sdn()["vnets"]["vnet101"]["zone"], "talos");
     works
         .tree
         .shell("", &page::code(GUIDE, "## 5. ", "shell")?[0])?
@@ -182,6 +184,7 @@ fn the_command_in_the_guide_creates_the_bucket() -> Outcome {
         .ok_or("a command that makes the bucket")?;
     tree.shell("", command)?.expect_ok();
     assert!(bucket.path("").is_dir());
+    let _proxmox = tree.start_proxmox()?;
     let unit = "common/0-sdn-setup";
     tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?
         .expect_ok();
@@ -197,6 +200,7 @@ fn the_command_in_the_guide_creates_the_bucket() -> Outcome {
 fn state_moves_into_a_bucket() -> Outcome {
     let bucket = Bucket::start()?;
     let mut tree = Tree::new()?;
+    let _proxmox = tree.start_proxmox()?;
     let unit = "common/0-sdn-setup";
     tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?
         .expect_ok();

@@ -54,6 +54,7 @@ modules! {
     no_mocks: "no-mocks",
     proxmox_firewall: "proxmox-firewall",
     proxmox_sdn: "proxmox-sdn",
+    proxmox_vnets: "proxmox-vnets",
     talos_bootstrap: "talos-bootstrap",
     talos_compute: "talos-compute",
     talos_config: "talos-config",

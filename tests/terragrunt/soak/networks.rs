@@ -1,22 +1,123 @@
 //! Networks and firewall, before there is any cluster.
 
-use proxmox_server::{ROOT_TOKEN, Server, Spec};
-use serde_json::json;
-use tests::Outcome;
+use std::fs;
 
+use proxmox_server::Server;
+use serde_json::json;
+use tests::{Outcome, page};
+
+use super::clusters;
 use crate::tree::Tree;
+
+const SDN: &str = "common/0-sdn-setup";
+const APPLY: &[&str] = &["apply", "-auto-approve", "-no-color"];
+
+/// The names of the VNets that are in effect.
+fn vnets(proxmox: &Server) -> Vec<String> {
+    let sdn = proxmox.sdn();
+    let vnets = sdn["vnets"].as_object().into_iter().flatten();
+    vnets.map(|(name, _)| name.clone()).collect()
+}
+
+fn pvesh(proxmox: &Server, method: &str, path: &str, parameters: &[(&str, &str)]) -> Outcome {
+    let done = proxmox.pvesh(method, &format!("/cluster/sdn{path}"), parameters);
+    Ok(done.map_err(|error| error.to_string())?)
+}
+
+#[track_caller]
+fn expect_no_change(tree: &Tree) -> Outcome {
+    let plan = tree.terragrunt(SDN, &["plan", "-detailed-exitcode", "-no-color"])?;
+    assert_eq!(plan.code, 0, "{plan}");
+    Ok(())
+}
+
+#[test]
+fn every_change_of_the_vnets_takes_effect() -> Outcome {
+    let mut tree = Tree::new()?;
+    let proxmox = tree.start_proxmox()?;
+    let all = ["vnet100", "vnet101", "vnet102", "vnet103", "vnet104"];
+    tree.terragrunt(SDN, APPLY)?.expect_ok();
+    assert_eq!(vnets(&proxmox), all[..4]);
+    let sdn = proxmox.sdn();
+    assert_eq!(sdn["zones"]["talos"]["mtu"], 8930, "{sdn}");
+    assert_eq!(sdn["vnets"]["vnet101"]["tag"], 10101, "{sdn}");
+    expect_no_change(&tree)?;
+
+    clusters::copy(&tree)?;
+    tree.terragrunt(SDN, APPLY)?.expect_ok();
+    assert_eq!(vnets(&proxmox), all);
+
+    pvesh(&proxmox, "DELETE", "/vnets/vnet102", &[])?;
+    pvesh(&proxmox, "PUT", "", &[])?;
+    tree.terragrunt(SDN, APPLY)?.expect_ok();
+    assert_eq!(vnets(&proxmox), all);
+
+    fs::remove_dir_all(tree.live("clusters/cluster-104"))?;
+    let refused = tree.terragrunt(SDN, APPLY)?;
+    assert_ne!(refused.code, 0, "{refused}");
+    refused.expect_says("would delete the VNet of cluster 104");
+    tree.set("REMOVED_CLUSTER", "104");
+    tree.terragrunt(SDN, APPLY)?.expect_ok();
+    assert_eq!(vnets(&proxmox), all[..4]);
+    expect_no_change(&tree)?;
+
+    tree.terragrunt(SDN, &["destroy", "-auto-approve"])?
+        .expect_ok();
+    assert_eq!(proxmox.sdn(), json!({"zones": {}, "vnets": {}}));
+    Ok(())
+}
+
+#[test]
+fn networks_that_were_created_manually_are_imported() -> Outcome {
+    let mut tree = Tree::new()?;
+    let proxmox = tree.start_proxmox()?;
+    let zone = [
+        ("zone", "talos"),
+        ("type", "evpn"),
+        ("controller", "evpn"),
+        ("vrf-vxlan", "4000"),
+        ("mtu", "8930"),
+        ("exitnodes", "pve01"),
+        ("advertise-subnets", "1"),
+    ];
+    pvesh(&proxmox, "POST", "/zones", &zone)?;
+    for id in 100..104 {
+        let (name, tag) = (format!("vnet{id}"), format!("10{id}"));
+        let vnet = [("vnet", &*name), ("zone", "talos"), ("tag", &*tag)];
+        pvesh(&proxmox, "POST", "/vnets", &vnet)?;
+    }
+    pvesh(&proxmox, "PUT", "", &[])?;
+    let mut before = proxmox.sdn();
+    // The provider writes the defaults of flags that are unset.
+    for flag in ["disable-arp-nd-suppression", "exitnodes-local-routing"] {
+        before["zones"]["talos"][flag] = json!(0);
+    }
+    let commands = page::code(
+        "docs/guides/talos-clusters.md",
+        "### Existing VNets",
+        "shell",
+    )?;
+    tree.shell("", &commands.concat())?.expect_ok();
+    tree.terragrunt(SDN, APPLY)?.expect_ok();
+    assert_eq!(proxmox.sdn(), before);
+    expect_no_change(&tree)
+}
+
+#[test]
+fn a_site_without_sdn_gets_only_the_firewall() -> Outcome {
+    let mut tree = Tree::new()?;
+    let proxmox = tree.start_proxmox()?;
+    tree.edit("common/proxmox.hcl", "= \"evpn\"", "= null")?;
+    tree.all("common", APPLY)?.expect_ok();
+    assert_eq!(proxmox.count("POST", "/sdn"), 0);
+    assert!(proxmox.firewall()["groups"]["talos-101"].is_array());
+    Ok(())
+}
 
 #[test]
 fn the_firewall_is_created_and_destroyed_with_each_cluster() -> Outcome {
-    let proxmox = Server::start(Spec::default()).map_err(|error| error.to_string())?;
     let mut tree = Tree::new()?;
-    for variable in ["PROXMOX_VE_ENDPOINT", "PROXMOX_VE_API_TOKEN"] {
-        tree.unset(variable);
-    }
-    tree.set("PROXMOX_VE_ENDPOINT", &proxmox.endpoint("pve01"));
-    tree.set("PROXMOX_VE_API_TOKEN", ROOT_TOKEN);
-    // Its provider trusts only the system's roots.
-    tree.set("PROXMOX_VE_INSECURE", "true");
+    let proxmox = tree.start_proxmox()?;
     for unit in ["common/0-sdn-setup", "common/1-firewall"] {
         tree.terragrunt(unit, &["apply", "-auto-approve", "-no-color"])?
             .expect_ok();

@@ -83,6 +83,7 @@ fn a_unit_in_a_bucket_moves_with_one_command() -> Outcome {
     let bucket = Bucket::absent()?;
     let mut tree = Tree::new()?;
     tree.keep_state_in(&bucket);
+    let _proxmox = tree.start_proxmox()?;
     let (old, new) = ("common/0-sdn-setup", "common/networks");
     tree.terragrunt(old, &["backend", "bootstrap"])?.expect_ok();
     tree.terragrunt(old, &["apply", "-auto-approve", "-no-color"])?
@@ -99,6 +100,7 @@ fn a_unit_in_a_bucket_moves_with_one_command() -> Outcome {
 #[test]
 fn state_is_stored_at_the_configured_location() -> Outcome {
     let mut tree = Tree::new()?;
+    let _proxmox = tree.start_proxmox()?;
     let elsewhere = tempfile::tempdir()?;
     tree.set(
         "TG_STATE_DIRECTORY",

@@ -1,5 +1,4 @@
-# VNets: vnet100, and one per cluster. The pinned Proxmox provider cannot create them, so run the commands in the `commands`
-# output once, manually.
+# The EVPN zone and its VNets: vnet100, and one per cluster.
 include "root" {
   path = find_in_parent_folders("root.hcl")
 }
@@ -10,14 +9,33 @@ locals {
   clusters = read_terragrunt_config("${local.live}/common/clusters.hcl").locals
 }
 
+exclude {
+  if      = local.proxmox.evpn_controller == null
+  actions = ["all"]
+}
+
 terraform {
-  source = "${local.live}/../modules//proxmox-sdn"
+  source = "${local.live}/../modules//proxmox-vnets"
 
   before_hook "refusal" {
     commands = ["plan", "apply"]
     execute  = ["sh", "-c", "echo \"$0\" >&2; exit 1", local.clusters.refusal]
     if       = local.clusters.refusal != ""
   }
+
+  before_hook "vnets" {
+    commands = ["plan", "apply"]
+    execute = concat(
+      ["sh", "${local.live}/common/units/keep-clusters.sh", "proxmox_sdn_vnet.cluster", "VNet"],
+      [for id in local.clusters.ids : tostring(id)],
+    )
+  }
+}
+
+generate "provider" {
+  path      = "provider.tf"
+  if_exists = "overwrite_terragrunt"
+  contents  = local.proxmox.provider
 }
 
 inputs = {

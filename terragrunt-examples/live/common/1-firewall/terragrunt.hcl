@@ -20,7 +20,10 @@ terraform {
 
   before_hook "rules" {
     commands = ["plan", "apply"]
-    execute  = concat(["sh", "${local.live}/common/units/keep-firewall.sh"], [for id in local.clusters.ids : tostring(id)])
+    execute = concat(
+      ["sh", "${local.live}/common/units/keep-clusters.sh", "proxmox_virtual_environment_cluster_firewall_security_group.cluster", "firewall rules"],
+      [for id in local.clusters.ids : tostring(id)],
+    )
   }
 }
 
@@ -31,12 +34,7 @@ dependencies {
 generate "provider" {
   path      = "provider.tf"
   if_exists = "overwrite_terragrunt"
-  contents  = <<-EOF
-    provider "proxmox" {
-      endpoint = ${jsonencode(local.proxmox.endpoint)}
-      insecure = ${local.proxmox.insecure}
-    }
-  EOF
+  contents  = local.proxmox.provider
 }
 
 inputs = {

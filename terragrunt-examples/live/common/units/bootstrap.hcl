@@ -38,6 +38,7 @@ dependency "config" {
 inputs = {
   cluster_name           = local.cluster.cluster_name
   cilium_version         = local.versions.cilium_version
+  ipv6                   = try(local.cluster.network.ipv6, true)
   nodes                  = dependency.config.outputs.nodes
   machine_configurations = dependency.config.outputs.machine_configurations
   client_configuration   = dependency.config.outputs.client_configuration

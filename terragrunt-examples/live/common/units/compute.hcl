@@ -46,12 +46,12 @@ terraform {
 generate "provider" {
   path      = "provider.tf"
   if_exists = "overwrite_terragrunt"
-  contents  = <<-EOF
-    provider "proxmox" {
-      endpoint = ${jsonencode(local.proxmox.endpoint)}
-      insecure = ${local.proxmox.insecure}
-    }
-  EOF
+  contents  = local.proxmox.provider
+}
+
+# Ordering only: a VM does not start without its bridge.
+dependencies {
+  paths = ["../../../common/0-sdn-setup"]
 }
 
 dependency "registry" {

@@ -81,5 +81,6 @@ inputs = {
   # Use the version that was built, which may differ from the current versions.hcl.
   shared_talos_version = local.uses_shared_installer ? dependency.images.outputs.talos_version : null
 
-  frr = local.schematic.has_frr && local.cluster.network.use_sdn
+  # BGP runs on the mesh network, over IPv6.
+  frr = local.schematic.has_frr && local.cluster.network.use_sdn && coalesce(try(local.cluster.network.ipv6, null), true)
 }

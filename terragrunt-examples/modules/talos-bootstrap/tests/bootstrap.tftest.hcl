@@ -26,3 +26,14 @@ run "every_node_is_configured_and_one_begins" {
     error_message = output.cilium_command
   }
 }
+
+run "cilium_follows_the_address_families" {
+  command = plan
+  variables {
+    ipv6 = false
+  }
+  assert {
+    condition     = strcontains(output.cilium_command, " ipv6.enabled=false ")
+    error_message = output.cilium_command
+  }
+}

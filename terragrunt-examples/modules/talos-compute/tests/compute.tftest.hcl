@@ -137,3 +137,18 @@ run "an_override_of_a_node_that_is_not_there_is_refused" {
   }
   expect_failures = [proxmox_virtual_environment_vm.node]
 }
+
+run "an_ipv4_only_machine_boots_without_ipv6" {
+  command = plan
+  variables {
+    network = { bridge_public = "vmbr0", vlan_public = 101, public_mtu = 1500, use_sdn = false, ipv6 = false }
+  }
+  assert {
+    condition     = alltrue([for vm in proxmox_virtual_environment_vm.node : length(vm.initialization[0].ip_config[0].ipv6) == 0])
+    error_message = "no VM may have an IPv6 address"
+  }
+  assert {
+    condition     = startswith(output.networks, "10.0.101.0/24 with gateway 10.0.101.1:")
+    error_message = output.networks
+  }
+}

@@ -20,6 +20,10 @@ run "the_installer_and_the_addresses_are_those_of_the_plan" {
     error_message = "the configuration must use installer_image"
   }
   assert {
+    condition     = yamldecode(output.machine_configurations["solcp01"]).machine.network.hostname == "solcp01"
+    error_message = "before Talos 1.12, the hostname is in the machine section"
+  }
+  assert {
     condition = yamldecode(output.machine_configurations["solcp01"]).machine.network.interfaces[0].addresses == [
       "fd00:101::11/64", "10.0.101.11/24", "2001:db8:101::11/64",
     ]
@@ -168,4 +172,33 @@ run "another_version_of_the_shared_installer_is_refused" {
     installer_talos_version = "v1.12.0"
   }
   expect_failures = [talos_machine_secrets.this]
+}
+
+run "an_ipv4_only_cluster_has_no_ipv6_address" {
+  variables {
+    network    = { public_mtu = 1500, use_sdn = false, ipv6 = false }
+    gua_prefix = null
+  }
+  assert {
+    condition     = alltrue([for text in concat(values(output.machine_configurations), [output.talosconfig], output.upgrade_commands) : !strcontains(text, "::")])
+    error_message = "an IPv6 address is left"
+  }
+  assert {
+    condition     = output.endpoint == "https://10.0.101.10:6443" && yamldecode(output.machine_configurations["solcp01"]).machine.network.interfaces[0].vip.ip == "10.0.101.10"
+    error_message = "the Kubernetes API must be at the IPv4 VIP"
+  }
+  assert {
+    condition     = output.nodes["solwk01"].address == "10.0.101.21"
+    error_message = "nodes must be reached over IPv4"
+  }
+}
+
+run "bgp_without_ipv6_is_refused" {
+  command = plan
+  variables {
+    network    = { public_mtu = 1500, mesh_mtu = 8930, use_sdn = true, ipv6 = false }
+    gua_prefix = null
+    frr        = true
+  }
+  expect_failures = [var.frr]
 }

@@ -1,5 +1,4 @@
-//! Data sources. The version data source is omitted, because 0.80.0 cannot parse any version that
-//! Proxmox VE reports.
+//! Data sources.
 
 use crate::site::{Login, Outcome, Site};
 
