@@ -11,6 +11,8 @@ use std::{
     time::Duration,
 };
 
+use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_NOW, utimensat};
+
 use crate::{
     ensure,
     failure::Failed,
@@ -291,6 +293,9 @@ fn move_into_place(
         atomic::create_directories(parent)?;
         atomic::sync_directory(scratch)?;
         fs::rename(scratch, directory)?;
+        for binary in binaries {
+            touch(&root.at(&binary.path))?;
+        }
         return atomic::sync_directory(parent);
     }
     for binary in binaries {
@@ -298,9 +303,23 @@ fn move_into_place(
         if digest::file(&to).ok().as_ref() != Some(&binary.sha256) {
             let name = to.file_name().unwrap_or_default();
             fs::rename(scratch.join(name), &to)?;
+            touch(&to)?;
         }
     }
     atomic::sync_directory(directory)
+}
+
+/// fapolicyd caches a file's path until its modification time changes, and its rules do not allow the temporary path.
+fn touch(path: &Path) -> std::io::Result<()> {
+    let now = Timespec {
+        tv_sec: 0,
+        tv_nsec: UTIME_NOW,
+    };
+    let times = Timestamps {
+        last_access: now,
+        last_modification: now,
+    };
+    Ok(utimensat(CWD, path, &times, AtFlags::empty())?)
 }
 
 /// A temporary directory on the target's file system. It is deleted on drop unless it was renamed.

@@ -98,7 +98,16 @@ fn spawn(
                 format!("{} timed out after {seconds} s", command_line()),
             )
         })?
-        .map_err(|error| failed(format!("starting {program} failed: {error}")))?;
+        .map_err(|error| {
+            let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
+            let is_ours = program.starts_with("/opt/");
+            let hint = if is_denied && is_ours {
+                allowlist()
+            } else {
+                ""
+            };
+            failed(format!("starting {program} failed: {error}{hint}"))
+        })?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
@@ -106,6 +115,15 @@ fn spawn(
         failed(format!("{} failed with {}", command_line(), output.status))
             .output(&String::from_utf8_lossy(&output.stderr)),
     )
+}
+
+/// A clause that names fapolicyd if it may have denied one of our binaries; otherwise empty.
+pub(crate) fn allowlist() -> &'static str {
+    if run("systemctl", &["is-active", "--quiet", "fapolicyd.service"]).is_ok() {
+        "; fapolicyd is active, and must allow /opt/etcd-node/, /opt/etcd/, /opt/step/ and /opt/step-ca/"
+    } else {
+        ""
+    }
 }
 
 /// Reads output up to the size limit. A command that writes more is terminated by the closed pipe.

@@ -14,21 +14,15 @@ pub(super) fn setup_error(unit: &str) -> Option<String> {
     let text = properties(unit, "ExecMainStatus,ExecStartPre").ok()?;
     let status = setup_status(&text)?;
     let fact = facts(&[unit.to_owned()]).ok()?.pop()?;
-    Some(format!(
-        "systemd could not set up the process of {unit} (status {status}){}{}",
-        drop_ins(&fact),
-        allowlist(&status)
-    ))
-}
-
-/// A clause that names fapolicyd if it may have denied the binary; otherwise empty.
-fn allowlist(status: &str) -> &'static str {
-    let is_active = || command::run("systemctl", &["is-active", "--quiet", "fapolicyd.service"]);
-    if status == "203/EXEC" && is_active().is_ok() {
-        "; fapolicyd is active, and must allow /opt/etcd-node/, /opt/etcd/, /opt/step/ and /opt/step-ca/"
+    let allowlist = if status == "203/EXEC" {
+        command::allowlist()
     } else {
         ""
-    }
+    };
+    Some(format!(
+        "systemd could not set up the process of {unit} (status {status}){}{allowlist}",
+        drop_ins(&fact)
+    ))
 }
 
 /// A clause that names the unit's drop-ins; empty if it has none.
