@@ -196,6 +196,7 @@ impl Launch<'_> {
                             Line::Need { machine } => {
                                 let (architecture, helper) = self.helper(machine)?;
                                 if delivered == Delivered::Offer {
+                                    relay.report_failed_fetch();
                                     warn!(
                                         host = self.host,
                                         "fetching the helper from another host failed"

@@ -5,7 +5,10 @@
 use std::{
     collections::HashMap,
     net::{IpAddr, SocketAddr},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -34,6 +37,8 @@ pub(crate) struct Relay {
     /// The address at which other hosts reach a host, by its SSH host and port.
     addresses: Mutex<HashMap<(String, u16), IpAddr>>,
     slots: Mutex<HashMap<Architecture, Slot>>,
+    /// Set once a fetch has failed. The cause, such as a firewall, would delay every further host too.
+    has_failed: AtomicBool,
 }
 
 impl Relay {
@@ -76,7 +81,8 @@ pub(crate) struct Participant<'a> {
 impl Participant<'_> {
     /// Another host's offer, or `None` if the helper must be uploaded.
     pub(crate) async fn find_offer(&mut self, architecture: Architecture) -> Option<Offer> {
-        if self.address.is_none() || self.first_upload.is_some() {
+        let has_failed = self.relay.has_failed.load(Ordering::Relaxed);
+        if has_failed || self.address.is_none() || self.first_upload.is_some() {
             return None;
         }
         let slot = self.relay.slot(architecture).lock_owned();
@@ -86,6 +92,11 @@ impl Participant<'_> {
         }
         self.first_upload = Some(slot);
         None
+    }
+
+    /// Makes later connections upload the helper at once.
+    pub(crate) fn report_failed_fetch(&self) {
+        self.relay.has_failed.store(true, Ordering::Relaxed);
     }
 
     /// Offers the helper to the waiting hosts, if this host received the first upload.
@@ -187,5 +198,11 @@ mod tests {
         drop(first);
         assert_eq!(second.find_offer(Architecture::Amd64).await, None);
         assert!(second.first_upload.is_some());
+
+        // After a failed fetch, no host waits for an offer.
+        other.report_failed_fetch();
+        let (mut late, started) = (relay.participant(&target), tokio::time::Instant::now());
+        assert_eq!(late.find_offer(Architecture::Amd64).await, None);
+        assert_eq!(started.elapsed(), Duration::ZERO);
     }
 }
