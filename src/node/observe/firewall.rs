@@ -1,6 +1,6 @@
 //! Detects the firewall that filters this host's incoming connections. It does not evaluate the rules.
 
-use std::{fs, net::Ipv6Addr, time::Duration};
+use std::{fs, net::IpAddr, time::Duration};
 
 use serde::Deserialize;
 
@@ -13,17 +13,30 @@ use crate::{
 /// The result only improves a hint, so a slow command must not fail the observation.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The firewall in front of `address`, which is one of this host's. Must be called from a blocking thread.
+/// The firewall in front of `address`, which is an address or a DNS name of this host. Must be called from a blocking
+/// thread.
 pub(super) fn fact(root: &Root, address: &str) -> Option<FirewallFact> {
     if address.is_empty() {
         return None;
     }
-    let is_ipv6 = address.parse::<Ipv6Addr>().is_ok();
+    let address = resolve(address);
+    let is_ipv6 = address.is_some_and(|address| address.is_ipv6());
     // firewalld and ufw own the nftables or iptables rules that they generate, so they go first.
     firewalld(address)
         .or_else(|| ufw(root))
         .or_else(|| nftables(is_ipv6))
         .or_else(|| iptables(is_ipv6))
+}
+
+/// A host often maps its own name to a loopback address, which says nothing about the interface that others reach.
+fn resolve(name: &str) -> Option<IpAddr> {
+    name.parse().ok().or_else(|| {
+        let entries = output("getent", &["ahosts", name])?;
+        let mut addresses = entries
+            .split_whitespace()
+            .filter_map(|word| word.parse().ok());
+        addresses.find(|address: &IpAddr| !address.is_loopback())
+    })
 }
 
 fn output(program: &str, arguments: &[&str]) -> Option<String> {
@@ -37,17 +50,18 @@ fn of_kind(kind: Kind) -> FirewallFact {
     }
 }
 
-fn firewalld(address: &str) -> Option<FirewallFact> {
+fn firewalld(address: Option<IpAddr>) -> Option<FirewallFact> {
     output("systemctl", &["is-active", "--quiet", "firewalld.service"])?;
     Some(FirewallFact {
-        zone: zone(address).unwrap_or_default(),
+        zone: address.and_then(zone).unwrap_or_default(),
         ..of_kind(Kind::Firewalld)
     })
 }
 
 /// `firewall-cmd` fails for an interface that is only in the default zone.
-fn zone(address: &str) -> Option<String> {
-    let line = output("ip", &["-oneline", "address", "show", "to", address])?;
+fn zone(address: IpAddr) -> Option<String> {
+    let address = address.to_string();
+    let line = output("ip", &["-oneline", "address", "show", "to", &address])?;
     let option = format!(
         "--get-zone-of-interface={}",
         line.split_whitespace().nth(1)?
