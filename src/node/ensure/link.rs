@@ -84,7 +84,9 @@ fn points_to_newer(root: &Root, desired: &Link) -> bool {
 pub(crate) fn create(root: &Root, desired: &Link) -> Result<Outcome, Failed> {
     let path = root.at(&desired.path);
     let found = fs::symlink_metadata(&path).is_ok();
-    if has_target(root, desired) || points_to_newer(root, desired) {
+    // Another tool may have installed its own binary over a convenience link.
+    let is_replaced = desired.skip_if_unmanaged && found && !path.is_symlink();
+    if is_replaced || has_target(root, desired) || points_to_newer(root, desired) {
         return Ok(Outcome::NotNeeded);
     }
     create_parents(&path)?;

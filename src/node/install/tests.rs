@@ -314,3 +314,23 @@ fn installs_below_a_symlinked_opt_and_repairs_its_target() {
     let again = send(&host, &header, &archive).expect("present");
     assert_eq!(again.outcome(), Outcome::NotNeeded);
 }
+
+#[test]
+fn keeps_a_binary_that_another_tool_installed_over_a_link() {
+    const LINK: &str = "/opt/bin/etcdctl-3.5.35";
+    let (host, archive) = (TestHost::new(), release());
+    let mut header = header(&archive, "etcd_cluster/a");
+    header.binaries[1].links[0].skip_if_unmanaged = true;
+    send(&host, &header, &archive).expect("installed");
+    fs::remove_file(host.root().at(LINK)).expect("a link");
+    host.write(LINK, "theirs");
+    send(&host, &header, &archive).expect("installed again");
+    assert_eq!(host.read(LINK), "theirs");
+    let request = crate::proto::RemoveRequest {
+        owner: header.owner,
+        ..crate::proto::RemoveRequest::default()
+    };
+    crate::remove::remove(host.root(), &request, "test").expect("removed");
+    assert!(!host.exists("/opt/etcd/3.5.35"));
+    assert_eq!(host.read(LINK), "theirs");
+}

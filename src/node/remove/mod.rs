@@ -255,6 +255,8 @@ fn release_shared(root: &Root, ledger: &mut Ledger, owner: &str) -> Result<(), F
                 remove_file(&place)?;
                 units_changed = true;
             }
+            // Another tool has installed its own binary over the link.
+            SharedKind::Link if place.exists() && !place.is_symlink() => {}
             SharedKind::Link | SharedKind::File => remove_file(&place)?,
             SharedKind::Binaries | SharedKind::Directory => remove_shared_directory(&place)?,
             SharedKind::User => account::remove(root, ledger, &key)?,

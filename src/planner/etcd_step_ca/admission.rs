@@ -1,8 +1,9 @@
 //! Checks whether a CA can be created on its hosts. Runs at plan time and again before the first
 //! step.
 
-use super::{desired::Desired, names, observed::Observed};
+use super::{desired::Desired, names, observed::Observed, render};
 use crate::{
+    host::unmanaged,
     observation::facts::{Fact, HostFacts},
     pki::issuer::root_path,
     problem::Problems,
@@ -85,6 +86,18 @@ pub(super) fn admit(
                 format!("{who} uses it. Choose a different port for this CA. Nothing was changed."),
             );
         }
+        let link = names::link(desired.instance.as_ref(), host);
+        if names::is_occupied(link, host) {
+            unmanaged::refuse(&node.host, link, &place, problems);
+        }
+        let unit = render::file(desired).path;
+        unmanaged::check_units(
+            &node.host,
+            host,
+            |path| path == unit,
+            &["instance"],
+            problems,
+        );
     }
 }
 

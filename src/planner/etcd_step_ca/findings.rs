@@ -104,7 +104,7 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     if host.owner.is_none() || (reconfigured && must_record_restart) {
         found.push(pending(Step::PrepareHost { node: node() }));
     }
-    let step_ca = format!("/opt/step-ca/{}/step-ca", version::STEP_CA);
+    let step_ca = names::binary();
     binaries(desired, key, host, &step_ca, &mut found);
     if let (Some(from), Some(fault)) = (source.cloned(), &fault) {
         let copy = Step::CopyKeys { node: node(), from };
@@ -327,7 +327,7 @@ fn binaries(
         found.push(pending(install.clone()));
     }
     let sentences = paths.map(|path| binary_fault(path, host));
-    let link = lost_link(names::LINK, step_ca, host);
+    let link = lost_link(names::link(desired.instance.as_ref(), host), step_ca, host);
     let archives = [
         (Project::StepCa, version::STEP_CA),
         (Project::Step, version::STEP),
@@ -366,6 +366,16 @@ fn unit_file(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Vec
         Some(_) if runs_as_root(desired, host) => {
             let name = names::unit(desired.instance.as_ref());
             found.push(drift(format!("{name} runs as root"), write));
+        }
+        Some(_)
+            if names::is_occupied(names::LINK, host)
+                && names::starts(desired.instance.as_ref(), host, names::LINK) =>
+        {
+            let sentence = format!(
+                "{path} starts {}, which another tool installed",
+                names::LINK
+            );
+            found.push(drift(sentence, write));
         }
         Some(_) => {}
     }

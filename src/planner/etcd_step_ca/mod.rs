@@ -28,12 +28,12 @@ mod warnings;
 
 pub use checks::View;
 pub use desired::{Config, Desired};
-pub use names::{LINK, binary_directories, directory, owner, unit, user};
+pub use names::{LINK, SPARE_LINK, binary_directories, directory, link, owner, unit, user};
 pub use observed::{Manifest, Observed};
 pub use origin::{Import, Origin, OriginConfig, check_period, check_usable};
 pub use origin_checks::Answers;
 pub use plan::{plan, wave};
-pub use render::file as unit_file;
+pub use render::{file as unit_file, starting as unit_file_starting};
 pub use run::{manifest, stops, unreachable_standbys};
 pub use step::Step;
 

@@ -6,10 +6,15 @@ use crate::host::rendered_file::RenderedFile;
 /// Binding a lower port requires a capability.
 const FIRST_FREE_PORT: u16 = 1024;
 
-/// The unit. step-ca runs as a dedicated user that can read the signing keys and write nothing. It
+/// The unit with the default link. Its path is the same on every host.
+pub fn file(desired: &Desired) -> RenderedFile {
+    starting(desired, names::LINK)
+}
+
+/// The unit that starts `link`. step-ca runs as a dedicated user that can read the signing keys and write nothing. It
 /// may open only IP sockets, because over D-Bus it could ask systemd to act outside the sandbox.
 /// systemd 239 supports all of these options.
-pub fn file(desired: &Desired) -> RenderedFile {
+pub fn starting(desired: &Desired, link: &str) -> RenderedFile {
     let instance = desired.instance.as_ref();
     let directory = names::directory(instance);
     let capabilities = if desired.port < FIRST_FREE_PORT {
@@ -29,7 +34,7 @@ pub fn file(desired: &Desired) -> RenderedFile {
          [Service]\n\
          Type=simple\n\
          User={user}\n\
-         ExecStart=/opt/bin/step-ca --password-file {directory}/secrets/intermediate_password {directory}/config/ca.json\n\
+         ExecStart={link} --password-file {directory}/secrets/intermediate_password {directory}/config/ca.json\n\
          ExecReload=/bin/kill -HUP $MAINPID\n\
          Environment=STEPPATH={directory}\n\
          Restart=always\n\

@@ -7,3 +7,4 @@ pub mod item;
 pub(crate) mod paths;
 pub(crate) mod permissions;
 pub mod rendered_file;
+pub(crate) mod unmanaged;

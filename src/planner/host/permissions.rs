@@ -9,7 +9,8 @@ use crate::{
 
 /// Directories above binaries. Each may be a symlink, for which the helper reports the target's owner and mode if root
 /// owns the link.
-const ABOVE_BINARIES: [&str; 5] = ["/opt", "/opt/bin", "/opt/etcd", "/opt/step", "/opt/step-ca"];
+pub(super) const ABOVE_BINARIES: [&str; 5] =
+    ["/opt", "/opt/bin", "/opt/etcd", "/opt/step", "/opt/step-ca"];
 
 /// Directories that `ProtectHome` and `PrivateTmp` hide from our units (systemd.exec(5)).
 const HIDDEN_FROM_UNITS: [&str; 5] = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];

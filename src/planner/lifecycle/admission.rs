@@ -1,7 +1,7 @@
 //! Checks that apply to the creation of any resource on hosts.
 
 use crate::{
-    host::permissions,
+    host::{permissions, unmanaged},
     lifecycle::on_hosts::{OnHosts, View},
     observation::facts::{Fact, HostFacts},
     problem::Problems,
@@ -41,6 +41,7 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
                 ),
             );
         }
+        unmanaged::check_units(&node.host, host, |_| true, &place, problems);
     }
 }
 
@@ -49,7 +50,9 @@ pub(crate) fn admit_joining<D: OnHosts>(view: &View<D>, problems: &mut Problems)
     for key in &view.joining {
         if let Some(host) = view.observed.host(key) {
             let place = ["nodes", key.as_str(), "host"];
-            check_host(&view.desired.nodes()[key].host, host, &place, problems);
+            let name = &view.desired.nodes()[key].host;
+            check_host(name, host, &place, problems);
+            unmanaged::check_units(name, host, |_| true, &place, problems);
         }
     }
 }
@@ -81,6 +84,7 @@ pub(crate) fn check_host(name: &str, host: &HostFacts, place: &[&str], problems:
         );
     }
     permissions::check_symlinks(name, host, place, problems);
+    unmanaged::check_binaries(name, host, place, problems);
     if !matches!(host.architecture.as_str(), "x86_64" | "aarch64") {
         problems.error(
             place,

@@ -18,6 +18,7 @@ pub(super) fn request(desired: &Desired) -> ObserveRequest {
         file(format!("/opt/step-ca/{}/step-ca", version::STEP_CA), false),
         file(format!("/opt/step/{}/step", version::STEP), false),
         file(planner_ca::LINK.to_owned(), false),
+        file(planner_ca::SPARE_LINK.to_owned(), false),
         file(planner_ca::unit_file(desired).path, true),
         file(root_path(&desired.name), false),
         file(planner_ca::sudo::path(&desired.name), false),

@@ -125,6 +125,13 @@ impl CaWork<'_> {
         planner_ca::unit(self.desired.instance.as_ref())
     }
 
+    /// The symlink that the unit starts on the host of a node.
+    fn link(&self, key: &NodeKey) -> &'static str {
+        let (last, instance) = (held(&self.last), self.desired.instance.as_ref());
+        let host = last.host(key);
+        host.map_or(planner_ca::LINK, |host| planner_ca::link(instance, host))
+    }
+
     fn manifest(&self, step: &Step) -> String {
         let last = held(&self.last);
         planner_ca::manifest(self.desired, &last, step).to_json()
@@ -157,6 +164,7 @@ impl CaWork<'_> {
             id: &self.desired.id,
             project: Project::StepCa,
             version: &version::STEP_CA,
+            unit_link: self.link(key),
             machine: &machine,
             address: self.desired.nodes.get(key).map(|node| node.address),
             archives: &self.desired.archives,
@@ -242,7 +250,7 @@ impl CaWork<'_> {
 
     async fn write(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let mut request = self.request(None);
-        let unit = planner_ca::unit_file(self.desired);
+        let unit = planner_ca::unit_file_starting(self.desired, self.link(key));
         request.items = requests::items(vec![Item::File(unit), Item::Reload]);
         ensure(self.hosts, key, request).await
     }

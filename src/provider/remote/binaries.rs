@@ -34,6 +34,8 @@ pub(crate) struct Installation<'a> {
     pub(crate) id: &'a str,
     pub(crate) project: Project,
     pub(crate) version: &'a semver::Version,
+    /// The symlink through which units start the server.
+    pub(crate) unit_link: &'a str,
     /// The output of `uname -m` on the host.
     pub(crate) machine: &'a str,
     /// The address at which other hosts reach the host, unless its node is being removed.
@@ -42,7 +44,7 @@ pub(crate) struct Installation<'a> {
 }
 
 impl Installation<'_> {
-    /// Convenience links to a binary in /opt/bin, for operators and units.
+    /// The links to a binary, for operators and units.
     fn links(&self, name: &str) -> Vec<Link> {
         let link = |path: String, skip_if_unmanaged| Link {
             path,
@@ -50,12 +52,12 @@ impl Installation<'_> {
             skip_if_unmanaged,
             shared: true,
         };
-        let plain = || format!("/opt/bin/{name}");
         match (self.project, name) {
-            (Project::Etcd, "etcd") => vec![link(format!("/opt/bin/etcd-{}", self.version), false)],
+            (Project::Etcd, "etcd") | (Project::StepCa, _) => {
+                vec![link(self.unit_link.to_owned(), false)]
+            }
             // Units use the full path, so an unmanaged binary may occupy these names.
-            (Project::Etcd | Project::Step, _) => vec![link(plain(), true)],
-            (Project::StepCa, _) => vec![link(plain(), false)],
+            (Project::Etcd | Project::Step, _) => vec![link(format!("/opt/bin/{name}"), true)],
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::{
         change::{Desired, nodes::staying},
         names,
         preflight::{loopback, remains::is_leftover_member, user::check_user},
+        render::files::{InitialState, files},
         spec::trust::Trust,
         state::{
             machines::{clone, is_clone},
@@ -16,7 +17,7 @@ use crate::{
             root_certificate::check_root,
         },
     },
-    host::disk_space,
+    host::{disk_space, unmanaged},
     lifecycle::admission::check_host,
     name::NodeKey,
     observation::{
@@ -362,6 +363,9 @@ fn check_unmanaged_files(
             );
         }
     }
+    let written = files(desired, key, node, InitialState::New);
+    let is_written = |path: &str| written.iter().any(|file| file.path == path);
+    unmanaged::check_units(&node.host, host, is_written, &["name"], problems);
 }
 
 #[cfg(test)]

@@ -2,11 +2,12 @@ use expect_test::{Expect, expect};
 
 use crate::{
     etcd_step_ca::{
-        Config, Observed, announce_creation,
+        Config, LINK, Observed, SPARE_LINK, announce_creation,
         fixture::{
             bare, config, describe_plan, host, lose_keys, lost, manifest, observation_of, read,
             stop,
         },
+        link, unit_file_starting,
     },
     observation::facts::{FileFact, HostFacts, JournalFact},
     release::checksums::Archives,
@@ -386,4 +387,28 @@ fn closes_only_its_own_journal() {
         &expect!["mark the creation as complete on node 1"],
     );
     check(|host| begin(host, "another"), &expect![[""]]);
+}
+
+#[test]
+fn leaves_the_binary_of_another_tool_alone() {
+    let occupy = |host: &mut HostFacts| {
+        host.files
+            .insert("/opt".to_owned(), crate::fixture::written(""));
+        host.files.get_mut("/opt").expect("a file").mode = 0o755;
+        host.files.insert(LINK.to_owned(), FileFact::default());
+    };
+    check(
+        occupy,
+        &expect![[r#"
+            drift: node 1 (10.0.1.10): /etc/systemd/system/step-ca.service starts /opt/bin/step-ca, which another tool installed
+            drift: node 1 (10.0.1.10): /opt/step-ca/step-ca is missing
+            install step-ca and step on node 1
+            write the systemd unit on node 1"#]],
+    );
+    // The unit keeps the spare link after the other binary is removed.
+    let desired = read(&config());
+    let (mut host, unit) = (host(&desired), unit_file_starting(&desired, SPARE_LINK));
+    assert_eq!(link(None, &host), LINK);
+    host.files.get_mut(&unit.path).expect("a unit").content = Some(unit.content);
+    assert_eq!(link(None, &host), SPARE_LINK);
 }
