@@ -1,4 +1,4 @@
-//! EVPN zones and VNets, as in pve-network's `API2/Network/SDN`. Calls edit a pending
+//! EVPN zones and virtual networks, as in pve-network's `API2/Network/SDN`. Calls edit a pending
 //! configuration, which takes effect when it is applied. No bridges are created.
 
 use std::{

@@ -234,7 +234,7 @@ impl Server {
         self.cluster.firewall().shown()
     }
 
-    /// The zones and VNets that are in effect. Pending changes are not shown.
+    /// The zones and virtual networks that are in effect. Pending changes are not shown.
     pub fn sdn(&self) -> serde_json::Value {
         self.cluster.sdn().shown()
     }

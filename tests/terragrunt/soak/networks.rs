@@ -12,7 +12,7 @@ use crate::tree::Tree;
 const SDN: &str = "common/0-sdn-setup";
 const APPLY: &[&str] = &["apply", "-auto-approve", "-no-color"];
 
-/// The names of the VNets that are in effect.
+/// The names of the virtual networks that are in effect.
 fn vnets(proxmox: &Server) -> Vec<String> {
     let sdn = proxmox.sdn();
     let vnets = sdn["vnets"].as_object().into_iter().flatten();
