@@ -2,6 +2,7 @@
 //!
 //! This crate only formats. It performs no I/O, and the planner decides what is healthy.
 
+pub mod backups;
 #[cfg(test)]
 mod fixture;
 mod grid;

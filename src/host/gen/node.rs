@@ -946,6 +946,56 @@ pub mod node_client {
             req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "BackUp"));
             self.inner.unary(req, path, codec).await
         }
+        /// Takes a backup for an installed schedule, whether or not another host has just taken one.
+        pub async fn run_backup_schedule(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::RunBackupScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::RunBackupScheduleResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/RunBackupSchedule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "RunBackupSchedule"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists the complete backups of a schedule's cluster, with the schedule's credentials.
+        pub async fn list_backups(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::ListBackupsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::ListBackupsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/ListBackups",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "ListBackups"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Takes a snapshot and stores it on this host, replacing earlier ones.
         pub async fn keep_snapshot(
             &mut self,

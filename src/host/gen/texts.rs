@@ -415,6 +415,24 @@ impl Sent for proto::BackUpResponse {
         self.manifest.make_printable();
     }
 }
+impl Sent for proto::RunBackupScheduleResponse {
+    fn make_printable(&mut self) {
+        self.location.make_printable();
+        self.warnings.make_printable();
+    }
+}
+impl Sent for proto::ListBackupsResponse {
+    fn make_printable(&mut self) {
+        self.latest.make_printable();
+    }
+}
+impl Sent for proto::StoredBackup {
+    fn make_printable(&mut self) {
+        self.path.make_printable();
+        self.schedule.make_printable();
+        self.passed_restore_test.make_printable();
+    }
+}
 impl Sent for proto::SnapshotSource {
     fn make_printable(&mut self) {
         self.node.make_printable();

@@ -2164,6 +2164,64 @@ pub struct BackUpResponse {
     pub manifest: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RunBackupScheduleRequest {
+    #[prost(string, tag = "1")]
+    pub owner: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub schedule: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RunBackupScheduleResponse {
+    /// The backup's URL, or its path on this host.
+    #[prost(string, tag = "1")]
+    pub location: ::prost::alloc::string::String,
+    /// Problems that did not prevent the backup.
+    #[prost(string, repeated, tag = "2")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListBackupsRequest {
+    #[prost(string, tag = "1")]
+    pub schedule: ::prost::alloc::string::String,
+    /// Whether to list the bucket instead of this host's directory.
+    #[prost(bool, tag = "2")]
+    pub in_bucket: bool,
+    /// The maximum length of `latest`.
+    #[prost(uint32, tag = "3")]
+    pub limit: u32,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListBackupsResponse {
+    /// The number and the size of all backups.
+    #[prost(uint64, tag = "1")]
+    pub count: u64,
+    #[prost(uint64, tag = "2")]
+    pub total_bytes: u64,
+    /// Newest first.
+    #[prost(message, repeated, tag = "3")]
+    pub latest: ::prost::alloc::vec::Vec<StoredBackup>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StoredBackup {
+    /// Relative to the cluster's folder.
+    #[prost(string, tag = "1")]
+    pub path: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub schedule: ::prost::alloc::string::String,
+    #[prost(int64, tag = "3")]
+    pub taken_s: i64,
+    #[prost(uint64, tag = "4")]
+    pub size_bytes: u64,
+    /// Whether it passed its last restore test; unset if it was not tested.
+    #[prost(bool, optional, tag = "5")]
+    pub passed_restore_test: ::core::option::Option<bool>,
+}
+#[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct KeepSnapshotRequest {
     #[prost(message, optional, tag = "1")]

@@ -7,6 +7,7 @@ mod destination;
 mod job;
 mod limits;
 mod metrics;
+mod on_demand;
 mod prune;
 mod rehearse;
 mod report;
@@ -16,6 +17,7 @@ mod snapshot;
 mod source;
 mod uninstall;
 
+pub(crate) use on_demand::{list, run_now};
 pub(crate) use run::once;
 pub use run::{rehearse, run};
 pub(crate) use send::{Stream, send};

@@ -481,6 +481,28 @@ impl Node for Service {
         .await
     }
 
+    async fn run_backup_schedule(
+        &self,
+        request: Request<wire::RunBackupScheduleRequest>,
+    ) -> Answer<wire::RunBackupScheduleResponse> {
+        let call = Call::new("RunBackupSchedule", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.owner, &request.schedule);
+        self.change(call, move |root, _| {
+            backup::run_now(root, &request.schedule)
+        })
+        .await
+    }
+
+    async fn list_backups(
+        &self,
+        request: Request<wire::ListBackupsRequest>,
+    ) -> Answer<wire::ListBackupsResponse> {
+        let request = request.into_inner();
+        let listed = Box::pin(backup::list(&self.root, &request)).await?;
+        Ok(Response::new(listed))
+    }
+
     async fn keep_snapshot(
         &self,
         request: Request<wire::KeepSnapshotRequest>,

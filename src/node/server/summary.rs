@@ -8,9 +8,9 @@ use crate::{
         ControlUnitResponse, CreateCertificateRequestResponse, EnsureResponse,
         EnterConsumerResponse, ForgetConsumerResponse, InitialiseCaResponse,
         InstallCertificateResponse, InstallResponse, MemberResponse, Outcome, PlaceCaResponse,
-        RemoveResponse, RenewCertificateResponse, RestoreDataResponse, SealCaResponse,
-        SetDataAsideResponse, SignResponse, StageSnapshotResponse, TakeOverResponse,
-        WriteJournalResponse,
+        RemoveResponse, RenewCertificateResponse, RestoreDataResponse, RunBackupScheduleResponse,
+        SealCaResponse, SetDataAsideResponse, SignResponse, StageSnapshotResponse,
+        TakeOverResponse, WriteJournalResponse,
     },
 };
 
@@ -68,6 +68,12 @@ impl Summary for backup::Stream {
 impl Summary for CompactResponse {
     fn summary(&self) -> Option<String> {
         describe(self.outcome()).map(|_| format!("compacted to revision {}", self.revision))
+    }
+}
+
+impl Summary for RunBackupScheduleResponse {
+    fn summary(&self) -> Option<String> {
+        Some(format!("wrote {}", self.location))
     }
 }
 

@@ -4,6 +4,7 @@
 //! are part of the public interface.
 
 mod authority;
+mod backups;
 mod cluster;
 mod dependent;
 mod diagnosis;
@@ -16,6 +17,7 @@ mod timestamp;
 pub mod units;
 
 pub use authority::Authority;
+pub use backups::{BackupListing, BackupRun, StoredBackup};
 pub use cluster::{Cluster, Expiry, Member};
 pub use dependent::{Backup, Dependent};
 pub use diagnosis::{Action, Finding, SLOW_FSYNC_MS, diagnose};

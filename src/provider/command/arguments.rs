@@ -23,6 +23,10 @@ pub(super) enum Command {
     Status(StatusArguments),
     /// Diagnose a cluster and suggest a command for each problem
     Doctor(DoctorArguments),
+    /// Take a backup of clusters now, with their backup schedules
+    Backup(BackupArguments),
+    /// List the backups of clusters, with the age and size of the latest
+    Backups(BackupsArguments),
     /// Find clusters and CAs on hosts and print the configuration that imports them
     Discover(DiscoverArguments),
     /// Install this binary into the user plugin directory of OpenTofu and Terraform
@@ -67,6 +71,37 @@ pub(super) struct DoctorArguments {
 }
 
 #[derive(Debug, Args)]
+pub(super) struct BackupArguments {
+    /// The clusters to back up. A CA is named ca-NAME (default: all)
+    #[arg(value_name = "CLUSTER")]
+    pub(super) clusters: Vec<String>,
+    #[command(flatten)]
+    pub(super) sources: SourceArguments,
+    /// Print the results as JSON
+    #[arg(long)]
+    pub(super) json: bool,
+    #[command(flatten)]
+    pub(super) login: LoginArguments,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct BackupsArguments {
+    /// Show only these clusters, and list their backups. A CA is named ca-NAME
+    #[arg(value_name = "CLUSTER")]
+    pub(super) clusters: Vec<String>,
+    #[command(flatten)]
+    pub(super) sources: SourceArguments,
+    /// The number of backups to list for each location, up to 10000
+    #[arg(long, value_name = "COUNT", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    pub(super) limit: u32,
+    /// Print the list as JSON
+    #[arg(long)]
+    pub(super) json: bool,
+    #[command(flatten)]
+    pub(super) login: LoginArguments,
+}
+
+#[derive(Debug, Args)]
 pub(super) struct DiscoverArguments {
     /// Hostnames or IP addresses. The other hosts of each cluster are found automatically
     #[arg(value_name = "HOST", required = true, value_delimiter = ',')]
@@ -99,7 +134,7 @@ pub(super) enum HostArchitecture {
     Arm64,
 }
 
-/// Where `status` and `doctor` find the clusters.
+/// Where a command finds the clusters.
 #[derive(Debug, Args)]
 pub(super) struct SourceArguments {
     /// A state file, a directory to search for state files, or - for standard input (default: ./terraform.tfstate)

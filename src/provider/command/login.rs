@@ -16,7 +16,7 @@ const SLOW_MEMBER: Duration = Duration::from_secs(25);
 pub(super) fn host_access(arguments: &LoginArguments) -> Result<HostAccess, Box<dyn Error>> {
     let settings = ssh_settings(arguments)?;
     let user = arguments.user.clone();
-    let operator = format!("status by pid {}", std::process::id());
+    let operator = format!("the CLI with pid {}", std::process::id());
     Ok(HostAccess {
         pool: Pool::new(helper::source()?, &operator),
         route: Box::new(move |node| {

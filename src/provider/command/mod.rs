@@ -1,6 +1,7 @@
 //! The CLI: commands for running the provider binary directly, outside OpenTofu and Terraform.
 
 mod arguments;
+mod backups;
 mod completion;
 mod discover;
 mod doctor;
@@ -80,6 +81,8 @@ fn execute(command: Command) -> CommandResult {
     match command {
         Command::Status(arguments) => status::run(&arguments),
         Command::Doctor(arguments) => doctor::run(&arguments),
+        Command::Backup(arguments) => backups::take::run(&arguments),
+        Command::Backups(arguments) => backups::list::run(&arguments),
         Command::Discover(arguments) => discover::run(&arguments),
         Command::Install => Ok(install::run()?.into()),
         Command::Mirror(arguments) => Ok(mirror::run(&arguments)?.into()),

@@ -9,6 +9,6 @@ mod survey;
 
 pub(crate) use access::HostAccess;
 pub(crate) use data_source::EtcdStatus;
-pub(crate) use resource::Depth;
+pub(crate) use resource::{Depth, Desired};
 pub(crate) use state_file::{Error as StateError, resources_in_state};
 pub(crate) use survey::{Scope, Survey};

@@ -123,6 +123,16 @@ impl Survey {
         all
     }
 
+    /// Every resource in scope, with the facts of its hosts.
+    pub(crate) fn resources(&self) -> &[(Resource, Observed)] {
+        &self.resources
+    }
+
+    /// A problem for each named host that could not be observed.
+    pub(crate) fn unreachable_hosts(&self) -> &[Problem] {
+        &self.unreachable_hosts
+    }
+
     fn dependents(&self, cluster_id: &str) -> Vec<Dependent> {
         self.resources
             .iter()

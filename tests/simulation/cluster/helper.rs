@@ -726,6 +726,20 @@ impl Node for Helper {
         self.unexpected("BackUp")
     }
 
+    async fn run_backup_schedule(
+        &self,
+        _: Request<wire::RunBackupScheduleRequest>,
+    ) -> Answer<wire::RunBackupScheduleResponse> {
+        self.unexpected("RunBackupSchedule")
+    }
+
+    async fn list_backups(
+        &self,
+        _: Request<wire::ListBackupsRequest>,
+    ) -> Answer<wire::ListBackupsResponse> {
+        self.unexpected("ListBackups")
+    }
+
     async fn keep_snapshot(
         &self,
         request: Request<wire::KeepSnapshotRequest>,

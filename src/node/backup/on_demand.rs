@@ -1,0 +1,86 @@
+//! Takes and lists the backups of an installed schedule for the CLI.
+
+use formats::{
+    backup::{Rehearsed, complete, folder, rehearsed},
+    name::Name,
+};
+use tokio::runtime::Handle;
+
+use super::{
+    destination::{directory, open, store_failure},
+    job,
+    run::run,
+};
+use crate::{
+    clock,
+    failure::Failed,
+    files::root::Root,
+    proto::{
+        ListBackupsRequest, ListBackupsResponse, RunBackupScheduleResponse, StoredBackup,
+        failure::Kind,
+    },
+};
+
+fn parse(schedule: &str) -> Result<Name, Failed> {
+    Name::parse(schedule).map_err(|error| Failed::invalid(schedule, error.to_string()))
+}
+
+/// Does what `etcd-node backup NAME --now` does. Blocks.
+pub(crate) fn run_now(root: &Root, schedule: &str) -> Result<RunBackupScheduleResponse, Failed> {
+    let (name, started_ms) = (parse(schedule)?, clock::now_ms());
+    let result = Handle::current().block_on(Box::pin(run(schedule, true)));
+    let mut record = job::load_record(root, &name);
+    if record.failures > 0 || record.verified_ms < started_ms {
+        let why = result.map_or_else(
+            |why| why,
+            |text| format!("the result could not be recorded: {}", text.trim()),
+        );
+        return Err(Failed::new(Kind::CommandFailed, "", why));
+    }
+    // The run also fails if only its restore test does.
+    record.warnings.extend(result.err());
+    Ok(RunBackupScheduleResponse {
+        location: record.object,
+        warnings: record.warnings,
+    })
+}
+
+/// Lists the cluster's backups, including those of other schedules and one-off snapshots.
+pub(crate) async fn list(
+    root: &Root,
+    request: &ListBackupsRequest,
+) -> Result<ListBackupsResponse, Failed> {
+    let (job, secrets) = job::load(root, &parse(&request.schedule)?)?;
+    let files = if request.in_bucket {
+        let bucket = open(&job, secrets.writing.as_ref()).await;
+        match bucket.map_err(store_failure)?.zip(job.s3.as_ref()) {
+            Some((bucket, s3)) => Some(bucket.list(&folder(&s3.prefix, &job.cluster)).await),
+            None => None,
+        }
+    } else {
+        directory(root, &job).map(|directory| directory.list())
+    };
+    let files = files.ok_or_else(|| {
+        let message = format!(
+            "backup schedule {} has another destination on this host",
+            job.name
+        );
+        Failed::new(Kind::NotFound, "", message)
+    })?;
+    let files = files.map_err(store_failure)?;
+    let (mut backups, tests) = (complete(&files), rehearsed(&files));
+    backups.retain(|(name, _)| name.cluster_id == job.cluster_id);
+    let latest = backups.iter().take(request.limit as usize);
+    let latest = latest.map(|(name, size)| StoredBackup {
+        path: name.snapshot(),
+        schedule: name.schedule.clone(),
+        taken_s: name.taken_s,
+        size_bytes: *size,
+        passed_restore_test: tests.get(name).map(|test| *test != Rehearsed::Failed),
+    });
+    Ok(ListBackupsResponse {
+        count: backups.len() as u64,
+        total_bytes: backups.iter().map(|(_, size)| size).sum(),
+        latest: latest.collect(),
+    })
+}

@@ -1,0 +1,53 @@
+//! The reports of the `backup` and `backups` commands.
+
+use serde::Serialize;
+
+use super::timestamp::Timestamp;
+
+/// The result of `backup` for one schedule, or for a cluster that has none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
+pub struct BackupRun {
+    pub cluster: String,
+    pub schedule: Option<String>,
+    /// The host that took the backup.
+    pub host: Option<String>,
+    /// The backup's URL, or its path on that host.
+    pub location: Option<String>,
+    /// Problems that did not prevent the backup.
+    pub warnings: Vec<String>,
+    /// Why there is no backup.
+    pub error: Option<String>,
+}
+
+/// The backups of one cluster in a bucket, or in a directory on one host.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
+pub struct BackupListing {
+    pub cluster: String,
+    /// The cluster's folder. `None` if it has no backup schedule.
+    pub location: Option<String>,
+    /// The host of a directory.
+    pub host: Option<String>,
+    /// The number of all backups there.
+    pub count: u64,
+    pub total_bytes: u64,
+    /// The latest of them, newest first.
+    pub backups: Vec<StoredBackup>,
+    /// Why they could not be listed.
+    pub error: Option<String>,
+}
+
+/// A complete backup.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
+pub struct StoredBackup {
+    /// Relative to the cluster's folder.
+    pub path: String,
+    pub schedule: String,
+    pub taken_at: Timestamp,
+    /// The size of the encrypted file.
+    pub size_bytes: u64,
+    /// `None` if it was not tested.
+    pub passed_restore_test: Option<bool>,
+}

@@ -1,0 +1,6 @@
+//! The `backup` and `backups` commands. Both act through the hosts of each backup schedule, so they
+//! need no credentials for the bucket.
+
+pub(super) mod list;
+mod schedules;
+pub(super) mod take;
