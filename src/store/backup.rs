@@ -6,14 +6,13 @@ use formats::backup::{BackupName, Compression, Credentials, Encryption, Manifest
 use tokio::{sync::mpsc, task::spawn_blocking};
 
 use crate::{
-    bucket::Bucket,
+    bucket::{Bucket, Upload, part_size},
     checked::{Checked, Content},
     compression::Compressor,
     directory::{Directory, File},
     error::{Error, Kind},
     kms::Kms,
     sealed::{Sealer, new_identity},
-    upload::{Upload, part_size},
 };
 
 /// The destinations of a backup. At least one must be set.

@@ -1,5 +1,12 @@
 //! A bucket in Amazon S3 or S3-compatible storage.
 
+mod checksum;
+mod delete;
+mod put;
+#[cfg(test)]
+pub(crate) mod tests;
+mod upload;
+
 use std::{io, time::Duration};
 
 use aws_config::{BehaviorVersion, Region, SdkConfig, timeout::TimeoutConfig};
@@ -7,36 +14,25 @@ use aws_sdk_s3::{
     Client,
     config::{RequestChecksumCalculation, ResponseChecksumValidation},
     primitives::{ByteStream, DateTime},
-    types::{Delete, ObjectIdentifier},
 };
 use aws_smithy_runtime_api::client::http::SharedHttpClient;
-use base64::{Engine, prelude::BASE64_STANDARD};
 use formats::backup::{Credentials, Listed, S3};
 use tokio::sync::mpsc;
 
 use crate::{
     error::{Error, Kind},
     http,
-    upload::{Upload, sha256},
 };
-
-/// The maximum number of objects in one `DeleteObjects` request.
-const BATCH: usize = 1000;
-
-/// The result of a conditional write.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Created {
-    /// The object was created.
-    New,
-    /// The object already existed and was not changed.
-    Exists,
-}
+pub use delete::Deleted;
+pub use put::Created;
+pub(crate) use upload::{Upload, part_size};
 
 /// A client for one bucket.
 #[derive(Clone, Debug)]
 pub struct Bucket {
-    pub(crate) client: Client,
-    pub(crate) name: String,
+    client: Client,
+    name: String,
+    is_always_multipart: bool,
 }
 
 /// The configuration that all AWS clients share. Without `credentials`, the SDK's default
@@ -83,6 +79,7 @@ impl Bucket {
         Ok(Self {
             client: Client::from_conf(config.build()),
             name: s3.bucket.clone(),
+            is_always_multipart: false,
         })
     }
 
@@ -91,48 +88,14 @@ impl Bucket {
         &self.name
     }
 
-    /// Writes a small object unless it exists. After an error, the object may or may not have been
-    /// written.
-    pub async fn create(&self, path: &str, content: Vec<u8>) -> Result<Created, Error> {
-        match self.put(path, content.clone(), true).await {
-            Ok(_) => Ok(Created::New),
-            Err(Error {
-                kind: Kind::Exists, ..
-            }) => Ok(Created::Exists),
-            // This store does not support conditional writes.
-            Err(Error {
-                kind: Kind::Unsupported,
-                ..
-            }) => self.put(path, content, false).await.map(|_| Created::New),
-            Err(failed) => Err(failed),
+    /// Sets whether small backups use a multipart upload too. That verifies the permissions and the
+    /// features that large ones need.
+    #[must_use]
+    pub fn always_multipart(self, is_always_multipart: bool) -> Self {
+        Self {
+            is_always_multipart,
+            ..self
         }
-    }
-
-    /// Writes a small object, replacing any existing one. After an error, the object may or may not
-    /// have been written.
-    pub async fn replace(&self, path: &str, content: Vec<u8>) -> Result<(), Error> {
-        self.put(path, content, false).await.map(drop)
-    }
-
-    /// Writes an object in one request, and returns the checksum that the store confirmed and the
-    /// one that was sent. A bucket with Object Lock requires a checksum.
-    pub(crate) async fn put(
-        &self,
-        path: &str,
-        content: Vec<u8>,
-        is_new: bool,
-    ) -> Result<(Option<String>, String), Error> {
-        let checksum = BASE64_STANDARD.encode(sha256(&content));
-        let call = self.client.put_object().bucket(&self.name).key(path);
-        let call = call
-            .checksum_sha256(&checksum)
-            .body(ByteStream::from(content));
-        let call = call.set_if_none_match(is_new.then(|| "*".to_owned()));
-        let answer = call
-            .send()
-            .await
-            .map_err(|error| self.failed("writing", path, &error))?;
-        Ok((answer.checksum_sha256, checksum))
     }
 
     /// Starts the upload of an object of any size.
@@ -218,44 +181,6 @@ impl Bucket {
         let answer = answer.map_err(|error| self.failed("reading", path, &error))?;
         let size = u64::try_from(answer.content_length().unwrap_or_default());
         Ok((answer.body, size.unwrap_or_default()))
-    }
-
-    /// Deletes objects, ignoring missing ones. Returns the first failure.
-    pub async fn delete(&self, paths: &[String]) -> Result<(), Error> {
-        for batch in paths.chunks(BATCH) {
-            let objects = batch
-                .iter()
-                .map(|path| ObjectIdentifier::builder().key(path).build());
-            let objects: Result<Vec<_>, _> = objects.collect();
-            let delete = Delete::builder()
-                .set_objects(objects.ok())
-                .quiet(true)
-                .build();
-            let delete =
-                delete.map_err(|error| Error::new(Kind::Other, "deleting", error.to_string()))?;
-            let call = self
-                .client
-                .delete_objects()
-                .bucket(&self.name)
-                .delete(delete);
-            let answer = call
-                .send()
-                .await
-                .map_err(|error| self.failed("deleting", &batch[0], &error))?;
-            if let Some(first) = answer.errors().first() {
-                let (code, path) = (
-                    first.code().unwrap_or_default(),
-                    first.key().unwrap_or_default(),
-                );
-                let why = first.message().unwrap_or(code);
-                return Err(Error::new(
-                    crate::error::kind(code, 0),
-                    self.doing("deleting", path),
-                    why,
-                ));
-            }
-        }
-        Ok(())
     }
 
     pub(crate) fn doing(&self, doing: &str, path: &str) -> String {

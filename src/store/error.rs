@@ -47,6 +47,10 @@ pub struct Error {
     pub kind: Kind,
     doing: String,
     why: String,
+    /// The HTTP status of the response, or 0.
+    status: u16,
+    /// The service's error code, if it sent one.
+    code: Box<str>,
 }
 
 impl Error {
@@ -56,6 +60,8 @@ impl Error {
             kind,
             doing: doing.into(),
             why: why.into(),
+            status: 0,
+            code: Box::default(),
         }
     }
 
@@ -86,12 +92,35 @@ impl Error {
             }
             _ => chain(error),
         };
-        Self::new(kind, doing, why)
+        Self {
+            status,
+            code: code.unwrap_or_default().into(),
+            ..Self::new(kind, doing, why)
+        }
+    }
+
+    /// Whether the service does not understand the request, so that a simpler one may succeed.
+    /// Stores answer an unknown header with 501, or with 400 and a code of their own.
+    pub(crate) fn is_rejection(&self) -> bool {
+        self.kind == Kind::Unsupported
+            || (self.kind == Kind::Other && matches!(self.status, 400 | 405))
+    }
+
+    /// Whether a concurrent request for the same object prevented this one.
+    pub(crate) fn is_conflict(&self) -> bool {
+        self.status == 409
     }
 
     /// What the user can do next, as a sentence; empty if there is no specific advice.
     pub fn hint(&self) -> &'static str {
         match self.kind {
+            Kind::Denied
+                if &*self.code == "AccessDenied" && self.doing.starts_with("writing s3:") =>
+            {
+                "Check the credentials, their IAM policy, and the bucket's policy. If the bucket \
+                 requires an encryption header, set s3.server_side_encryption. With SSE-KMS, \
+                 uploads need kms:GenerateDataKey and kms:Decrypt on the bucket's key."
+            }
             Kind::Denied => {
                 "Check the credentials, their IAM policy, and the policy of the bucket or key."
             }
@@ -111,7 +140,8 @@ impl Error {
             Kind::Locked => "The object can be deleted after its lock expires.",
             Kind::Unreachable => {
                 "Check the address, DNS and the firewall between this machine and the service. If \
-                 the service uses a private CA, set ca_certificate."
+                 the service uses a private CA, set ca_certificate. Behind a proxy, set HTTPS_PROXY on the \
+                 controller, or the proxy block of a schedule."
             }
             Kind::Full => "Free some space, or raise the quota.",
             Kind::WrongKey => "Use the private key of one of the backup's recipients.",
@@ -156,7 +186,7 @@ pub(crate) fn kind(code: &str, status: u16) -> Kind {
         "NoSuchBucket" | "NoSuchKey" | "NotFound" | "NotFoundException" | "NoSuchUpload" => {
             Kind::Missing
         }
-        "PreconditionFailed" | "ConditionalRequestConflict" => Kind::Exists,
+        "PreconditionFailed" => Kind::Exists,
         "PermanentRedirect"
         | "AuthorizationHeaderMalformed"
         | "IllegalLocationConstraintException" => Kind::Region,
@@ -176,9 +206,9 @@ pub(crate) fn kind(code: &str, status: u16) -> Kind {
             401 | 403 => Kind::Denied,
             301 | 307 => Kind::Region,
             404 => Kind::Missing,
-            409 | 412 => Kind::Exists,
+            412 => Kind::Exists,
             507 => Kind::Full,
-            429 | 500.. => Kind::Busy,
+            409 | 429 | 500.. => Kind::Busy,
             _ => Kind::Other,
         },
     }

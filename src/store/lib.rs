@@ -15,11 +15,10 @@ mod identity;
 mod kms;
 mod resolver;
 mod sealed;
-mod upload;
 pub mod web;
 
 pub use backup::{Places, Written, back_up};
-pub use bucket::{Bucket, Created};
+pub use bucket::{Bucket, Created, Deleted};
 pub use checked::{Checked, Content};
 pub use directory::{Directory, File};
 pub use envelope::{check_envelope, open_envelope};

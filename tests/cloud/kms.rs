@@ -22,6 +22,20 @@ struct CreatedKey {
     rotation: Value,
 }
 
+/// An error response in the format of KMS.
+pub(crate) fn error(status: u16, code: &str) -> Reply {
+    Reply::new(status, json!({ "__type": code }).to_string())
+}
+
+/// The access key ID and the region of a request's signature.
+pub(crate) fn signer(request: &Request) -> String {
+    let header = request.headers.get("authorization");
+    let scope = header.and_then(|header| header.split_once("Credential="));
+    // KEY/DATE/REGION/kms/aws4_request
+    let parts = scope.unwrap_or_default().1.split('/');
+    parts.step_by(2).take(2).collect::<Vec<_>>().join(" ")
+}
+
 impl Secrets {
     /// Stores a secret as if it had been encrypted without a context.
     pub(crate) fn keep(&mut self, secret: &[u8]) -> Vec<u8> {
@@ -48,19 +62,15 @@ impl Secrets {
                 if let Some((secret, _)) = known.filter(|(_, expected)| *expected == context) {
                     reply(json!({ "Plaintext": secret, "KeyId": KEY }))
                 } else {
-                    let error = json!({ "__type": "InvalidCiphertextException" });
-                    Reply::new(400, error.to_string())
+                    error(400, "InvalidCiphertextException")
                 }
             }
             Some(target) => {
                 let operation = target.trim_start_matches("TrentService.");
                 let answer = self.manage_key(operation, &body);
-                answer.map_or_else(
-                    |error| Reply::new(400, json!({ "__type": error }).to_string()),
-                    reply,
-                )
+                answer.map_or_else(|code| error(400, code), reply)
             }
-            None => Reply::new(400, json!({ "__type": "MissingAction" }).to_string()),
+            None => error(400, "MissingAction"),
         }
     }
 

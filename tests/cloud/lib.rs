@@ -26,6 +26,8 @@ pub use kms::KEY;
 pub enum Fault {
     /// An error of the service: status and code.
     Error(u16, &'static str),
+    /// An error only for requests with a header whose name starts with this text.
+    Header(&'static str, u16, &'static str),
     /// The connection closes without a response.
     Cut,
     /// The service returns a checksum that does not match the upload.
@@ -38,11 +40,26 @@ pub enum Fault {
 struct State {
     objects: s3::Objects,
     secrets: kms::Secrets,
-    /// Operations that fail from now on.
-    faults: Vec<(&'static str, Fault)>,
+    /// Operations that fail, and how many more times.
+    faults: Vec<(&'static str, Fault, usize)>,
     healed: Arc<Condvar>,
     /// The operation and path of every request.
     log: Vec<String>,
+    /// The operation and access key ID of every KMS request.
+    kms_log: Vec<String>,
+}
+
+impl State {
+    /// The fault for a request, which is then counted.
+    fn take_fault(&mut self, operation: &str, request: &http::Request) -> Option<Fault> {
+        let has = |start: &str| request.headers.keys().any(|name| name.starts_with(start));
+        let (_, fault, times) = self.faults.iter_mut().find(|(failing, fault, times)| {
+            let is_exempt = matches!(fault, Fault::Header(start, ..) if !has(start));
+            *failing == operation && *times > 0 && !is_exempt
+        })?;
+        *times -= 1;
+        Some(*fault)
+    }
 }
 
 /// A server that stops when its last clone is dropped.
@@ -93,9 +110,14 @@ impl Cloud {
         format!("http://{}", self.address)
     }
 
-    /// Makes an S3 operation fail, by its name in the API reference.
+    /// Makes an operation fail, by its name in the API reference. KMS has only [`Fault::Error`].
     pub fn fail(&self, operation: &'static str, fault: Fault) {
-        held(&self.state).faults.push((operation, fault));
+        self.fail_times(operation, fault, usize::MAX);
+    }
+
+    /// Makes the next `times` requests of an operation fail.
+    pub fn fail_times(&self, operation: &'static str, fault: Fault, times: usize) {
+        held(&self.state).faults.push((operation, fault, times));
     }
 
     /// Clears all faults.
@@ -128,6 +150,11 @@ impl Cloud {
         held(&self.state).log.clone()
     }
 
+    /// Every KMS request so far, as `Encrypt ACCESS_KEY_ID REGION`.
+    pub fn kms_log(&self) -> Vec<String> {
+        held(&self.state).kms_log.clone()
+    }
+
     /// The ciphertext that KMS would return for a secret without a context.
     pub fn encrypt(&self, secret: &[u8]) -> Vec<u8> {
         held(&self.state).secrets.keep(secret)
@@ -145,19 +172,22 @@ impl Drop for Cloud {
 fn serve(state: &Mutex<State>, stream: TcpStream) {
     let mut stream = BufReader::new(stream);
     while let Ok(Some(request)) = http::read(&mut stream) {
-        let reply = if request.headers.contains_key("x-amz-target") {
-            held(state).secrets.answer(&request)
+        let reply = if let Some(target) = request.headers.get("x-amz-target") {
+            let (operation, mut state) = (target.trim_start_matches("TrentService."), held(state));
+            state
+                .kms_log
+                .push(format!("{operation} {}", kms::signer(&request)));
+            match state.take_fault(operation, &request) {
+                Some(Fault::Error(status, code)) => kms::error(status, code),
+                _ => state.secrets.answer(&request),
+            }
         } else {
             let operation = s3::operation(&request);
             let mut state = held(state);
             state
                 .log
                 .push(format!("{operation} {}", &request.path[1..]));
-            let fault = state
-                .faults
-                .iter()
-                .find(|(failing, _)| *failing == operation);
-            match fault.map(|(_, fault)| *fault) {
+            match state.take_fault(operation, &request) {
                 None => state.objects.answer(request),
                 Some(Fault::Stall) => {
                     let healed = Arc::clone(&state.healed);
@@ -168,7 +198,9 @@ fn serve(state: &Mutex<State>, stream: TcpStream) {
                         .answer(request)
                 }
                 Some(Fault::Cut) => return,
-                Some(Fault::Error(status, code)) => s3::error(status, code),
+                Some(Fault::Error(status, code) | Fault::Header(_, status, code)) => {
+                    s3::error(status, code)
+                }
                 Some(Fault::Damage) => {
                     let other = s3::checksum(b"something else");
                     http::Reply::new(200, "").with("x-amz-checksum-sha256", other)

@@ -27,6 +27,7 @@ pub(crate) fn operation(request: &Request) -> &'static str {
         "POST" if has("uploadId") => "CompleteMultipartUpload",
         "POST" if has("delete") => "DeleteObjects",
         "DELETE" if has("uploadId") => "AbortMultipartUpload",
+        "DELETE" => "DeleteObject",
         _ => "?",
     }
 }
@@ -112,6 +113,11 @@ impl Objects {
                 }
                 Reply::new(200, "<DeleteResult></DeleteResult>")
             }
+            // Stricter than Amazon S3, which answers 204 for a missing object too.
+            "DeleteObject" => match self.whole.remove(&key) {
+                Some(_) => Reply::new(204, ""),
+                None => error(404, "NoSuchKey"),
+            },
             _ => error(501, "NotImplemented"),
         }
     }

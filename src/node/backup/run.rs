@@ -186,6 +186,8 @@ async fn attempt(
     let bucket = open(job, secrets.writing.as_ref())
         .await
         .map_err(store_failure)?;
+    // The first backup with new settings must fail if a later, larger one would.
+    let bucket = bucket.map(|bucket| bucket.always_multipart(job::is_changed(root, job)));
     let source = source::find(root, &source::request(job)).await?;
     let size = u64::try_from(source.fact.database_size_bytes).unwrap_or_default();
     let limit = BASE + Duration::from_secs(size / MIN_BYTES_PER_SECOND);

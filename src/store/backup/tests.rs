@@ -1,9 +1,10 @@
 use aws_lc_rs::digest::{SHA256, digest};
 use cloud::{Cloud, Fault};
-use formats::backup::{S3, complete};
+use formats::backup::complete;
 use futures::future::join_all;
 
 use super::*;
+use crate::bucket::tests::open as bucket;
 
 /// More than one part of an upload.
 const LARGE: usize = 6 << 20;
@@ -28,22 +29,6 @@ async fn back_up(places: Places<'_>, chunks: &[&[u8]]) -> Result<Written, Error>
 async fn whole(places: Places<'_>, size: usize) -> Result<Written, Error> {
     let content = vec![7; size];
     back_up(places, &[&content, digest(&SHA256, &content).as_ref()]).await
-}
-
-async fn bucket(cloud: &Cloud) -> Bucket {
-    let settings = S3 {
-        bucket: "acme".to_owned(),
-        region: "eu-central-1".to_owned(),
-        endpoint: Some(cloud.endpoint()),
-        path_style: true,
-        ..S3::default()
-    };
-    let credentials = Credentials {
-        access_key_id: "ops".to_owned(),
-        secret_access_key: "secret".to_owned(),
-    };
-    let bucket = Bucket::open(&settings, Some(&credentials)).await;
-    bucket.expect("nothing is asked yet")
 }
 
 #[tokio::test]

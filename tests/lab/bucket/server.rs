@@ -17,7 +17,7 @@ use crate::suite::note;
 const GARAGE_KEY: &str = "GK0123456789abcdef01234567";
 const GARAGE_SECRET: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
-/// The name of the one key of MinIO's built-in KMS.
+/// The name of the one key in the built-in KMS of [`Server::Minio`].
 pub const MINIO_KMS_KEY: &str = "lab";
 
 /// An S3 server. All but the Versity gateway are installed from conda-forge.

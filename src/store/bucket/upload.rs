@@ -1,6 +1,5 @@
 //! Multipart uploads whose checksum and size are verified with the store.
 
-use aws_lc_rs::digest::{SHA256, digest};
 use aws_sdk_s3::{
     primitives::ByteStream,
     types::{ChecksumAlgorithm, CompletedMultipartUpload, CompletedPart},
@@ -8,10 +7,11 @@ use aws_sdk_s3::{
 use base64::{Engine, prelude::BASE64_STANDARD};
 use tokio::task::JoinSet;
 
-use crate::{
-    bucket::Bucket,
-    error::{Error, Kind},
+use super::{
+    Bucket,
+    checksum::{Checksum, sha256},
 };
+use crate::error::{Error, Kind};
 
 /// The minimum size of every part except the last (S3 multipart upload limits).
 const PART_SIZE: usize = 5 << 20;
@@ -29,8 +29,6 @@ pub(crate) fn part_size(size: u64) -> usize {
         .max(PART_SIZE)
 }
 
-type Sent = Result<(usize, CompletedPart), Error>;
-
 /// An upload in progress. The object is invisible until [`Upload::complete`], and never replaces
 /// another.
 #[derive(Debug)]
@@ -41,30 +39,22 @@ pub(crate) struct Upload {
     first: Option<Vec<u8>>,
     /// The multipart upload ID, which is requested when the second part arrives.
     id: Option<String>,
-    sending: JoinSet<Sent>,
-    sent: Vec<(usize, CompletedPart)>,
-    /// SHA-256 of each part.
-    digests: Vec<[u8; 32]>,
+    checksum: Checksum,
+    sending: JoinSet<Result<CompletedPart, Error>>,
+    sent: Vec<CompletedPart>,
     size: u64,
 }
 
-pub(crate) fn sha256(bytes: &[u8]) -> [u8; 32] {
-    digest(&SHA256, bytes)
-        .as_ref()
-        .try_into()
-        .expect("SHA-256 has 32 bytes")
-}
-
 impl Upload {
-    pub(crate) fn new(bucket: Bucket, path: String) -> Self {
+    pub(super) fn new(bucket: Bucket, path: String) -> Self {
         Self {
             bucket,
             path,
             first: None,
             id: None,
+            checksum: Checksum::Sha256,
             sending: JoinSet::new(),
             sent: Vec::new(),
-            digests: Vec::new(),
             size: 0,
         }
     }
@@ -72,52 +62,65 @@ impl Upload {
     /// Queues the next part, waiting if too many are in flight.
     pub(crate) async fn part(&mut self, part: Vec<u8>) -> Result<(), Error> {
         self.size += part.len() as u64;
-        if self.digests.is_empty() && self.first.is_none() {
+        if let Some(first) = self.first.take() {
+            Box::pin(self.start(first)).await?;
+        } else if self.id.is_none() {
             self.first = Some(part);
             return Ok(());
         }
-        if self.id.is_none() {
-            let call = self.bucket.client.create_multipart_upload();
-            let call = call.bucket(&self.bucket.name).key(&self.path);
-            let answer = call
-                .checksum_algorithm(ChecksumAlgorithm::Sha256)
-                .send()
-                .await;
-            let answer = answer.map_err(|error| self.failed(&error))?;
-            self.id = answer.upload_id;
+        // A stream can end exactly at the end of a part.
+        if !part.is_empty() {
+            while self.sending.len() >= CONCURRENT_PARTS {
+                self.await_part().await?;
+            }
+            self.send(part);
         }
-        if let Some(first) = self.first.take() {
-            self.send(first).await?;
-        }
-        self.send(part).await
+        Ok(())
     }
 
-    async fn send(&mut self, part: Vec<u8>) -> Result<(), Error> {
-        while self.sending.len() >= CONCURRENT_PARTS {
-            self.await_part().await?;
+    /// Starts the multipart upload. Its first part shows which checksum the store accepts.
+    async fn start(&mut self, first: Vec<u8>) -> Result<(), Error> {
+        let Err(error) = self.start_once(first.clone()).await else {
+            return Ok(());
+        };
+        // A store that rejects a header may close the connection while the body is being sent.
+        let is_cut = self.id.is_some() && error.kind == Kind::Unreachable;
+        if !error.is_rejection() && !is_cut {
+            return Err(error);
         }
-        let digest = sha256(&part);
-        self.digests.push(digest);
-        let (bucket, path, number) = (self.bucket.clone(), self.path.clone(), self.digests.len());
-        let id = self.id.clone().unwrap_or_default();
+        tracing::debug!(%error, "repeating a multipart upload with Content-MD5");
+        self.discard().await;
+        self.checksum = Checksum::Md5;
+        self.start_once(first).await
+    }
+
+    async fn start_once(&mut self, first: Vec<u8>) -> Result<(), Error> {
+        let algorithm = (self.checksum == Checksum::Sha256).then_some(ChecksumAlgorithm::Sha256);
+        let call = self.bucket.client.create_multipart_upload();
+        let call = call.bucket(&self.bucket.name).key(&self.path);
+        let answer = call.set_checksum_algorithm(algorithm).send().await;
+        let answer = answer.map_err(|error| self.failed(&error))?;
+        self.id = Some(answer.upload_id.unwrap_or_default());
+        self.send(first);
+        self.await_part().await
+    }
+
+    fn send(&mut self, part: Vec<u8>) {
+        let number = i32::try_from(self.sent.len() + self.sending.len() + 1).unwrap_or(i32::MAX);
+        let (bucket, path) = (self.bucket.clone(), self.path.clone());
+        let (id, checksum) = (self.id.clone(), self.checksum);
         self.sending.spawn(async move {
-            let checksum = BASE64_STANDARD.encode(digest);
-            let number_of_part = i32::try_from(number).unwrap_or(i32::MAX);
-            let call = bucket
-                .client
-                .upload_part()
-                .bucket(&bucket.name)
-                .key(&path)
-                .upload_id(id);
-            let call = call.part_number(number_of_part).checksum_sha256(&checksum);
-            let answer = call.body(ByteStream::from(part)).send().await;
+            let (sha256, md5) = checksum.headers(&part);
+            let call = bucket.client.upload_part().bucket(&bucket.name).key(&path);
+            let call = call.set_upload_id(id).part_number(number);
+            let call = call.set_checksum_sha256(sha256.clone());
+            let call = call.set_content_md5(md5).body(ByteStream::from(part));
+            let answer = call.send().await;
             let answer = answer.map_err(|error| bucket.failed("writing", &path, &error))?;
-            let done = CompletedPart::builder()
-                .part_number(number_of_part)
-                .checksum_sha256(checksum);
-            Ok((number, done.set_e_tag(answer.e_tag).build()))
+            let done = CompletedPart::builder().part_number(number);
+            let done = done.set_checksum_sha256(sha256).set_e_tag(answer.e_tag);
+            Ok(done.build())
         });
-        Ok(())
     }
 
     /// Waits for one part to finish uploading.
@@ -135,73 +138,54 @@ impl Upload {
 
     /// Completes the object, verifies its checksum, and returns its size in bytes.
     pub(crate) async fn complete(mut self) -> Result<u64, Error> {
-        let done = match self.first.take() {
-            Some(only) => self.put(only).await,
-            None if self.id.is_none() => self.put(Vec::new()).await,
-            None => self.join().await,
-        };
+        let done = Box::pin(self.finish()).await;
+        if done.is_err() {
+            self.discard().await;
+        }
         match done {
-            Ok((Some(confirmed), expected)) if confirmed != expected => {
-                let why = "the store's checksum does not match the uploaded data";
-                let doing = self.bucket.doing("writing", &self.path);
-                return Err(Error::new(Kind::Damaged, doing, why));
-            }
             // The name was unused, so an existing object may be from an attempt whose response was
             // lost.
-            Ok(_)
-            | Err(Error {
-                kind: Kind::Exists, ..
-            }) => {}
-            Err(failed) => {
-                self.abort().await;
-                return Err(failed);
-            }
+            Err(error) if error.kind == Kind::Exists => {}
+            done => done?,
         }
         self.check_size().await?;
         Ok(self.size)
     }
 
-    async fn put(&self, part: Vec<u8>) -> Result<(Option<String>, String), Error> {
-        match self.bucket.put(&self.path, part.clone(), true).await {
-            Err(Error {
-                kind: Kind::Unsupported,
-                ..
-            }) => self.bucket.put(&self.path, part, false).await,
-            done => done,
+    async fn finish(&mut self) -> Result<(), Error> {
+        if self.id.is_none() {
+            let only = self.first.take().unwrap_or_default();
+            if !self.bucket.is_always_multipart {
+                return self.bucket.create(&self.path, only).await.map(drop);
+            }
+            Box::pin(self.start(only)).await?;
         }
-    }
-
-    async fn join(&mut self) -> Result<(Option<String>, String), Error> {
         while !self.sending.is_empty() {
             self.await_part().await?;
         }
-        self.sent.sort_by_key(|(number, _)| *number);
-        let parts = self.sent.iter().map(|(_, part)| part.clone()).collect();
-        let parts = CompletedMultipartUpload::builder()
-            .set_parts(Some(parts))
-            .build();
+        self.sent.sort_by_key(CompletedPart::part_number);
+        match Box::pin(self.join(true)).await {
+            Err(error) if error.is_rejection() => Box::pin(self.join(false)).await,
+            joined => joined,
+        }
+    }
+
+    async fn join(&self, is_new: bool) -> Result<(), Error> {
+        let parts = CompletedMultipartUpload::builder().set_parts(Some(self.sent.clone()));
         let call = self.bucket.client.complete_multipart_upload();
         let call = call.bucket(&self.bucket.name).key(&self.path);
-        let call = call.set_upload_id(self.id.clone()).multipart_upload(parts);
-        let done = call
-            .clone()
-            .if_none_match("*")
-            .send()
-            .await
-            .map_err(|error| self.failed(&error));
-        let answer = match done {
-            Err(Error {
-                kind: Kind::Unsupported,
-                ..
-            }) => call.send().await.map_err(|error| self.failed(&error))?,
-            done => done?,
-        };
+        let call = call.set_upload_id(self.id.clone());
+        let call = call.set_if_none_match(is_new.then(|| "*".to_owned()));
+        let answer = call.multipart_upload(parts.build()).send().await;
+        let answer = answer.map_err(|error| self.failed(&error))?;
         // The checksum of a multipart object is the checksum of its parts' checksums (S3,
         // "Composite checksums").
-        let expected = BASE64_STANDARD.encode(sha256(&self.digests.concat()));
-        let confirmed = answer.checksum_sha256;
-        let confirmed = confirmed.map(|text| text.split('-').next().unwrap_or_default().to_owned());
-        Ok((confirmed, expected))
+        let digest = |part: &CompletedPart| BASE64_STANDARD.decode(part.checksum_sha256()?).ok();
+        let digests: Option<Vec<Vec<u8>>> = self.sent.iter().map(digest).collect();
+        let sent = digests.map(|digests| sha256(&digests.concat()));
+        let confirmed = answer.checksum_sha256();
+        let confirmed = confirmed.and_then(|text| text.split('-').next());
+        self.bucket.compare(&self.path, sent.as_deref(), confirmed)
     }
 
     /// Verifies the size through a listing, because a writer of backups has no read permission.
@@ -226,6 +210,10 @@ impl Upload {
     /// Aborts the upload. If the store is unreachable, the parts stay invisible until its lifecycle
     /// rule for incomplete uploads removes them.
     pub(crate) async fn abort(mut self) {
+        self.discard().await;
+    }
+
+    async fn discard(&mut self) {
         self.sending.shutdown().await;
         if let Some(id) = self.id.take() {
             let call = self
@@ -233,7 +221,7 @@ impl Upload {
                 .client
                 .abort_multipart_upload()
                 .bucket(&self.bucket.name);
-            if let Err(error) = call.key(&self.path).upload_id(id).send().await {
+            if let Err(error) = Box::pin(call.key(&self.path).upload_id(id).send()).await {
                 let failed = self.failed(&error);
                 tracing::warn!(%failed, "could not abort a multipart upload");
             }

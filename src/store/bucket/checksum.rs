@@ -1,0 +1,34 @@
+//! The checksum that is sent with a body, so that the store can verify it.
+
+use aws_lc_rs::digest::{SHA256, digest};
+use base64::{Engine, prelude::BASE64_STANDARD};
+use md5::{Digest, Md5};
+
+/// A kind of checksum header. A bucket with Object Lock requires one of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Checksum {
+    /// `x-amz-checksum-sha256`, which the store confirms. Some stores reject it.
+    Sha256,
+    /// `Content-MD5`, which is as old as S3.
+    Md5,
+}
+
+impl Checksum {
+    /// The values of `x-amz-checksum-sha256` and `Content-MD5`. One of them is set.
+    pub(crate) fn headers(self, body: &[u8]) -> (Option<String>, Option<String>) {
+        match self {
+            Self::Sha256 => (Some(sha256(body)), None),
+            Self::Md5 => (None, Some(md5(body))),
+        }
+    }
+}
+
+/// In base64.
+pub(crate) fn sha256(body: &[u8]) -> String {
+    BASE64_STANDARD.encode(digest(&SHA256, body))
+}
+
+/// In base64.
+pub(crate) fn md5(body: &[u8]) -> String {
+    BASE64_STANDARD.encode(Md5::digest(body))
+}

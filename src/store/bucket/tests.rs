@@ -1,0 +1,108 @@
+//! Stores that implement only a part of the S3 API.
+
+use cloud::{Cloud, Fault};
+use formats::backup::{Credentials, S3};
+
+use super::*;
+
+/// The bucket of the mock.
+pub(crate) async fn open(cloud: &Cloud) -> Bucket {
+    let settings = S3 {
+        bucket: "acme".to_owned(),
+        region: "eu-central-1".to_owned(),
+        endpoint: Some(cloud.endpoint()),
+        path_style: true,
+        ..S3::default()
+    };
+    let credentials = Credentials {
+        access_key_id: "ops".to_owned(),
+        secret_access_key: "secret".to_owned(),
+    };
+    let bucket = Bucket::open(&settings, Some(&credentials)).await;
+    bucket.expect("no request is sent yet")
+}
+
+async fn upload(bucket: &Bucket, path: &str, parts: u8) -> Result<u64, Error> {
+    let mut upload = bucket.upload(path.to_owned());
+    for part in 0..parts {
+        upload.part(vec![part; 100]).await?;
+    }
+    upload.complete().await
+}
+
+#[tokio::test]
+async fn uploads_without_the_headers_that_a_store_rejects() {
+    const WRITES: [&str; 4] = [
+        "PutObject",
+        "CreateMultipartUpload",
+        "UploadPart",
+        "CompleteMultipartUpload",
+    ];
+    let checksums = Fault::Header("x-amz-checksum", 400, "InvalidArgument");
+    let conditions = Fault::Header("if-none-match", 501, "NotImplemented");
+    let in_parts = Fault::Header("x-amz-checksum", 501, "NotImplemented");
+    let stores: [(&[&'static str], &[Fault]); 5] = [
+        // Reported for Cloudflare R2 (Alos-no/Cloudflare.NET, pull request 43).
+        (&["UploadPart"], &[in_parts]),
+        (&["CreateMultipartUpload"], &[in_parts]),
+        // Reported for Backblaze B2 (iterate-ch/cyberduck, issue 16107).
+        (&WRITES, &[checksums]),
+        (&WRITES, &[conditions]),
+        (&WRITES, &[checksums, conditions]),
+    ];
+    for (operations, faults) in stores {
+        let cloud = Cloud::start();
+        for operation in operations {
+            for fault in faults {
+                cloud.fail(operation, *fault);
+            }
+        }
+        let bucket = open(&cloud).await;
+        assert_eq!(upload(&bucket, "small", 1).await, Ok(100), "{faults:?}");
+        assert_eq!(upload(&bucket, "large", 5).await, Ok(500), "{faults:?}");
+        let expected: Vec<u8> = (0..5).flat_map(|part| [part; 100]).collect();
+        assert_eq!(bucket.read("large", 500).await, Ok(expected));
+        assert_eq!(cloud.unfinished_uploads(), 0, "{faults:?}");
+        // A rejected checksum does not cost the condition.
+        let again = bucket.create("small", vec![1]).await;
+        let is_conditional = !faults.contains(&conditions);
+        assert_eq!(again == Ok(Created::Exists), is_conditional, "{faults:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_verifying_upload_needs_what_a_large_one_needs() {
+    let cloud = Cloud::start();
+    let bucket = open(&cloud).await;
+    let verifying = bucket.clone().always_multipart(true);
+    assert_eq!(upload(&verifying, "first", 1).await, Ok(100));
+    // As with SSE-KMS and without `kms:Decrypt`.
+    cloud.fail("UploadPart", Fault::Error(403, "AccessDenied"));
+    assert_eq!(upload(&bucket, "second", 1).await, Ok(100));
+    let error = upload(&verifying, "third", 1).await.expect_err("denied");
+    assert!(error.hint().contains("kms:Decrypt"), "{}", error.hint());
+}
+
+#[tokio::test]
+async fn a_conflict_does_not_count_as_written() {
+    let cloud = Cloud::start();
+    let bucket = open(&cloud).await;
+    let conflict = Fault::Error(409, "ConditionalRequestConflict");
+    cloud.fail_times("PutObject", conflict, 2);
+    assert_eq!(bucket.create("manifest", vec![1]).await, Ok(Created::New));
+    assert_eq!(cloud.objects(), ["manifest"]);
+}
+
+#[tokio::test]
+async fn deletes_one_by_one_without_batch_deletion() {
+    let cloud = Cloud::start();
+    // Reported for Google Cloud Storage (nextcloud/server, issue 53658).
+    cloud.fail("DeleteObjects", Fault::Error(400, "NotImplemented"));
+    for key in ["k8s/a", "k8s/b", "k8s/c"] {
+        cloud.put(key, Vec::new());
+    }
+    let select = |_: &[Listed]| ["a", "missing", "c"].map(str::to_owned).to_vec();
+    let deleted = open(&cloud).await.delete_selected("k8s/", select).await;
+    assert_eq!(deleted.map(|deleted| deleted.keeps_versions), Ok(false));
+    assert_eq!(cloud.objects(), ["k8s/b"]);
+}
