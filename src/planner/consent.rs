@@ -57,6 +57,12 @@ pub(crate) enum Disruption {
         host: String,
         remaining: usize,
     },
+    RemoveOld {
+        member_id: u64,
+    },
+    Withdraw {
+        member_id: u64,
+    },
     AddLearner {
         node: NodeKey,
     },

@@ -26,6 +26,7 @@ mod killed;
 mod logins;
 mod lost_ca;
 mod members;
+mod migration;
 mod names;
 mod nodes;
 mod own_ca;

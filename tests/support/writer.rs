@@ -6,11 +6,12 @@ use std::{
     fs,
     io::Write as _,
     net::SocketAddr,
+    path::PathBuf,
     thread,
     time::{Duration, Instant},
 };
 
-use etcd_client::{Certificate, Client, ConnectOptions, Identity, TlsOptions};
+use etcd_client::{Certificate, Client, ConnectOptions, GetOptions, Identity, TlsOptions};
 use tokio::{
     sync::oneshot,
     task::JoinSet,
@@ -23,6 +24,14 @@ use crate::cluster::Member;
 /// others serve.
 const PACE: Duration = Duration::from_millis(50);
 const LIMIT: Duration = Duration::from_secs(5);
+
+/// A client URL, and how to connect to it.
+#[derive(Clone, Debug)]
+pub struct Endpoint {
+    pub url: String,
+    /// The files with the roots, the certificate and the key, which are read for each connection.
+    pub tls: Option<[PathBuf; 3]>,
+}
 
 /// The responses that the client received.
 #[derive(Debug, Default)]
@@ -69,21 +78,53 @@ pub fn while_writing(
 ) -> Result<(), Box<dyn Error>> {
     let (result, history) = record(members, PACE, work)?;
     result?;
+    let lost = history.lost(&members[0])?;
+    check(&history, &lost, &format!("cluster {}", members[0].cluster))
+}
+
+/// Like [`while_writing`], for members of any layout. One of them must serve after the operation.
+///
+/// # Errors
+/// The operation failed, a write was lost, or a read was stale.
+pub fn while_writing_to(
+    endpoints: &[Endpoint],
+    work: impl FnOnce() -> Result<(), Box<dyn Error>>,
+) -> Result<(), Box<dyn Error>> {
+    let (result, history) = record_at(endpoints, PACE, work)?;
+    result?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    let mut listings = endpoints.iter();
+    let there = listings.find_map(|endpoint| runtime.block_on(keys(endpoint, &history.prefix)));
+    let there = there.ok_or("no endpoint serves")?;
+    let written = history.written.iter();
+    let lost: Vec<&String> = written.filter(|key| !there.contains(*key)).collect();
+    check(&history, &lost, &endpoints[0].url)
+}
+
+async fn keys(endpoint: &Endpoint, prefix: &str) -> Option<BTreeSet<String>> {
+    let options = GetOptions::new().with_prefix().with_keys_only();
+    let mut client = connect(endpoint).await?;
+    let response = client.get(prefix, Some(options)).await.ok()?;
+    let keys = response.kvs().iter().filter_map(|pair| pair.key_str().ok());
+    Some(keys.map(str::to_owned).collect())
+}
+
+fn check(history: &History, lost: &[&String], target: &str) -> Result<(), Box<dyn Error>> {
     let History {
         written,
         stale,
         longest_pause,
         ..
-    } = &history;
+    } = history;
     let _ = writeln!(
         std::io::stderr(),
-        "{}, cluster {}: {} writes acknowledged, longest pause {} ms",
+        "{}, {target}: {} writes acknowledged, longest pause {} ms",
         thread::current().name().unwrap_or_default(),
-        members[0].cluster,
         written.len(),
         longest_pause.as_millis()
     );
-    let lost = history.lost(&members[0])?;
     if written.is_empty() || !lost.is_empty() || !stale.is_empty() {
         return Err(format!(
             "{} writes; lost: {lost:?}; stale reads: {stale:?}",
@@ -100,6 +141,18 @@ pub fn record<T>(
     period: Duration,
     work: impl FnOnce() -> T,
 ) -> Result<(T, History), Box<dyn Error>> {
+    let endpoints = members.iter().flat_map(|member| {
+        let ports = std::iter::once(member.port).chain(member.other_port);
+        ports.map(move |port| endpoint(member, port))
+    });
+    record_at(&endpoints.collect::<Vec<_>>(), period, work)
+}
+
+fn record_at<T>(
+    endpoints: &[Endpoint],
+    period: Duration,
+    work: impl FnOnce() -> T,
+) -> Result<(T, History), Box<dyn Error>> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
@@ -108,7 +161,7 @@ pub fn record<T>(
     Ok(thread::scope(|scope| {
         // It is also dropped if the work panics.
         let (running, over) = oneshot::channel::<()>();
-        let writer = scope.spawn(|| runtime.block_on(write(members, prefix, period, over)));
+        let writer = scope.spawn(|| runtime.block_on(write(endpoints, prefix, period, over)));
         let result = work();
         drop(running);
         (result, writer.join().expect("the writer does not panic"))
@@ -116,17 +169,11 @@ pub fn record<T>(
 }
 
 async fn write(
-    members: &[Member<'_>],
+    places: &[Endpoint],
     prefix: String,
     period: Duration,
     mut over: oneshot::Receiver<()>,
 ) -> History {
-    let places = members.iter().flat_map(|member| {
-        std::iter::once(member.port)
-            .chain(member.other_port)
-            .map(move |port| (member, port))
-    });
-    let places: Vec<_> = places.collect();
     let mut clients: Vec<Option<Client>> = vec![None; places.len()];
     let (mut history, mut requests) = (History::default(), JoinSet::new());
     let (mut ticks, mut number, mut last) = (interval(period), 0, Instant::now());
@@ -136,11 +183,11 @@ async fn write(
             _ = &mut over => break,
             _ = ticks.tick() => {
                 let mut place = 0;
-                for _ in &places {
+                for _ in places {
                     number += 1;
                     place = number % places.len();
                     if clients[place].is_none() {
-                        clients[place] = connect(places[place]).await;
+                        clients[place] = connect(&places[place]).await;
                     }
                     if clients[place].is_some() {
                         break;
@@ -188,22 +235,24 @@ async fn get(mut client: Client, key: String, known: i64) -> Option<Answer> {
     })
 }
 
-async fn connect((member, port): (&Member<'_>, u16)) -> Option<Client> {
-    let read =
-        |name: &str| fs::read(member.host.root_directory().join("etc/etcd/ssl").join(name)).ok();
-    let own = |end: &str| {
-        read(&format!(
-            "etcd-{}-{}-client.{end}",
-            member.cluster, member.key
-        ))
-    };
-    let tls = TlsOptions::new()
-        .ca_certificate(Certificate::from_pem(read("main-root_ca.crt")?))
-        .identity(Identity::from_pem(own("crt")?, own("key")?));
-    let options = ConnectOptions::new()
+fn endpoint(member: &Member<'_>, port: u16) -> Endpoint {
+    let directory = member.host.root_directory().join("etc/etcd/ssl");
+    let own = |end: &str| format!("etcd-{}-{}-client.{end}", member.cluster, member.key);
+    let names = ["main-root_ca.crt".to_owned(), own("crt"), own("key")];
+    Endpoint {
+        url: format!("https://{}", SocketAddr::new(member.host.address(), port)),
+        tls: Some(names.map(|name| directory.join(name))),
+    }
+}
+
+async fn connect(endpoint: &Endpoint) -> Option<Client> {
+    let mut options = ConnectOptions::new()
         .with_connect_timeout(LIMIT)
-        .with_timeout(LIMIT)
-        .with_tls(tls);
-    let endpoint = format!("https://{}", SocketAddr::new(member.host.address(), port));
-    Client::connect([endpoint], Some(options)).await.ok()
+        .with_timeout(LIMIT);
+    if let Some([roots, certificate, key]) = &endpoint.tls {
+        let identity = Identity::from_pem(fs::read(certificate).ok()?, fs::read(key).ok()?);
+        let roots = Certificate::from_pem(fs::read(roots).ok()?);
+        options = options.with_tls(TlsOptions::new().ca_certificate(roots).identity(identity));
+    }
+    Client::connect([&endpoint.url], Some(options)).await.ok()
 }

@@ -15,6 +15,11 @@ pub fn https(host: &str, port: u16) -> String {
     format!("https://{}", host_port(host, port))
 }
 
+/// An http URL.
+pub fn http(host: &str, port: u16) -> String {
+    format!("http://{}", host_port(host, port))
+}
+
 /// The loopback address of the same family.
 pub fn loopback(address: IpAddr) -> IpAddr {
     match address {

@@ -115,6 +115,13 @@ pub enum Blocker {
         returning: Vec<Location>,
     },
 
+    #[error("the old cluster cannot be joined: {why}")]
+    CannotMigrate { why: String },
+    #[error("the old members cannot be removed: {why}")]
+    CannotRemoveOldMembers { why: String },
+    #[error("the new members cannot leave the old cluster: {why}")]
+    CannotWithdraw { why: String },
+
     #[error("{node} cannot be removed: {reason}")]
     UnsafeRemoval { node: Location, reason: Unsafe },
     #[error("{node} stays until {successor} has joined")]

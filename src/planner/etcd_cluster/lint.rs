@@ -7,6 +7,7 @@ mod availability;
 mod data;
 mod evidence;
 mod membership;
+mod migration;
 mod recovery;
 
 use crate::{
@@ -71,6 +72,12 @@ fn broken_rule(evidence: Evidence<'_>, step: &Step) -> Option<&'static str> {
             member_id,
             why: Removal::Corrupt,
         } => data::remove_corrupt(evidence, node, *member_id),
+        Step::RemoveMember {
+            member_id,
+            why: Removal::Withdrawn,
+            ..
+        } => migration::withdraw(evidence, *member_id),
+        Step::RemoveOldMember { member_id, .. } => migration::remove_old(evidence, *member_id),
         Step::RemoveMember { member_id, .. } | Step::RetireMember { member_id, .. } => {
             availability::remove(evidence, *member_id)
         }

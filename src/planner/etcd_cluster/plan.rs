@@ -1,6 +1,9 @@
 //! The result of planning: steps in order, and what is blocked.
 
-use crate::etcd_cluster::{blocker::Blocker, step::Step};
+use crate::{
+    consent::Consent,
+    etcd_cluster::{blocker::Blocker, step::Step},
+};
 
 /// What to do, in order, and what cannot be done now.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,6 +29,11 @@ impl Plan {
             .take_while(|step| !step.ends_wave())
             .cloned()
             .collect()
+    }
+
+    /// Consent to the disruptions among these steps.
+    pub fn consent(&self) -> Consent {
+        self.steps.iter().filter_map(Step::grant).collect()
     }
 
     /// The lines of `change_plan`. The leader may change before the apply, so a rolling restart begins with a line that

@@ -20,6 +20,8 @@ pub enum Removal {
     Corrupt,
     /// Its data moves to other directories. Holds the further failures tolerated meanwhile.
     Relocated(Option<usize>),
+    /// A migration is rolled back. The member does not rejoin.
+    Withdrawn,
 }
 
 /// One step of a plan. Every step is idempotent and safe to interrupt.
@@ -149,6 +151,15 @@ pub enum Step {
         /// The fault tolerance of the remaining members.
         tolerance: usize,
     },
+    /// Removes a member of the cluster that a migration has joined.
+    RemoveOldMember {
+        member_id: u64,
+        peer_url: String,
+        /// The number of remaining voters.
+        members: usize,
+        /// The fault tolerance of the remaining voters.
+        tolerance: usize,
+    },
     /// Moves aside the data of a removed member, and creates the configured directories.
     ChangeDisks {
         node: NodeKey,
@@ -207,6 +218,7 @@ impl Step {
             | Self::AddLearner { .. }
             | Self::RestartTogether { .. }
             | Self::RetireMember { .. }
+            | Self::RemoveOldMember { .. }
             | Self::RestoreMembers { stops: true, .. } => Class::Disrupts,
             Self::MoveLeader { .. } | Self::UpdateMember { .. } | Self::PromoteLearner { .. } => {
                 Class::Follows
@@ -247,6 +259,7 @@ impl Step {
             | Self::PromoteLearner { node, .. } => Some(node),
             // A former member may no longer have a host to read a log from.
             Self::RetireMember { .. }
+            | Self::RemoveOldMember { .. }
             | Self::RestoreMembers { .. }
             | Self::StartMembers { .. }
             | Self::AwaitHealthy { .. }
@@ -304,6 +317,7 @@ impl Step {
                 Removal::Lost => Disruption::RemoveLost { node, member_id },
                 Removal::Corrupt => Disruption::RemoveCorrupt { node, member_id },
                 Removal::Relocated(_) => Disruption::RemoveToMoveData { node },
+                Removal::Withdrawn => Disruption::Withdraw { member_id },
             },
             Self::RetireMember {
                 node,
@@ -315,6 +329,7 @@ impl Step {
                 host,
                 remaining: members,
             },
+            Self::RemoveOldMember { member_id, .. } => Disruption::RemoveOld { member_id },
             Self::AddLearner { node } => Disruption::AddLearner { node },
             _ => return None,
         };

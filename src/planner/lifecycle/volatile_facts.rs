@@ -73,7 +73,8 @@ fn steady(host: &HostFacts) -> HostFacts {
         certificate.renewal_error.clear();
         certificate.renewal_fails_since_ms = 0;
     }
-    for etcd in host.etcd.iter_mut().chain(&mut host.etcd_in_rotation) {
+    let own = host.etcd.iter_mut().chain(&mut host.etcd_in_rotation);
+    for etcd in own.chain(host.old_members.values_mut()) {
         etcd.leader_id = etcd.leader_id.min(1);
         etcd.database_size_bytes = 0;
         etcd.database_used_bytes = 0;

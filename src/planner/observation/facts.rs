@@ -67,6 +67,9 @@ pub struct HostFacts {
     /// only the members of an unfinished change.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub heard: BTreeSet<u64>,
+    /// The responses of the members of a cluster that is being migrated, by the endpoint that this host queried.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub old_members: BTreeMap<String, EtcdFact>,
     /// Ports by number.
     pub ports: BTreeMap<u16, PortFact>,
     /// The resource's entry in this host's ledger.

@@ -55,6 +55,9 @@ fn required_for_planning() -> impl Iterator<Item = &'static str> {
         "converge",
         "retire",
         "accept_losses",
+        "join_endpoints",
+        "clients_moved",
+        "plaintext_client_port",
     ];
     let options = options::attributes().map(|(attribute, _)| attribute);
     own.into_iter().chain(options).chain(["extra_options"])
@@ -141,6 +144,7 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         client_port: number("client_port"),
         peer_port: number("peer_port"),
         metrics_port: number("metrics_port"),
+        plaintext_client_port: number("plaintext_client_port"),
         metrics_address: text(values, "metrics_address"),
         http_gateway: values.get("http_gateway").as_bool(),
         certificate_revocation: values.get("certificate_revocation").as_bool(),
@@ -164,6 +168,9 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         converge: text(values, "converge"),
         retire: texts(values, "retire"),
         accept_losses: texts(values, "accept_losses"),
+        join_endpoints: (!values.get("join_endpoints").is_null())
+            .then(|| texts(values, "join_endpoints")),
+        clients_moved: values.get("clients_moved").as_bool(),
     }
 }
 

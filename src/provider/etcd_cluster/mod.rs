@@ -5,6 +5,7 @@ mod ca_firewalls;
 mod certify;
 mod config;
 mod final_snapshot;
+mod migration;
 mod observe;
 mod questions;
 mod restore;
@@ -123,6 +124,7 @@ impl Kind for EtcdCluster {
     ) {
         questions::query(target, stage, view, diagnostics).await;
         takeover::query(target, stage, view).await;
+        migration::query(target, stage, view).await;
         questions::query_backup(stage, view, config, diagnostics).await;
     }
 
@@ -173,11 +175,22 @@ impl Kind for EtcdCluster {
         diagnostics::problems(final_snapshot::check_removal(state))
     }
 
+    async fn plan_removal(_context: &Arc<Context>, target: &Target<Desired>) -> Diagnostics {
+        if !target.desired.is_migrating() {
+            return Diagnostics::new();
+        }
+        migration::plan_withdrawal(target).await
+    }
+
     async fn before_removal(
-        _context: &Arc<Context>,
+        context: &Arc<Context>,
         target: &Target<Desired>,
         state: &Value,
     ) -> Result<Diagnostics, Diagnostics> {
+        if target.desired.is_migrating() {
+            // The old members keep the data, so no final snapshot is needed.
+            return migration::withdraw(context, target, state).await;
+        }
         final_snapshot::take(target, state).await
     }
 

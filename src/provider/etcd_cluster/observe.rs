@@ -8,8 +8,8 @@ use planner::{
     config::address,
     etcd_cluster::{
         Desired, GatewayFiles, InitialState, Observed, Reach, Role, Trust, added, admitted,
-        defragmentation_units, files, kept_stem, names, other_trusted_roots, peer_ports,
-        revocation_timer, without_data,
+        defragmentation_units, files, kept_stem, names, old_data_paths, other_trusted_roots,
+        peer_ports, revocation_timer, without_data,
     },
     host::disk_space,
     name::NodeKey,
@@ -85,9 +85,13 @@ async fn of_nodes(
             observed.hosts.insert(key.clone(), fact);
         }
     }
+    super::migration::add_old_members(hosts, desired, &mut observed, limit).await;
     // Last, so that no member list is newer than this observation.
     for key in without_data(desired, &observed) {
-        if let Some(fact) = again(&observed, key).await {
+        if let Some(mut fact) = again(&observed, key).await {
+            if let (Fact::Known(now), Some(before)) = (&mut fact, observed.host(key)) {
+                now.old_members.clone_from(&before.old_members);
+            }
             observed.hosts.insert(key.clone(), fact);
         }
     }
@@ -376,6 +380,9 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
     let mut of_binaries = names::binary_directories(&desired.version);
     of_binaries.push(names::link(&desired.version).0);
     queries.extend(directories.chain(of_binaries).map(plain));
+    if desired.migration.joins() {
+        queries.extend(old_data_paths().map(plain));
+    }
     queries.push(plain(names::joining(&desired.name, key)));
     queries.extend(desired.trusted_roots.path(&desired.name).map(plain));
     // Even without the gateway, because an interrupted apply may have enabled it.

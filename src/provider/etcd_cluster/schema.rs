@@ -82,6 +82,7 @@ fn cluster() -> Type {
 
 pub(super) fn attributes() -> Vec<Attribute> {
     let mut attributes = arguments();
+    attributes.extend(migration());
     attributes.extend(options());
     attributes.extend(attributes::deletion(
         "cluster",
@@ -301,6 +302,34 @@ fn arguments() -> Vec<Attribute> {
              for a version that the provider does not know yet. For custom builds, use the \
              provider's `download.sha256sums` instead. Default: the provider's built-in \
              checksums, or else those in the release's checksum file at the first installation.",
+        ),
+    ]
+}
+
+fn migration() -> [Attribute; 3] {
+    [
+        Attribute::optional(
+            "join_endpoints",
+            Type::list(Type::String),
+            "One client URL for each member of a running cluster. The new members [join that \
+             cluster](../guides/migrate-by-joining.md) instead of starting their own. With `https` \
+             URLs, `issuer` must sign with that cluster's CA, and the members accept every \
+             certificate of it while this attribute is set. With `http` URLs, peers use no TLS while \
+             it is set. Removing it after the migration triggers a rolling restart.",
+        ),
+        Attribute::optional(
+            "clients_moved",
+            Type::Bool,
+            "Set to `true` once all clients use the new members. The apply then removes the old \
+             members one at a time. Until then, destroying this resource rolls the migration back. \
+             Default: `false`.",
+        ),
+        Attribute::optional(
+            "plaintext_client_port",
+            Type::Number,
+            "Additional port on which every member serves clients without TLS or client \
+             certificates. It can be opened only while `join_endpoints` has `http` URLs, and stays \
+             open until you remove it, which triggers a rolling restart. Default: disabled.",
         ),
     ]
 }

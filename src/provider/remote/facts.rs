@@ -58,6 +58,7 @@ pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts
         certificates: response.certificates.into_iter().map(certificate).collect(),
         heard: heard(&response.etcd),
         etcd: response.etcd.into_iter().next().map(etcd),
+        old_members: BTreeMap::new(),
         etcd_in_rotation: None,
         ca: response.cas.into_iter().next().map(ca),
         ports: response.ports.into_iter().filter_map(port).collect(),
@@ -224,7 +225,7 @@ fn certificate(fact: proto::CertificateFact) -> (String, CertificateFact) {
     (fact.path, certificate)
 }
 
-fn etcd(fact: proto::EtcdFact) -> EtcdFact {
+pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
     EtcdFact {
         reachable: fact.reachable,
         timed_out: fact.timed_out,

@@ -32,6 +32,9 @@ resource "etcd_cluster" "this" {
   converge                  = var.converge
   retire                    = var.retire
   accept_losses             = var.accept_losses
+  join_endpoints            = var.join_endpoints
+  clients_moved             = var.clients_moved
+  plaintext_client_port     = var.plaintext_client_port
   certificate_lifetime      = var.certificate_lifetime
   renewal_timers            = var.renewal_timers
   renew_trigger             = var.renew_trigger

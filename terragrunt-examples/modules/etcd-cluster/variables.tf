@@ -127,6 +127,24 @@ variable "accept_losses" {
   default     = null
 }
 
+variable "join_endpoints" {
+  description = "One client URL for each member of a running cluster that the members join."
+  type        = list(string)
+  default     = null
+}
+
+variable "clients_moved" {
+  description = "Confirms that all clients use the new members, so that the old ones are removed."
+  type        = bool
+  default     = null
+}
+
+variable "plaintext_client_port" {
+  description = "Client port without TLS, for the clients of a joined cluster that had none."
+  type        = number
+  default     = null
+}
+
 variable "certificate_lifetime" {
   description = "Lifetime of certificates."
   type        = string

@@ -63,6 +63,10 @@ pub struct Change {
     pub was_kept: bool,
     /// A changed setting only takes effect under this provider's units, so adopted members converge.
     pub forces_convergence: bool,
+    /// `clients_moved` is set for the first time, so the old members are removed.
+    pub is_cutover: bool,
+    /// The cluster is destroyed while the old members remain, so its members leave their member list.
+    pub is_withdrawal: bool,
     /// The state has the restore trigger already, whatever hosts that joined since have recorded.
     pub is_restore_applied: bool,
     /// Fingerprints of the certificates that the change replaces.
@@ -113,6 +117,12 @@ impl Desired {
             || format!("node {key}"),
             |node| format!("node {key} ({})", node.host),
         )
+    }
+
+    /// Whether the member list may contain the members of a cluster that this one has joined. The state has
+    /// `clients_moved` only after the last of them was removed.
+    pub fn is_migrating(&self) -> bool {
+        self.migration.joins() && (!self.migration.are_clients_moved || self.change.is_cutover)
     }
 
     /// Whether adopted members move to this provider's units now.

@@ -96,14 +96,14 @@ fn is_skipped_by_rotation(evidence: Evidence<'_>, voters: &BTreeSet<u64>) -> boo
 }
 
 fn incomplete_status(evidence: Evidence<'_>) -> Option<&'static str> {
-    let mut healthy = evidence.healthy();
+    let mut healthy = evidence.healthy_with_old();
     let is_complete = healthy.any(|etcd| etcd.error.is_empty() && !etcd.members.is_empty());
     (!is_complete).then_some("no healthy member returned the member list and the alarms")
 }
 
 fn inconsistency(evidence: Evidence<'_>) -> Option<&'static str> {
     let mut views = evidence
-        .healthy()
+        .healthy_with_old()
         .map(|etcd| (etcd.cluster_id, etcd.leader_id));
     let first = views.next();
     if views.any(|view| Some(view) != first) {

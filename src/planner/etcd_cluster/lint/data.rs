@@ -13,6 +13,9 @@ use crate::{
 /// A voter that starts without its data has forgotten the entries that it acknowledged.
 pub(super) fn start(evidence: Evidence<'_>, nodes: &[NodeKey]) -> Option<&'static str> {
     let Evidence { desired, observed } = evidence;
+    if desired.migration.joins() && !observed.bootstrapped() {
+        return Some("the members would form a cluster of their own");
+    }
     let is_empty_voter = |node: &NodeKey| {
         matches!(evidence.standing(node), Standing::Voter(_))
             && observed.host(node).is_some()

@@ -65,12 +65,24 @@ impl<'a> Evidence<'a> {
         self.responses().filter(|etcd| has_quorum(etcd))
     }
 
-    /// The IDs of the listed voters that are known to have quorum, including former members.
+    /// Like [`Self::healthy`], with the listed old members of a migration.
+    pub(super) fn healthy_with_old(self) -> impl Iterator<Item = &'a EtcdFact> {
+        self.healthy().chain(self.healthy_old())
+    }
+
+    fn healthy_old(self) -> impl Iterator<Item = &'a EtcdFact> {
+        let hosts = self.observed.hosts.values().filter_map(Fact::known);
+        let responses = hosts.flat_map(|host| host.old_members.values());
+        responses.filter(move |etcd| has_quorum(etcd) && self.entry(etcd.member_id).is_some())
+    }
+
+    /// The IDs of the listed voters that are known to have quorum, including former and old members.
     pub(super) fn serving_voters(self) -> BTreeSet<u64> {
         let hosts = &self.observed.hosts;
         let local = hosts.keys().filter_map(|key| self.observed.member(key));
         let local = local
             .filter(|etcd| has_quorum(etcd))
+            .chain(self.healthy_old())
             .map(|etcd| etcd.member_id);
         let remote = hosts.values().filter_map(Fact::known);
         let serving: BTreeSet<u64> = local

@@ -5,7 +5,10 @@ use crate::{
         blocker::{Blocker, Location},
         change::Desired,
         findings::Remedy,
-        phases::draft::{Draft, Flow},
+        phases::{
+            draft::{Draft, Flow},
+            migrate,
+        },
         state::{
             cluster::ClusterState,
             root_certificate::{ca_firewall_advice, without_ca},
@@ -18,7 +21,8 @@ use crate::{
 /// Blocks a creation if a host cannot reach the CA. Otherwise the closed port would go unnoticed until the first
 /// certificate expires.
 pub(crate) fn require_ca(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
-    if plan.findings().nodes_with(Remedy::Start).next().is_none() {
+    let starts = plan.findings().nodes_with(Remedy::Start).next().is_some();
+    if !starts && !state.desired.migration.joins() {
         return Flow::Continue;
     }
     let desired = state.desired;
@@ -75,6 +79,10 @@ pub(crate) fn announce_creation(desired: &Desired) -> Vec<String> {
             desired.issuer.name
         ),
     ];
+    if desired.migration.joins() {
+        steps.extend(migrate::announce(desired));
+        return steps;
+    }
     if let Some(restore) = &desired.restore {
         steps.push(format!("restore backup {} on all members", restore.from));
     }

@@ -65,6 +65,11 @@ impl<'a> Draft<'a> {
         &self.state
     }
 
+    /// Whether no phase has planned a step yet.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.plan.steps.is_empty()
+    }
+
     pub(crate) fn findings(&self) -> Rc<Findings<'a>> {
         Rc::clone(&self.findings)
     }

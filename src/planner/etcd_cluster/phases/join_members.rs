@@ -17,6 +17,7 @@ use crate::{
             cluster::ClusterState,
             manifest::disks_on,
             membership::{Standing, called, unknown_members},
+            old_cluster,
             permission::denied,
             resolution,
             safety::{may_disrupt, may_leave},
@@ -265,6 +266,9 @@ pub(crate) fn join_obstacle(state: &ClusterState<'_>) -> Option<String> {
 
 /// What prevents any node from joining.
 fn obstacle(state: &ClusterState<'_>) -> Option<String> {
+    if let Some(obstacle) = old_cluster::join_obstacle(state.desired, &state.observed) {
+        return Some(obstacle);
+    }
     if let Some(unmanaged) = unknown_members(state.desired, &state.observed).first() {
         return Some(format!(
             "the member list contains {}, which is not a node of this cluster; if you do not need \

@@ -8,6 +8,7 @@ pub(crate) mod disarm_alarm;
 pub(crate) mod draft;
 pub(crate) mod force_new_cluster;
 pub(crate) mod join_members;
+pub(crate) mod migrate;
 pub(crate) mod move_data;
 pub(crate) mod move_leader;
 pub(crate) mod plan;

@@ -3,8 +3,9 @@
 use crate::etcd_cluster::phases::{
     bootstrap, check_ports, compact, detect_split_brain, disarm_alarm,
     draft::{Phase, When},
-    join_members, move_data, prepare_hosts, prepare_upgrade, remove_members, repair_corruption,
-    restart_all, restart_on_request, restore, rolling_restart, start_members, take_over,
+    join_members, migrate, move_data, prepare_hosts, prepare_upgrade, remove_members,
+    repair_corruption, restart_all, restart_on_request, restore, rolling_restart, start_members,
+    take_over,
     transitions::{
         migrate_certificates,
         move_nodes::{self, Split},
@@ -32,6 +33,9 @@ pub(crate) const TRANSITIONS: &[Transition] = &[
 /// the phases above it have nothing left to do. A gate can also keep the phases below it out of the plan.
 #[rustfmt::skip]
 pub(crate) const PHASES: &[Phase] = &[
+    // A destroy during a migration only takes the new members out of the member list.
+    Phase::Gate(When::Always,    migrate::withdraw),
+
     // Until its members have converged, an adopted cluster gets nothing else.
     Phase::Steps(When::Always,   take_over::maintain_adopted),
     Phase::Gate(When::Always,    verify_hosts::check_machines),
@@ -56,6 +60,7 @@ pub(crate) const PHASES: &[Phase] = &[
     Phase::Steps(When::Always,   prepare_hosts::plan),
 
     Phase::Gate(When::Creation,  bootstrap::require_ca),
+    Phase::Gate(When::Creation,  migrate::admit),
     Phase::Steps(When::Creation, restore::at_creation),
     Phase::Steps(When::Creation, bootstrap::start),
 
@@ -82,6 +87,9 @@ pub(crate) const PHASES: &[Phase] = &[
     Phase::Steps(When::Existing, rolling_restart::voters),
     Phase::Steps(When::Existing, disarm_alarm::plan),
     Phase::Steps(When::Existing, move_data::plan),
+
+    // Last, because it ends the chance to roll a migration back.
+    Phase::Steps(When::Existing, migrate::remove_old_members),
 
     Phase::Steps(When::Always,   bootstrap::close_journal),
 ];

@@ -205,6 +205,10 @@ fn check_ports(
         ("client_port", Some(desired.client_port)),
         ("peer_port", Some(desired.peer_port)),
         ("metrics_port", desired.metrics_port),
+        (
+            "plaintext_client_port",
+            desired.migration.plaintext_client_port,
+        ),
     ] {
         let Some((port, fact)) = port.and_then(|port| Some((port, host.ports.get(&port)?))) else {
             continue;

@@ -11,6 +11,7 @@ pub(crate) mod leftovers;
 pub(crate) mod loopback;
 pub(crate) mod lost_ledger;
 pub(crate) mod membership;
+pub(crate) mod migration;
 pub(crate) mod readdress;
 pub(crate) mod remains;
 mod revocation;
@@ -88,6 +89,7 @@ const CHECKS: &[Check<View>] = &[
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
             refuse(before, &view.desired, problems);
+            migration::check_change(before, &view.desired, problems);
             admin_user::check(before, &view.desired, &view.observed, problems);
             revocation::warn(before, &view.desired, problems);
             // Adopted members get their directories when they converge.
@@ -179,6 +181,9 @@ const CHECKS: &[Check<View>] = &[
     }),
     row(CREATIONS, |view, problems| {
         admit(&view.desired, &view.observed, view.own_id(), problems);
+    }),
+    row(CREATIONS, |view, problems| {
+        migration::check_creation(&view.desired, &view.observed, problems);
     }),
     row(CREATIONS, |view, problems| {
         takeover::check(&view.desired, &view.observed, problems);
@@ -315,6 +320,7 @@ const CHECKS: &[Check<View>] = &[
     row(&[Stage::Read], |view, problems| {
         if !view.observed.is_gone() {
             warnings::warnings(&view.desired, &view.observed, problems);
+            migration::warn(&view.desired, &view.observed, problems);
             takeover::warn(&view.desired, &view.observed, problems);
             takeover::report(&view.desired, &view.observed, problems);
         }

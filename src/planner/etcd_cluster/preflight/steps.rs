@@ -138,6 +138,7 @@ fn needs_root_role(preview: &Preview, plan: &Plan) -> Option<String> {
         Step::AddLearner { .. }
         | Step::RemoveMember { .. }
         | Step::RetireMember { .. }
+        | Step::RemoveOldMember { .. }
         | Step::UpdateMember { .. }
         | Step::KeepSnapshot { .. }
         | Step::ChangeFormat { .. }

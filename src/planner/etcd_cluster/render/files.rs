@@ -14,7 +14,7 @@ use crate::{
             disks::Disks,
             trust::{self, Trust},
         },
-        state::membership::{Standing, is_of_node, standing},
+        state::membership::{Standing, is_of_node, old_members, standing},
     },
     host::rendered_file::{RenderedFile, sha256},
     name::NodeKey,
@@ -39,6 +39,12 @@ pub fn files(
     node: &Node,
     phase: InitialState,
 ) -> Vec<RenderedFile> {
+    // Members that join a running cluster must never start one, for example if their hosts reboot first.
+    let phase = if desired.migration.joins() {
+        InitialState::Existing
+    } else {
+        phase
+    };
     files_among(desired, &desired.initial_cluster(), key, node, phase)
 }
 
@@ -106,7 +112,17 @@ pub fn files_to_join(
         });
         urls.map(|url| format!("former-{:x}={url}", member.id))
     });
-    let initial = entries.chain(former).collect::<Vec<_>>().join(",");
+    let old = old_members(desired, observed)
+        .into_iter()
+        .flat_map(|member| {
+            let urls = member.peer_urls.iter();
+            urls.map(|url| format!("old-{:x}={url}", member.id))
+        });
+    let initial = entries
+        .chain(former)
+        .chain(old)
+        .collect::<Vec<_>>()
+        .join(",");
     files_among(desired, &initial, key, node, InitialState::Existing)
 }
 
@@ -177,17 +193,17 @@ fn line(text: &mut String, name: &str, value: &str) {
 fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
     let loopback = address::loopback(node.address).to_string();
     let own = node.address.to_string();
-    let client = format!(
-        "{},{}",
-        address::https(&own, desired.client_port),
-        address::https(&loopback, desired.client_port)
-    );
+    // The helper uses the last URL that a member listens on.
+    let mut listened: Vec<String> = desired.plaintext_url_at(&own).into_iter().collect();
+    listened.extend([&own, &loopback].map(|host| address::https(host, desired.client_port)));
+    let mut advertised = vec![desired.client_url(node)];
+    advertised.extend(desired.plaintext_url_at(&node.advertise));
     let mut options = vec![
         ("name", names::member(&desired.name, key)),
         ("data-dir", desired.paths(key).data),
-        ("listen-client-urls", client),
-        ("advertise-client-urls", desired.client_url(node)),
-        ("listen-peer-urls", address::https(&own, desired.peer_port)),
+        ("listen-client-urls", listened.join(",")),
+        ("advertise-client-urls", advertised.join(",")),
+        ("listen-peer-urls", desired.peer_url_at(&own)),
         ("initial-advertise-peer-urls", desired.peer_url(node)),
     ];
     options.extend(
@@ -204,8 +220,10 @@ fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
         .into_iter()
         .map(|(name, text)| (name, quote(&text)))
         .collect();
-    let gateway = (desired.has_gateway || desired.adoption.keeps_gateway)
-        .then(|| (GATEWAY, "true".to_owned()));
+    let gateway = (desired.has_gateway
+        || desired.adoption.keeps_gateway
+        || desired.migration.serves_old_clients())
+    .then(|| (GATEWAY, "true".to_owned()));
     let options: Vec<_> = options.into_iter().chain(gateway).collect();
     desired.options.in_file(&desired.version, &options)
 }
@@ -235,7 +253,11 @@ fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
         }
         options.push(("trusted-ca-file", quote(&desired.trusted_path())));
         // The previous tool's certificates do not contain this cluster's names.
-        if desired.trust == Trust::Issuer {
+        let is_open = match role {
+            Role::Peer => desired.migration.accepts_whole_ca(),
+            Role::Server | Role::Client => desired.migration.serves_old_clients(),
+        };
+        if desired.trust == Trust::Issuer && !is_open {
             let allowed = format!("[{}]", admitted(desired, allowed));
             options.push(("allowed-hostname", allowed));
         }

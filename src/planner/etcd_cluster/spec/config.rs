@@ -13,7 +13,12 @@ use crate::{
     etcd_cluster::{
         names,
         spec::{
-            Spec, adoption::Adoption, disks::Disks, metrics::MetricsAddress, restore::Restore,
+            Spec,
+            adoption::Adoption,
+            disks::Disks,
+            metrics::MetricsAddress,
+            migration::{Migration, check_endpoints},
+            restore::Restore,
             trust::Trust,
         },
     },
@@ -87,6 +92,12 @@ pub struct Config {
     pub retire: Vec<String>,
     /// Features that clients may lose when members converge.
     pub accept_losses: Vec<String>,
+    /// The client URLs of the members of a running cluster to join.
+    pub join_endpoints: Option<Vec<String>>,
+    /// Confirms that the old members may be removed.
+    pub clients_moved: Option<bool>,
+    /// A client port without TLS, for the clients of a cluster that had none.
+    pub plaintext_client_port: Option<i64>,
 }
 
 impl Spec {
@@ -118,7 +129,13 @@ impl Spec {
             config.metrics_port.is_some(),
             problems,
         );
-        check_distinct_ports(config, [client_port, peer_port, metrics_port], problems);
+        let migration = read_migration(config, problems);
+        let plaintext_port = migration.plaintext_client_port;
+        check_distinct_ports(
+            config,
+            [client_port, peer_port, metrics_port, plaintext_port],
+            problems,
+        );
         let options = version.as_ref().map(|version| {
             Options::read(&config.options, &config.extra_options, version, problems)
         });
@@ -169,6 +186,7 @@ impl Spec {
                 Trust::Issuer
             },
             adoption,
+            migration,
             record: String::new(),
         })
     }
@@ -330,13 +348,14 @@ fn port(
     port
 }
 
-/// Refuses duplicates among the effective client, peer and metrics ports (in that order). The error
-/// points to the last attribute that the user set.
-fn check_distinct_ports(config: &Config, ports: [Option<u16>; 3], problems: &mut Problems) {
+/// Refuses duplicates among the effective client, peer, metrics and plaintext ports (in that order).
+/// The error points to the last attribute that the user set.
+fn check_distinct_ports(config: &Config, ports: [Option<u16>; 4], problems: &mut Problems) {
     let named = [
         ("client_port", config.client_port),
         ("peer_port", config.peer_port),
         ("metrics_port", config.metrics_port),
+        ("plaintext_client_port", config.plaintext_client_port),
     ];
     for (index, ((name, written), port)) in named.iter().zip(ports).enumerate() {
         let mut earlier = named.iter().zip(ports).take(index);
@@ -396,6 +415,45 @@ fn check_scope(config: &Config, problems: &mut Problems) {
             ),
         );
     }
+}
+
+fn read_migration(config: &Config, problems: &mut Problems) -> Migration {
+    if let Some(endpoints) = &config.join_endpoints {
+        check_endpoints(endpoints, problems);
+    } else if config.clients_moved.is_some() {
+        let summary = "clients_moved has no effect without join_endpoints";
+        problems.warning(&["clients_moved"], summary, "Remove the attribute.");
+    }
+    let migration = Migration {
+        endpoints: config.join_endpoints.clone().unwrap_or_default(),
+        are_clients_moved: config.join_endpoints.is_some() && config.clients_moved == Some(true),
+        plaintext_client_port: config
+            .plaintext_client_port
+            .and_then(|number| port("plaintext_client_port", Some(number), 0, problems)),
+    };
+    let is_unfinished = migration.joins() && !migration.are_clients_moved;
+    // Both depend on the names that such members do not check.
+    let checks_no_names = migration.accepts_whole_ca();
+    let conflicts = [
+        ("take_over", config.takes_over && migration.joins()),
+        ("restore", config.restore.is_some() && is_unfinished),
+        (
+            "http_gateway",
+            config.http_gateway == Some(true) && checks_no_names,
+        ),
+        (
+            "defragmentation_hour",
+            config.defragmentation_hour.is_some() && checks_no_names,
+        ),
+    ];
+    for (attribute, _) in conflicts.into_iter().filter(|(_, is_set)| *is_set) {
+        problems.error(
+            &[attribute],
+            format!("{attribute} cannot be set together with join_endpoints"),
+            format!("Remove {attribute} for the duration of the migration."),
+        );
+    }
+    migration
 }
 
 fn read_adoption(config: &Config, problems: &mut Problems) -> Adoption {

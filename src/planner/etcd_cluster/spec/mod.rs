@@ -5,6 +5,7 @@ pub(crate) mod checksums;
 pub(crate) mod config;
 pub(crate) mod disks;
 pub(crate) mod metrics;
+pub(crate) mod migration;
 pub(crate) mod restore;
 pub(crate) mod trust;
 
@@ -20,6 +21,7 @@ use crate::{
             adoption::Adoption,
             disks::{Disks, Paths},
             metrics::MetricsAddress,
+            migration::Migration,
             restore::Restore,
             trust::Trust,
         },
@@ -89,6 +91,8 @@ pub struct Spec {
     pub trust: Trust,
     /// The takeover settings.
     pub adoption: Adoption,
+    /// The settings of a migration by joining.
+    pub migration: Migration,
     /// Opaque data that is stored on the hosts for a later import.
     pub record: String,
 }
@@ -131,7 +135,30 @@ impl Spec {
 
     /// Peer URL of a node.
     pub fn peer_url(&self, node: &Node) -> String {
-        address::https(&node.advertise, self.peer_port)
+        self.peer_url_at(&node.advertise)
+    }
+
+    /// The peer URL with this address or name.
+    pub(crate) fn peer_url_at(&self, host: &str) -> String {
+        if self.migration.is_plaintext() {
+            address::http(host, self.peer_port)
+        } else {
+            address::https(host, self.peer_port)
+        }
+    }
+
+    /// The URL of the plaintext client port at this address or name, if that port is open.
+    pub(crate) fn plaintext_url_at(&self, host: &str) -> Option<String> {
+        Some(address::http(host, self.migration.plaintext_client_port?))
+    }
+
+    /// The URLs that clients of the old members can use without other changes.
+    pub(crate) fn endpoints_for_old_clients(&self) -> Vec<String> {
+        let url = |node: &Node| {
+            let plaintext = self.plaintext_url_at(&node.advertise);
+            plaintext.unwrap_or_else(|| self.client_url(node))
+        };
+        self.nodes.values().map(url).collect()
     }
 
     /// Client URL of a node.
@@ -160,8 +187,13 @@ impl Spec {
             .as_ref()
             .map(|restore| format!(" restored from {}", restore.from));
         let disks = (!self.disks.is_default()).then(|| format!(" in {}", self.disks));
+        let joins = match (self.migration.joins(), self.migration.is_plaintext()) {
+            (false, _) => "",
+            (true, false) => " joining",
+            (true, true) => " joining without TLS",
+        };
         let text = format!(
-            "{} {} {} {}{}{}",
+            "{} {} {} {}{}{}{joins}",
             self.name,
             self.client_port,
             self.peer_port,
@@ -185,6 +217,8 @@ impl Spec {
             ("client_port", self.client_port),
             ("peer_port", self.peer_port),
         ];
-        always.into_iter().chain(metrics).collect()
+        let plaintext = self.migration.plaintext_client_port;
+        let plaintext = plaintext.map(|port| ("plaintext_client_port", port));
+        always.into_iter().chain(metrics).chain(plaintext).collect()
     }
 }

@@ -31,6 +31,8 @@ pub struct Manifest {
     pub client_port: u16,
     pub peer_port: u16,
     pub metrics_port: Option<u16>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plaintext_client_port: Option<u16>,
     /// Name of the CA.
     pub issuer: String,
     /// SHA-256 of the options with which an apply last started the member. Empty while a restart is pending.
@@ -131,6 +133,7 @@ impl Manifest {
             client_port: desired.client_port,
             peer_port: desired.peer_port,
             metrics_port: desired.metrics_port,
+            plaintext_client_port: desired.migration.plaintext_client_port,
             issuer: desired.issuer.name.to_string(),
             started_with: noted.started_with.clone(),
             restart_trigger: noted.restart_trigger.clone(),
@@ -151,7 +154,11 @@ impl Manifest {
     /// Ports that the cluster has claimed on this host.
     pub(crate) fn ports(&self) -> Vec<u16> {
         let always = [self.client_port, self.peer_port];
-        always.into_iter().chain(self.metrics_port).collect()
+        let optional = [self.metrics_port, self.plaintext_client_port];
+        always
+            .into_iter()
+            .chain(optional.into_iter().flatten())
+            .collect()
     }
 
     /// Parses a manifest. Returns `None` if it is missing or has a newer format.

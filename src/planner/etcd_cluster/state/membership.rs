@@ -85,6 +85,21 @@ pub(crate) fn unknown_members<'a>(
     desired: &Desired,
     observed: &'a Observed,
 ) -> Vec<&'a MemberFact> {
+    if desired.is_migrating() {
+        return Vec::new();
+    }
+    members_without_node(desired, observed)
+}
+
+/// The members of the cluster that a migration has joined: while it lasts, all that belong to no node.
+pub(crate) fn old_members<'a>(desired: &Desired, observed: &'a Observed) -> Vec<&'a MemberFact> {
+    if !desired.is_migrating() {
+        return Vec::new();
+    }
+    members_without_node(desired, observed)
+}
+
+fn members_without_node<'a>(desired: &Desired, observed: &'a Observed) -> Vec<&'a MemberFact> {
     observed
         .members()
         .into_iter()

@@ -9,6 +9,7 @@ pub(crate) mod machines;
 pub(crate) mod manifest;
 pub(crate) mod membership;
 pub(crate) mod observed;
+pub(crate) mod old_cluster;
 pub(crate) mod origin;
 pub(crate) mod peer_urls;
 pub(crate) mod permission;

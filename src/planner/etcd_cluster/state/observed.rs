@@ -112,11 +112,39 @@ impl Observed {
 
     /// The member list, from a member with quorum. An empty list means that the request failed, and is ignored.
     pub fn members(&self) -> Option<&[MemberFact]> {
-        self.hosts
-            .keys()
-            .filter_map(|key| self.member(key))
+        let own = self.hosts.keys().filter_map(|key| self.member(key));
+        let old = self.old_responses().map(|(_, _, etcd)| etcd);
+        own.chain(old.filter(|etcd| etcd.reachable))
             .find(|etcd| etcd.linearizable && !etcd.members.is_empty())
             .map(|etcd| etcd.members.as_slice())
+    }
+
+    /// The responses from the old members of a migration, each with the node that queried it and the endpoint.
+    pub(crate) fn old_responses(&self) -> impl Iterator<Item = (&NodeKey, &str, &EtcdFact)> {
+        self.hosts.iter().flat_map(|(key, fact)| {
+            let responses = fact.known().into_iter().flat_map(|host| &host.old_members);
+            responses.map(move |(endpoint, etcd)| (key, endpoint.as_str(), etcd))
+        })
+    }
+
+    /// Whether a response is from a voter in the member list that has quorum.
+    pub(crate) fn is_serving_voter(&self, etcd: &EtcdFact) -> bool {
+        let mut listed = self.members().into_iter().flatten();
+        etcd.reachable
+            && etcd.linearizable
+            && etcd.leader_id != 0
+            && listed.any(|member| member.id == etcd.member_id && !member.is_learner)
+    }
+
+    /// The responses of old members that are voters with quorum. A member appears once for each host that reached it.
+    pub(crate) fn serving_old_members(&self) -> impl Iterator<Item = &EtcdFact> {
+        let responses = self.old_responses().map(|(_, _, etcd)| etcd);
+        responses.filter(|etcd| self.is_serving_voter(etcd))
+    }
+
+    /// The response of one of those.
+    pub(crate) fn serving_old_member(&self, id: u64) -> Option<&EtcdFact> {
+        self.serving_old_members().find(|etcd| etcd.member_id == id)
     }
 
     /// Whether a node's member reports a different cluster ID than the quorum does, because its data predates a
@@ -153,10 +181,11 @@ impl Observed {
 
     /// Mutable access to the members' responses.
     pub(crate) fn answers_mut(&mut self) -> impl Iterator<Item = &mut EtcdFact> {
-        self.hosts.values_mut().filter_map(|fact| match fact {
-            Fact::Known(host) => host.etcd.as_mut(),
+        let hosts = self.hosts.values_mut().filter_map(|fact| match fact {
+            Fact::Known(host) => Some(host),
             Fact::Unknown(_) => None,
-        })
+        });
+        hosts.flat_map(|host| host.etcd.iter_mut().chain(host.old_members.values_mut()))
     }
 
     /// The same facts with the responses of members that an unfinished CA rotation has moved to other roots.

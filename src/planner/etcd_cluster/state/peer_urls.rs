@@ -24,7 +24,7 @@ pub(crate) fn is_renamed(desired: &Desired, observed: &Observed, key: &NodeKey) 
         let is = written(desired, observed, key, option);
         is.is_some_and(|is| host(is) != host(configured))
     };
-    let own = crate::config::address::https(&node.address.to_string(), desired.peer_port);
+    let own = desired.peer_url_at(&node.address.to_string());
     is_other("listen-peer-urls", &own)
         || is_other("initial-advertise-peer-urls", &desired.peer_url(node))
 }

@@ -11,6 +11,7 @@ use crate::{
         state::{
             cluster::ClusterState,
             membership::{Standing, called, listed_former, unknown_members},
+            old_cluster,
             status::{status, why_not_healthy},
             voters::healthy_ids,
         },
@@ -79,8 +80,10 @@ fn check_quorum_without(
         .partition(Option::is_some);
     // Former members vote until they are removed. They count only when repairing a member that is already down.
     let former = healthy_former(state).filter(|_| !state.is_healthy(node));
+    let old = state.observed.serving_old_members();
     let counted: BTreeSet<_> = counted
         .into_iter()
+        .chain(old.map(|etcd| Some(etcd.member_id)))
         .chain(former.map(Some))
         .filter(|id| *id != own)
         .collect();
@@ -122,6 +125,7 @@ fn check_quorum_without(
     let voting = unknown_members.iter().filter(|member| !member.is_learner);
     reasons
         .extend(voting.map(|member| format!("{} is not a node of this cluster", called(member))));
+    reasons.extend(old_cluster::unhealthy(state.desired, &state.observed));
     Err(Unsafe::NoQuorum {
         node: state.desired.called(node),
         healthy: counted.len() + recovering_only.len(),
@@ -145,7 +149,8 @@ fn healthy_former<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = u64> 
 
 fn healthy<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = &'a EtcdFact> {
     let keys = state.nodes().filter(|key| state.is_healthy(key));
-    keys.filter_map(|key| state.observed.member(key))
+    let own = keys.filter_map(|key| state.observed.member(key));
+    own.chain(state.observed.serving_old_members())
 }
 
 /// The member list and the alarms are cluster-wide, so one complete response is enough.

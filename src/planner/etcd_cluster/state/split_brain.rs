@@ -9,7 +9,7 @@ use crate::{
         names,
         state::{
             configuration_file::written,
-            membership::{absent, called, is_of_node},
+            membership::{absent, called, is_of_node, old_members},
         },
     },
     name::NodeKey,
@@ -95,7 +95,8 @@ fn excluded_majority(desired: &Desired, observed: &Observed) -> Option<String> {
         .count();
     let is_established = |key: &&NodeKey| !desired.change.new_nodes.contains(*key);
     let quorum = Quorum::of(desired.nodes.keys().filter(is_established).count().max(1));
-    if quorum.is_met_by(voters) {
+    // A forced cluster would list no old member.
+    if quorum.is_met_by(voters) || !old_members(desired, observed).is_empty() {
         return None;
     }
     // With a `restore` block, the operator has already given up the data of the hosts that took no part in it.

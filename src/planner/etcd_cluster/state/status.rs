@@ -8,7 +8,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        state::{membership, port_conflict, split_brain::split_brain},
+        state::{membership, old_cluster, port_conflict, split_brain::split_brain},
     },
     host::drop_in,
     name::NodeKey,
@@ -32,6 +32,7 @@ pub(crate) fn status(desired: &Desired, observed: &Observed) -> String {
             _ => why_not_healthy(desired, observed, key),
         })
         .chain(split_brain(desired, observed))
+        .chain(old_cluster::unhealthy(desired, observed))
         .chain(alarms(desired, observed))
         .chain(desired.nodes.keys().filter_map(|key| {
             let unit = observed.origin(key)?.unit;

@@ -7,7 +7,7 @@ use formats::quorum::Quorum;
 use crate::{
     etcd_cluster::{
         change::Desired,
-        state::membership::{Standing, listed_former, standing, unknown_members},
+        state::membership::{Standing, listed_former, old_members, standing, unknown_members},
         step::Step,
     },
     name::NodeKey,
@@ -18,7 +18,7 @@ use crate::{
 #[derive(Clone, Debug)]
 pub(crate) struct Voters {
     nodes: BTreeMap<NodeKey, bool>,
-    /// Former and unmanaged members, by ID.
+    /// Former, old and unmanaged members, by ID.
     others: BTreeMap<u64, bool>,
 }
 
@@ -44,6 +44,7 @@ impl Voters {
             (member, was_live)
         });
         let unmanaged = unknown_members(desired, observed).into_iter();
+        let unmanaged = unmanaged.chain(old_members(desired, observed));
         let others = former
             .chain(unmanaged.map(|member| (member, false)))
             .filter(|(member, _)| !member.is_learner)
@@ -68,7 +69,7 @@ impl Voters {
             Step::RemoveMember { node, .. } => {
                 self.nodes.remove(node);
             }
-            Step::RetireMember { member_id, .. } => {
+            Step::RetireMember { member_id, .. } | Step::RemoveOldMember { member_id, .. } => {
                 self.others.remove(member_id);
             }
             _ => {}
@@ -87,6 +88,18 @@ impl Voters {
         after.apply(&step);
         let left = Quorum::of(after.total()).spare(after.healthy());
         step.with_tolerance(left.min(Some(tolerance)))
+    }
+
+    /// The voters without a member that belongs to no node.
+    pub(crate) fn without(&self, member_id: u64) -> Self {
+        let mut left = self.clone();
+        left.others.remove(&member_id);
+        left
+    }
+
+    /// Whether the member of a node is a healthy voter.
+    pub(crate) fn serves(&self, key: &NodeKey) -> bool {
+        self.nodes.get(key) == Some(&true)
     }
 
     pub(crate) fn total(&self) -> usize {
@@ -114,7 +127,7 @@ impl Voters {
 
     /// Further failures that the cluster tolerates while `node` is down; `None` if it has no quorum then.
     fn tolerance_without(&self, node: &NodeKey) -> Option<usize> {
-        let own = usize::from(self.nodes.get(node) == Some(&true));
+        let own = usize::from(self.serves(node));
         Quorum::of(self.total()).spare(self.healthy() - own)
     }
 }
@@ -149,5 +162,6 @@ pub(crate) fn healthy_ids(desired: &Desired, observed: &Observed) -> BTreeSet<u6
     let healthy = nodes.chain(removed).filter(|key| observed.is_healthy(key));
     let heard = observed.hosts.values().filter_map(|fact| fact.known());
     let heard = heard.flat_map(|host| host.heard.iter().copied());
-    healthy.filter_map(ids).chain(heard).collect()
+    let old = observed.serving_old_members().map(|etcd| etcd.member_id);
+    healthy.filter_map(ids).chain(heard).chain(old).collect()
 }

@@ -33,6 +33,7 @@ impl fmt::Display for Step {
             Self::RemoveMember { node, .. } | Self::RetireMember { node, .. } => {
                 format!("remove node {node} from the cluster")
             }
+            Self::RemoveOldMember { member_id, .. } => format!("remove old member {member_id:x}"),
             _ => sentence(self),
         };
         formatter.write_str(&text)
@@ -105,7 +106,17 @@ fn sentence(step: &Step) -> String {
             members,
             tolerance,
             ..
-        } => retirement(node, host, *members, *tolerance),
+        } => retirement(&format!("node {node} ({host})"), *members, *tolerance),
+        Step::RemoveOldMember {
+            member_id,
+            peer_url,
+            members,
+            tolerance,
+        } => retirement(
+            &format!("old member {member_id:x} ({peer_url})"),
+            *members,
+            *tolerance,
+        ),
         Step::AddLearner { node } => format!("add node {node} as a learner"),
         Step::PromoteLearner { node, .. } => format!("promote node {node} when it has caught up"),
         Step::ClaimCreation { node } => {
@@ -167,7 +178,7 @@ fn restore(nodes: &[NodeKey], from: &str, stops: bool) -> String {
     )
 }
 
-fn retirement(node: &NodeKey, host: &str, members: usize, tolerance: usize) -> String {
+fn retirement(member: &str, members: usize, tolerance: usize) -> String {
     let members = match members {
         1 => "1 member".to_owned(),
         members => format!("{members} members"),
@@ -177,9 +188,7 @@ fn retirement(node: &NodeKey, host: &str, members: usize, tolerance: usize) -> S
         1 => "1 failure".to_owned(),
         tolerance => format!("{tolerance} failures"),
     };
-    format!(
-        "remove node {node} ({host}) from the cluster, which then has {members} and tolerates {tolerates}"
-    )
+    format!("remove {member} from the cluster, which then has {members} and tolerates {tolerates}")
 }
 
 fn list(nodes: &[NodeKey]) -> String {
@@ -211,6 +220,7 @@ fn removal(node: &NodeKey, member_id: u64, why: Removal) -> String {
         Removal::Corrupt => {
             format!("remove member {member_id:x} of node {node}, whose data is corrupt")
         }
+        Removal::Withdrawn => format!("withdraw node {node} from the old cluster"),
         Removal::Relocated(tolerance) => format!(
             "remove node {node} from the cluster to move its data; {}",
             meanwhile(tolerance)

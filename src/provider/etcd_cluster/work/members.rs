@@ -357,19 +357,8 @@ impl ClusterWork<'_> {
         key: &NodeKey,
         member_id: u64,
     ) -> Result<Ensure, HostError> {
-        let via = self.healthy_peer(key)?;
-        let request = MemberRequest {
-            etcd: Some(observe::member(self.desired, &via)),
-            member_id,
-            peer_urls: Vec::new(),
-        };
-        let response = self
-            .hosts
-            .call(&via, "RemoveMember", |mut client| async move {
-                client.remove_member(request).await
-            })
-            .await?;
-        Ok(ensured(response.outcome()))
+        self.remove_through(self.membership_route(key)?, member_id)
+            .await
     }
 
     /// Removes a departing member. A leader transfers leadership first, to avoid waiting for an election.
@@ -443,9 +432,9 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn add_learner(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let via = self.healthy_peer(key)?;
+        let (via, query) = self.membership_route(key)?;
         let request = AddLearnerRequest {
-            etcd: Some(observe::member(self.desired, &via)),
+            etcd: Some(query),
             peer_urls: vec![self.desired.peer_url(&self.desired.nodes[key])],
         };
         self.hosts
@@ -468,7 +457,7 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn promote(&self, key: &NodeKey, member_id: u64) -> Result<Ensure, HostError> {
-        let via = self.healthy_peer(key)?;
+        let (via, query) = self.membership_route(key)?;
         let (has_data, runs) = self.learner(key).await?;
         if !has_data {
             let lacks = format!("{} has no data yet", self.desired.called(key));
@@ -478,7 +467,7 @@ impl ClusterWork<'_> {
         self.ensure(key, cluster::before_promotion(self.desired, key))
             .await?;
         let request = MemberRequest {
-            etcd: Some(observe::member(self.desired, &via)),
+            etcd: Some(query),
             member_id,
             peer_urls: Vec::new(),
         };

@@ -4,6 +4,7 @@ mod force_new_cluster;
 mod install;
 mod maintenance;
 mod members;
+mod migration;
 mod restore;
 mod rollout;
 mod roots;
@@ -20,7 +21,9 @@ use std::{
 use async_trait::async_trait;
 use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::Work as Care};
 use planner::{
-    etcd_cluster::{Desired, InitialState, Note, Notes, Observed, Run, Step, may_hold_data, names},
+    etcd_cluster::{
+        Desired, InitialState, Note, Notes, Observed, Removal, Run, Step, may_hold_data, names,
+    },
     host::item::Item,
     name::NodeKey,
 };
@@ -28,7 +31,7 @@ use semver::Version;
 use tf_plugin::Value;
 use tokio::{sync::OnceCell, time::Instant};
 
-pub(super) use rollout::run;
+pub(super) use rollout::{converge_once, run};
 
 use crate::{
     etcd_cluster::{ca_firewalls, observe},
@@ -314,6 +317,12 @@ impl ClusterWork<'_> {
             }
             Step::SetDataAside { node } => self.set_aside(node).await,
             Step::ChangeDisks { node, .. } => self.change_disks(node).await,
+            Step::RemoveMember {
+                node,
+                member_id,
+                why: Removal::Withdrawn,
+            } => self.withdraw(node, *member_id).await,
+            Step::RemoveOldMember { member_id, .. } => self.remove_old_member(*member_id).await,
             Step::RemoveMember {
                 node, member_id, ..
             } => self.remove_member(node, *member_id).await,

@@ -50,6 +50,16 @@ pub(crate) async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
     apply.finish(result)
 }
 
+/// Walks the phases for the job's configuration as it is, without stages or rollbacks.
+pub(crate) async fn converge_once(job: &Job<'_, Desired>, limits: Limits) -> Result<(), Error> {
+    let guards = Run {
+        machines: job.view.observed.clone(),
+        announced: job.announced.clone(),
+    };
+    let work = ClusterWork::new(job, job.desired, guards, &job.view.observed);
+    on_hosts::run(&work, limits).await
+}
+
 fn failure(error: &Error) -> Failure {
     match error {
         Error::Step { .. } => Failure::Step,

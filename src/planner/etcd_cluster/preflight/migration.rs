@@ -1,0 +1,225 @@
+//! Checks and warnings for a migration by joining.
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        names,
+        state::old_cluster::{join_obstacle, may_have_old_members},
+    },
+    observation::observed::Observed,
+    problem::Problems,
+};
+
+/// Paths that show that an old member keeps its data in the default `data_dir`: those of kubeadm and of the packages.
+pub fn old_data_paths() -> [String; 2] {
+    ["member", "default/member"].map(|path| format!("{}/{path}", names::HOME))
+}
+
+/// Checks the creation of a cluster that joins another.
+pub(crate) fn check_creation(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    check_plaintext_port(None, desired, problems);
+    if !desired.migration.joins() {
+        return;
+    }
+    if desired.migration.are_clients_moved {
+        problems.error(
+            &["clients_moved"],
+            "clients_moved cannot be set before the members have joined",
+            "Clients cannot use the new members yet. Nothing was changed.\nHint: Apply without \
+             clients_moved, move the clients, and then set it. If the old cluster no longer exists, \
+             also remove join_endpoints.",
+        );
+    }
+    check_directories(desired, observed, problems);
+    // With TLS, the hosts can query the old members only once they have certificates.
+    if observed.old_responses().next().is_some()
+        && !observed.bootstrapped()
+        && let Some(why) = join_obstacle(desired, observed)
+    {
+        problems.error(
+            &["join_endpoints"],
+            "The old cluster cannot be joined",
+            format!("Nothing was changed: {why}."),
+        );
+    }
+    problems.warning(
+        &["join_endpoints"],
+        format!("Cluster {} will join a running cluster", desired.name),
+        format!(
+            "The new members count toward its quorum, so keep all old members running until an \
+             apply has removed them. Once a new member is the leader, this configuration's \
+             auto_compaction_retention applies to the whole cluster.\nHint: After this apply, give \
+             all clients these endpoints, then set clients_moved = true:\n  {}",
+            desired.endpoints_for_old_clients().join(",")
+        ),
+    );
+}
+
+/// Refuses to store data where cleaning up an old member would delete it.
+fn check_directories(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    for (key, node) in &desired.nodes {
+        let Some(host) = observed.host(key) else {
+            continue;
+        };
+        let mut paths = old_data_paths().into_iter();
+        let Some(path) = paths.find(|path| host.files.contains_key(path)) else {
+            continue;
+        };
+        let mut disks = desired.disks.by_attribute();
+        let is_inside = |path: &str| format!("{path}/").starts_with(&format!("{}/", names::HOME));
+        if let Some((attribute, _)) = disks.find(|(_, path)| is_inside(path)) {
+            problems.error(
+                &[attribute],
+                format!("{} on {} holds another member's data", names::HOME, node.host),
+                format!(
+                    "{path} exists. Cleaning up that member, for example with `kubeadm reset`, would \
+                     also delete the data of the new one. Nothing was changed.\nHint: Set {attribute} \
+                     to a directory outside it, such as \"/var/lib/etcd-members\"."
+                ),
+            );
+        }
+    }
+}
+
+/// Checks a change of a cluster against the stages of a migration.
+pub(crate) fn check_change(before: &Desired, desired: &Desired, problems: &mut Problems) {
+    check_plaintext_port(Some(before), desired, problems);
+    let (was, now) = (&before.migration, &desired.migration);
+    let mut refuse = |attribute: &str, summary: &str, hint: &str| {
+        let detail = format!("Nothing was changed.\nHint: {hint}");
+        problems.error(&[attribute], summary, detail);
+    };
+    match (was.joins(), now.joins()) {
+        (false, false) => {}
+        (false, true) => refuse(
+            "join_endpoints",
+            "An existing cluster cannot join another",
+            "Remove join_endpoints, and use it in a new etcd_cluster.",
+        ),
+        (true, false) if !was.are_clients_moved => refuse(
+            "join_endpoints",
+            "The migration is not finished",
+            "Keep join_endpoints, set clients_moved = true and apply. To roll back instead, destroy \
+             this resource.",
+        ),
+        (true, false) => warn_of_rejected_clients(before, desired, problems),
+        (true, true) if was.are_clients_moved && !now.are_clients_moved => refuse(
+            "clients_moved",
+            "The old members have been removed",
+            "Set clients_moved = true again, or remove join_endpoints too.",
+        ),
+        (true, true) if was.is_plaintext() != now.is_plaintext() => refuse(
+            "join_endpoints",
+            "The scheme of join_endpoints cannot change",
+            "Restore the previous URLs.",
+        ),
+        (true, true) if was.are_clients_moved => {}
+        (true, true) => check_while_migrating(before, desired, problems),
+    }
+}
+
+fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Problems) {
+    let change = &desired.change;
+    let changes_members = !change.former.is_empty() || !change.new_nodes.is_empty();
+    let has_other_ports =
+        (before.client_port, before.peer_port) != (desired.client_port, desired.peer_port);
+    let is_readdressed = !change.former_places.is_empty() && !has_other_ports;
+    let changed = [
+        ("nodes", changes_members || is_readdressed),
+        ("client_port", before.client_port != desired.client_port),
+        ("peer_port", before.peer_port != desired.peer_port),
+        ("version", before.version != desired.version),
+        ("issuer", before.issuer.name != desired.issuer.name),
+        ("data_dir", before.disks.data != desired.disks.data),
+        ("wal_dir", before.disks.wal != desired.disks.wal),
+        ("restore", before.restore != desired.restore),
+    ];
+    for (attribute, _) in changed.into_iter().filter(|(_, is_changed)| *is_changed) {
+        problems.error(
+            &[attribute],
+            format!("{attribute} cannot change while the old members remain"),
+            "Nothing was changed.\nHint: Finish the migration with clients_moved = true first, or \
+             roll it back by destroying this resource.",
+        );
+    }
+    if change.is_cutover {
+        problems.warning(
+            &["clients_moved"],
+            format!("The old members of cluster {} will be removed", desired.name),
+            format!(
+                "They stop serving clients, and the migration cannot be rolled back after the first \
+                 removal.\nHint: Before you apply, make sure that all clients use these endpoints:\n  {}",
+                desired.endpoints_for_old_clients().join(",")
+            ),
+        );
+    }
+}
+
+fn warn_of_rejected_clients(before: &Desired, desired: &Desired, problems: &mut Problems) {
+    if before.migration.accepts_whole_ca() {
+        problems.warning(
+            &["join_endpoints"],
+            format!(
+                "Cluster {} will reject the old client certificates",
+                desired.name
+            ),
+            "After its restart, each member accepts only certificates that were issued for this \
+             cluster, and serves the HTTP gateway only with http_gateway.\nHint: Before you apply, \
+             give every client an etcd_client_certificate.",
+        );
+    }
+}
+
+/// A port without TLS exists only for the clients of a cluster that had none.
+fn check_plaintext_port(before: Option<&Desired>, desired: &Desired, problems: &mut Problems) {
+    let was = before.and_then(|before| before.migration.plaintext_client_port);
+    let now = desired.migration.plaintext_client_port;
+    if now.is_some() && now != was && !desired.migration.is_plaintext() {
+        problems.error(
+            &["plaintext_client_port"],
+            "plaintext_client_port needs join_endpoints without TLS",
+            "It can be opened or changed only while a cluster without TLS is migrated. Nothing was \
+             changed.\nHint: Remove the attribute, or restore its previous value.",
+        );
+    }
+    if let Some(port) = was.filter(|_| now != was) {
+        problems.warning(
+            &["plaintext_client_port"],
+            format!("Port {port} of cluster {} will close", desired.name),
+            "Each member stops serving it when it restarts, and then serves the HTTP gateway only \
+             with http_gateway.\nHint: Before you apply, move all clients to `endpoints`.",
+        );
+    }
+}
+
+/// Warns, at every refresh, about each stage that is still to come.
+pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    let (what, migration) = (format!("Cluster {}", desired.name), &desired.migration);
+    if desired.is_migrating() {
+        let detail = if may_have_old_members(desired, observed) {
+            format!(
+                "The old members remain, and count toward the quorum.\nHint: Give all clients these \
+                 endpoints, then set clients_moved = true:\n  {}",
+                desired.endpoints_for_old_clients().join(",")
+            )
+        } else {
+            "No old member is left.\nHint: Set clients_moved = true.".to_owned()
+        };
+        let summary = format!("{what}: the migration waits for clients_moved");
+        problems.warning(&["join_endpoints"], summary, detail);
+    } else if migration.is_plaintext() {
+        problems.warning(
+            &["join_endpoints"],
+            format!("{what}: peer traffic is not encrypted"),
+            "Hint: Remove join_endpoints and clients_moved to switch the peers to TLS.",
+        );
+    }
+    if let Some(port) = migration.plaintext_client_port {
+        problems.warning(
+            &["plaintext_client_port"],
+            format!("{what} serves clients without TLS on port {port}"),
+            "That port requires no certificate.\nHint: Move the clients to `endpoints`, then remove \
+             plaintext_client_port.",
+        );
+    }
+}
