@@ -52,20 +52,18 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Faile
 
 /// The etcd that a stopped service would start.
 fn stopped(root: &Root, unit: String) -> Option<EtcdProcess> {
-    let arguments = unit_file::command(root, &unit, "etcd")?;
-    let text = |path: String| bounded::text(&root.at(&path));
-    let mut variables = unit_file::values(root, &unit, "Environment");
-    variables.extend(
-        unit_file::values(root, &unit, "EnvironmentFile")
-            .into_iter()
-            .filter_map(text),
-    );
-    let environment = environment(variables.join("\0").replace('\n', "\0").as_bytes());
+    let command = unit_file::command(root, &unit, "etcd")?;
+    let mut variables = unit_file::environment(root, &unit);
+    // A password must not reach the arguments either.
+    variables.retain(|name, _| !name.contains("PASSWORD"));
+    let arguments = unit_file::expand(&command, &variables);
+    let variables = variables.into_iter();
+    let environment = variables.filter(|(name, _)| is_option(name)).collect();
     Some(EtcdProcess {
         unit,
-        executable: arguments[0].clone(),
+        executable: command[0].clone(),
         configuration: configuration_file(&arguments, &environment)
-            .and_then(text)
+            .and_then(|path| configuration(&root.at(&path)))
             .unwrap_or_default(),
         arguments,
         environment,
@@ -102,11 +100,10 @@ fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
             .ok()
     };
     let is_contained = of(&place.join("root")) != of(Path::new("/"));
-    let own_root = place.join("root");
     let file = configuration_file(&arguments, &environment);
     let configuration = file.filter(|_| !is_contained).and_then(|file| {
-        let path = own_root.join(file.trim_start_matches('/'));
-        bounded::text(&path)
+        let base = if file.starts_with('/') { "root" } else { "cwd" };
+        configuration(&place.join(base).join(file.trim_start_matches('/')))
     });
     let user = fs::metadata(place).map(|found| found.uid());
     let unit = unit_of(&text("cgroup"));
@@ -136,43 +133,54 @@ fn is_dedicated(name: &str, pid: u32) -> bool {
         || unit::facts(&[name.to_owned()]).is_ok_and(|facts| facts[0].main_pid == pid)
 }
 
-/// Splits NUL-terminated strings.
+/// Splits NUL-terminated strings. An empty one is kept, because it is the value of the flag before it.
 fn words(bytes: &[u8]) -> Vec<String> {
     let words = bytes
-        .split(|byte| *byte == 0)
-        .filter(|word| !word.is_empty());
+        .strip_suffix(b"\0")
+        .unwrap_or(bytes)
+        .split(|byte| *byte == 0);
     words
         .map(|word| OsStr::from_bytes(word).to_string_lossy().into_owned())
         .collect()
 }
 
-/// The variables that configure etcd, without the passwords that some third-party images store
-/// among them.
+/// Whether a variable configures etcd. Some third-party images store passwords among those.
+fn is_option(name: &str) -> bool {
+    name.starts_with("ETCD_") && !name.contains("PASSWORD")
+}
+
 fn environment(bytes: &[u8]) -> HashMap<String, String> {
     let variables = words(bytes).into_iter();
     let option = |variable: String| {
         let (name, value) = variable.split_once('=')?;
-        let is_option = name.starts_with("ETCD_") && !name.contains("PASSWORD");
-        is_option.then(|| (name.to_owned(), value.to_owned()))
+        is_option(name).then(|| (name.to_owned(), value.to_owned()))
     };
     variables.filter_map(option).collect()
 }
 
+/// The path in the last `--config-file`, or else in the environment.
 fn configuration_file(
     arguments: &[String],
     environment: &HashMap<String, String>,
 ) -> Option<String> {
-    let mut arguments = arguments.iter();
-    while let Some(argument) = arguments.next() {
-        let option = argument.trim_start_matches('-');
-        if option == "config-file" {
-            return arguments.next().cloned();
-        }
-        if let Some(file) = option.strip_prefix("config-file=") {
-            return Some(file.to_owned());
-        }
-    }
-    environment.get("ETCD_CONFIG_FILE").cloned()
+    let by_flag = arguments
+        .iter()
+        .enumerate()
+        .rev()
+        .find_map(
+            |(index, argument)| match argument.strip_prefix('-')?.trim_start_matches('-') {
+                "config-file" => arguments.get(index + 1).map(String::as_str),
+                flag => flag.strip_prefix("config-file="),
+            },
+        );
+    let by_variable = environment.get("ETCD_CONFIG_FILE").map(String::as_str);
+    let mut paths = by_flag.into_iter().chain(by_variable);
+    paths.find(|path| !path.is_empty()).map(str::to_owned)
+}
+
+/// The text of a configuration file. etcd also reads UTF-16.
+fn configuration(path: &Path) -> Option<String> {
+    Some(formats::text::decode(bounded::read(path).ok()?.bytes))
 }
 
 #[cfg(test)]
@@ -187,6 +195,7 @@ mod tests {
             &b"etcd\0--config-file\0/etc/a.yaml\0"[..],
             b"etcd\0--config-file=/etc/a.yaml\0",
             b"etcd\0-config-file=/etc/a.yaml\0",
+            b"etcd\0--config-file=/b\0--wal-dir\0\0--config-file\0/etc/a.yaml\0",
         ] {
             assert_eq!(file(line).as_deref(), Some("/etc/a.yaml"));
         }
@@ -194,6 +203,39 @@ mod tests {
         let by_variable = environment(b"ETCD_CONFIG_FILE=/b\0PATH=/bin\0ETCD_ROOT_PASSWORD=x\0");
         assert_eq!(by_variable.len(), 1);
         assert_eq!(configuration_file(&[], &by_variable).as_deref(), Some("/b"));
+    }
+
+    #[test]
+    fn reads_a_stopped_member_as_systemd_would_start_it() {
+        let host = crate::test_host::TestHost::new();
+        host.write(
+            "/usr/lib/systemd/system/etcd.service",
+            "Environment=\"ETCD_NAME=a b\" ETCD_PROXY=off\nEnvironmentFile=-/etc/default/%p\nExecStart=/bin/false\n",
+        );
+        host.write(
+            "/etc/systemd/system/etcd.service.d/override.conf",
+            "ExecStart=\nExecStart=/bin/bash -c \"GOMAXPROCS=$(nproc) /usr/bin/etcd --wal-dir=${WAL} $MORE\"\n",
+        );
+        host.write(
+            "/etc/default/etcd",
+            "ETCD_DATA_DIR=\"/d\"\nWAL=/w\nMORE='--a --b'\n",
+        );
+        let member = stopped(host.root(), "etcd.service".to_owned()).expect("a member");
+        assert_eq!(
+            member.arguments,
+            ["/usr/bin/etcd", "--wal-dir=/w", "--a", "--b"]
+        );
+        let expected = [
+            ("ETCD_NAME", "a b"),
+            ("ETCD_PROXY", "off"),
+            ("ETCD_DATA_DIR", "/d"),
+        ];
+        assert_eq!(
+            member.environment,
+            expected
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .into()
+        );
     }
 
     #[test]

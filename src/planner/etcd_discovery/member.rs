@@ -40,13 +40,9 @@ impl UnmanagedMember {
         let is_local = |url: &&str| url.contains("127.0.0.1") || url.contains("localhost");
         let mut all = urls.split(',').map(str::trim);
         let endpoint = all.clone().find(is_local).or_else(|| all.next());
-        let server_option = |name: &str| {
-            let nested = format!("client-transport-security.{name}");
-            get(&nested).or_else(|| get(name))
-        };
-        let tls = server_option("trusted-ca-file")
-            .zip(server_option("cert-file"))
-            .zip(server_option("key-file"))
+        let tls = get("trusted-ca-file")
+            .zip(get("cert-file"))
+            .zip(get("key-file"))
             .map(|((ca, certificate), key)| [ca, certificate, key]);
         Self {
             name: get("name").unwrap_or_else(|| "default".to_owned()),

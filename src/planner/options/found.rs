@@ -4,13 +4,42 @@ use std::collections::BTreeMap;
 
 use semver::Version;
 
-use super::{Options, attributes};
-use crate::problem::Problems;
+use super::{Options, attributes, find, value::Value};
+use crate::{config::duration, problem::Problems};
 
 /// The option that serves the v3 API as JSON over HTTP. etcd enables it by default.
 pub(crate) const GATEWAY: &str = "enable-grpc-gateway";
 
 type Texts = BTreeMap<String, String>;
+
+/// One spelling for each value, which `extra_options` accepts. A duration is an integer of nanoseconds in a configuration
+/// file, and a flag takes a boolean in any form of Go's `strconv.ParseBool`.
+pub(crate) fn canonical(name: &str, value: &str) -> String {
+    let spelled = match find(name).map(|option| option.value) {
+        Some(Value::Bool) => match value.to_lowercase().as_str() {
+            "1" | "t" | "true" => Some("true".to_owned()),
+            "0" | "f" | "false" => Some("false".to_owned()),
+            _ => None,
+        },
+        Some(Value::Duration(_)) => {
+            let nanoseconds = value.parse::<u64>().ok();
+            let whole = nanoseconds.filter(|nanoseconds| nanoseconds % 1_000_000 == 0);
+            let milliseconds = whole.map(|nanoseconds| nanoseconds / 1_000_000);
+            milliseconds
+                .or_else(|| duration::milliseconds(value))
+                .map(|milliseconds| {
+                    let units = [(3_600_000, "h"), (60_000, "m"), (1000, "s")];
+                    let mut units = units.into_iter();
+                    let (size, unit) = units
+                        .find(|(size, _)| milliseconds % size == 0)
+                        .unwrap_or((1, "ms"));
+                    format!("{}{unit}", milliseconds / size)
+                })
+        }
+        _ => None,
+    };
+    spelled.unwrap_or_else(|| value.to_owned())
+}
 
 /// Adds etcd's own defaults where the provider's differ. Otherwise a takeover would, for example,
 /// silently enable compaction.
@@ -60,9 +89,6 @@ pub(crate) fn configured(
         (option.value.literal(&value).as_deref() != option.default).then_some((attribute, value))
     });
     let given = given.collect();
-    for value in options.values_mut().filter(|value| value.starts_with('[')) {
-        value.retain(|letter| !"[]'\" ".contains(letter));
-    }
     options.retain(|name, value| {
         let (alone, mut problems) = ([(name.clone(), value.clone())].into(), Problems::default());
         Options::read(&BTreeMap::new(), &alone, version, &mut problems).check_use(&mut problems);

@@ -7,6 +7,7 @@ mod dependents;
 mod facts;
 mod log_excerpt;
 mod start_failure;
+mod syntax;
 pub(crate) mod unit_file;
 
 use std::{fs, io, path::Path, time::Duration};

@@ -1,11 +1,6 @@
 //! Finds the member that the previous tool runs for a node, and checks that it can be taken over.
 
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-};
-
-use formats::member::parse;
+use std::path::{Path, PathBuf};
 
 use crate::{
     config::node::Node,
@@ -13,6 +8,7 @@ use crate::{
         change::Desired,
         refusal::Refusal,
         state::origin::{Origin, Pair},
+        takeover::options::{Values, options_of, read_options, urls},
     },
     name::NodeKey,
     observation::facts::{HostFacts, Process},
@@ -22,50 +18,10 @@ use crate::{
 pub(super) const BY_SNAPSHOT: &str = "Migrate the data instead: create a new cluster without take_over, on other ports or hosts, \
      and restore a snapshot of this one into it. See the guide \"Take over an existing cluster\".";
 
-/// The options of an etcd process, keyed by flag name (or by nested key for TLS options in a
-/// configuration file). Like etcd, this ignores flags and environment variables if there is a
-/// configuration file.
-pub fn options_of(process: &Process) -> BTreeMap<String, String> {
-    let bare = |value: &str| {
-        let value = value.trim_matches(['"', '\'']);
-        value.replace(char::is_control, " ")
-    };
-    if !process.configuration.is_empty() {
-        let options = parse(&process.configuration).into_iter();
-        return options.map(|(name, value)| (name, bare(&value))).collect();
-    }
-    let variables = process.environment.iter().filter_map(|(name, value)| {
-        let name = name.strip_prefix("ETCD_")?;
-        Some((name.to_lowercase().replace('_', "-"), bare(value)))
-    });
-    let mut options: BTreeMap<String, String> = variables.collect();
-    let mut arguments = process.arguments.iter().skip(1).peekable();
-    while let Some(argument) = arguments.next() {
-        let Some(flag) = argument.strip_prefix('-') else {
-            continue;
-        };
-        let flag = flag.trim_start_matches('-');
-        let (name, value) = if let Some((name, value)) = flag.split_once('=') {
-            (name, bare(value))
-        } else {
-            let value = arguments.next_if(|next| !next.starts_with('-'));
-            (flag, value.map(|value| bare(value)).unwrap_or_default())
-        };
-        options.insert(name.to_owned(), value);
-    }
-    options
-}
+const PEER_URLS: &str = "initial-advertise-peer-urls";
 
-pub(super) fn urls<'a>(
-    options: &'a BTreeMap<String, String>,
-    name: &str,
-) -> impl Iterator<Item = &'a str> {
-    let urls = options
-        .get(name)
-        .into_iter()
-        .flat_map(|urls| urls.split(','));
-    urls.map(|url| url.trim().trim_end_matches('/'))
-}
+/// etcd's default, which the Debian and RPM packages keep.
+const DEFAULT_PEER_URL: &str = "http://localhost:2380";
 
 fn refuse<T>(why: impl Into<String>, hint: impl Into<String>) -> Result<T, Refusal> {
     Err(Refusal {
@@ -84,9 +40,7 @@ impl Origin {
         let url = desired.peer_url(node);
         let all = host.processes.iter();
         let all: Vec<_> = all.map(|process| (process, options_of(process))).collect();
-        let has = |options: &BTreeMap<String, String>, url: &str| {
-            urls(options, "initial-advertise-peer-urls").any(|other| other == url)
-        };
+        let has = |options: &Values, url: &str| urls(options, PEER_URLS).any(|other| other == url);
         let mut found = all.iter().filter(|(_, options)| has(options, &url));
         match (found.next(), found.next()) {
             (Some((process, options)), None) => Self::read(desired, node, process, options),
@@ -94,32 +48,7 @@ impl Origin {
                 format!("two etcd processes on the host have the peer URL {url}"),
                 "Stop the process that is not a member of the cluster.",
             ),
-            (None, _)
-                if all
-                    .iter()
-                    .any(|(_, other)| has(other, &url.replace("https:", "http:"))) =>
-            {
-                refuse(
-                    "the member uses peer connections without TLS, which this provider does not \
-                     support",
-                    BY_SNAPSHOT,
-                )
-            }
-            (None, _) => {
-                let others: Vec<&str> = all
-                    .iter()
-                    .flat_map(|(_, options)| urls(options, "initial-advertise-peer-urls"))
-                    .collect();
-                let others = match &others[..] {
-                    [] => "etcd is not running there".to_owned(),
-                    others => format!("found {}", others.join(", ")),
-                };
-                refuse(
-                    format!("no etcd process on the host has the peer URL {url} ({others})"),
-                    "A takeover keeps the member's URLs. Set peer_port and the node's address or \
-                     advertise to match them. If the member is down, start it.",
-                )
-            }
+            (None, _) => Err(not_found(&url, &host.processes)),
         }
     }
 
@@ -127,11 +56,16 @@ impl Origin {
         desired: &Desired,
         node: &Node,
         process: &Process,
-        options: &BTreeMap<String, String>,
+        options: &Values,
     ) -> Result<Self, Refusal> {
         check_process(process, options)?;
         let url = desired.client_url(node);
-        if !urls(options, "advertise-client-urls").any(|other| other == url) {
+        let advertises =
+            |url: &str| urls(options, "advertise-client-urls").any(|other| other == url);
+        if !advertises(&url) {
+            if advertises(&url.replace("https:", "http:")) {
+                return refuse("the member serves its clients without TLS", BY_SNAPSHOT);
+            }
             let others: Vec<&str> = urls(options, "advertise-client-urls").collect();
             return refuse(
                 format!(
@@ -142,15 +76,10 @@ impl Origin {
                 "Set client_port and the node's address or advertise to match the current URL.",
             );
         }
-        let pair = |side: &str, prefix: &str| {
+        let pair = |prefix: &str| {
             let path = |name: &str| {
-                let nested = format!("{side}-transport-security.{name}");
-                let value = options
-                    .get(&nested)
-                    .or_else(|| options.get(&format!("{prefix}{name}")));
-                value
-                    .filter(|path| path.starts_with('/'))
-                    .map(|path| plain(path))
+                let path = options.get(&format!("{prefix}{name}"))?;
+                path.starts_with('/').then(|| plain(path))
             };
             let pair = Pair {
                 certificate: path("cert-file")?,
@@ -158,8 +87,7 @@ impl Origin {
             };
             Some((pair, path("trusted-ca-file")?))
         };
-        let (Some((peer, peer_root)), Some((server, server_root))) =
-            (pair("peer", "peer-"), pair("client", ""))
+        let (Some((peer, peer_root)), Some((server, server_root))) = (pair("peer-"), pair(""))
         else {
             return refuse(
                 "the member does not set absolute paths for a certificate, a key and a CA for \
@@ -168,15 +96,14 @@ impl Origin {
                  member, and plan again.",
             );
         };
-        let verifies = options
-            .get("client-transport-security.client-cert-auth")
-            .or_else(|| options.get("client-cert-auth"));
-        if !verifies.is_some_and(|value| value.is_empty() || value.eq_ignore_ascii_case("true")) {
+        if options
+            .get("peer-client-cert-file")
+            .is_some_and(|path| plain(path) != peer.certificate)
+        {
             return refuse(
-                "the member accepts clients without a certificate, which this provider does not \
-                 support",
-                "Give all clients certificates from the cluster's CA, set client-cert-auth to \
-                 true, restart the member, and plan again.",
+                "the member connects to its peers with a separate certificate (peer-client-cert-file), but a converged \
+                 member has one peer certificate",
+                BY_SNAPSHOT,
             );
         }
         let Some(data) = options.get("data-dir").filter(|path| path.starts_with('/')) else {
@@ -185,6 +112,7 @@ impl Origin {
                 "Set data-dir to the absolute path, restart the member, and plan again.",
             );
         };
+        // etcd requires a certificate from every client once it has a trusted CA, even without client-cert-auth.
         let mut roots = vec![peer_root, server_root];
         roots.dedup();
         Ok(Self {
@@ -198,8 +126,49 @@ impl Origin {
     }
 }
 
+/// Explains why no process on a host has a peer URL.
+fn not_found(url: &str, processes: &[Process]) -> Refusal {
+    let refusal = |why: String, hint: &str| Refusal {
+        why,
+        hint: hint.to_owned(),
+    };
+    let (mut others, mut unreadable) = (Vec::new(), None);
+    for process in processes {
+        match read_options(process) {
+            Ok(options) if options.contains_key(PEER_URLS) => {
+                others.extend(urls(&options, PEER_URLS).map(str::to_owned));
+            }
+            Ok(_) => others.push(DEFAULT_PEER_URL.to_owned()),
+            Err(why) => unreadable = Some((process, why)),
+        }
+    }
+    let plain_url = url.replace("https:", "http:");
+    if others.contains(&plain_url) || (others == [DEFAULT_PEER_URL] && unreadable.is_none()) {
+        let why =
+            "the member uses peer connections without TLS, which this provider does not support";
+        return refusal(why.to_owned(), BY_SNAPSHOT);
+    }
+    if let Some((process, why)) = unreadable {
+        let hint = if process.is_contained {
+            BY_SNAPSHOT
+        } else {
+            "Make it a regular file with the options that the member runs with, and plan again."
+        };
+        return refusal(format!("an etcd runs on the host, but {why}"), hint);
+    }
+    let others = match &others[..] {
+        [] => "etcd is not running there".to_owned(),
+        others => format!("found {}", others.join(", ")),
+    };
+    refusal(
+        format!("no etcd process on the host has the peer URL {url} ({others})"),
+        "A takeover keeps the member's URLs. Set peer_port and the node's address or advertise to match them. If the \
+         member is down, start it.",
+    )
+}
+
 /// Refuses a member whose process the provider could not stop, or whose data it could not reuse.
-fn check_process(process: &Process, options: &BTreeMap<String, String>) -> Result<(), Refusal> {
+fn check_process(process: &Process, options: &Values) -> Result<(), Refusal> {
     if process.is_contained {
         let by = if options
             .values()
@@ -218,7 +187,7 @@ fn check_process(process: &Process, options: &BTreeMap<String, String>) -> Resul
             "Run it as a systemd service, and plan again.",
         );
     }
-    if options.get("wal-dir").is_some_and(|path| !path.is_empty()) {
+    if options.contains_key("wal-dir") {
         return refuse(
             "the member keeps its write-ahead log outside its data directory (wal-dir)",
             BY_SNAPSHOT,

@@ -6,7 +6,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         render::files::effective,
-        takeover::find::{options_of, urls},
+        takeover::options::{is_enabled, options_of, urls},
     },
     name::NodeKey,
     observation::facts::{HostFacts, Process},
@@ -39,9 +39,7 @@ pub(super) fn find(
         value.retain(|character| character != '"');
     }
     let mut losses = Losses::new();
-    // A flag without a value is true; the other spellings are those of Go's strconv.ParseBool.
-    let is_true = |value: &String| ["", "1", "t", "true"].contains(&value.to_lowercase().as_str());
-    if before.get("enable-v2").is_some_and(is_true) {
+    if is_enabled(&before, "enable-v2") {
         losses.insert(
             "enable-v2".to_owned(),
             "the v2 API. Its keys become unreadable, are in no backup, and block an upgrade to 3.6: migrate or delete them first"

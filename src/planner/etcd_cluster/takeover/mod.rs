@@ -9,13 +9,14 @@ mod check;
 mod dependents;
 mod find;
 mod losses;
+mod options;
 mod report;
 mod unconverged;
 mod upkeep;
 
 pub(crate) use check::warn;
 pub(crate) use check::{announce, check, check_change, refuse, why_unsuitable};
-pub use find::options_of;
+pub use options::options_of;
 pub(crate) use report::report;
 pub(crate) use upkeep::{stale_copies, upkeep};
 

@@ -10,11 +10,11 @@ use crate::{
         render::files::effective,
         spec::trust::Trust,
         state::origin::Origin,
-        takeover::{dependents, find::options_of, losses::Losses, unconverged},
+        takeover::{dependents, losses::Losses, options::options_of, unconverged},
     },
     name::NodeKey,
     observation::{facts::Process, observed::Observed},
-    options::found::{is_switched_off, with_defaults},
+    options::found::{canonical, is_switched_off, with_defaults},
     problem::Problems,
 };
 
@@ -162,7 +162,6 @@ fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<Strin
         .collect();
     let is_own = |name: &str| {
         name.contains("url")
-            || name.contains("transport-security")
             || name.contains("ca-file")
             || name.contains("cert")
             || name.contains("key-file")
@@ -183,8 +182,9 @@ fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<Strin
     };
     let differs = |(name, current): (String, String)| {
         let configured = configured.iter().find(|(other, _)| *other == bare(&name));
-        match configured.map(|(_, value)| value.trim_matches('"')) {
-            Some(target) if items(target) == items(&current) || current.is_empty() => None,
+        let target = configured.map(|(_, value)| canonical(&name, value.trim_matches('"')));
+        match target {
+            Some(target) if items(&target) == items(&current) => None,
             Some(target) => Some(format!("{name} from {current} to {target}")),
             None if is_switched_off(&name, &current) => None,
             None => Some(format!("{name} from {current} to its default")),

@@ -289,12 +289,39 @@ fn refuses_unsupported_members_with_a_hint() {
         "#]],
     );
     replaced(
-        "client-cert-auth: true",
-        "client-cert-auth: false",
+        "name: ",
+        "name: [",
         &expect![[r#"
             The etcd member on 10.0.1.11 cannot be taken over
-            For node "1", the member accepts clients without a certificate, which this provider does not support. Nothing was changed.
-            Hint: Give all clients certificates from the cluster's CA, set client-cert-auth to true, restart the member, and plan again.
+            For node "1", an etcd runs on the host, but its configuration /etc/etcd/x.yaml cannot be parsed: line 2: invalid indentation. Nothing was changed.
+            Hint: Make it a regular file with the options that the member runs with, and plan again.
+        "#]],
+    );
+    replaced(
+        "advertise-client-urls: https",
+        "advertise-client-urls: http",
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member serves its clients without TLS. Nothing was changed.
+            Hint: Migrate the data instead: create a new cluster without take_over, on other ports or hosts, and restore a snapshot of this one into it. See the guide "Take over an existing cluster".
+        "#]],
+    );
+    replaced(
+        "peer-transport-security:",
+        "peer-transport-security:\n  client-cert-file: /etc/other.crt",
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member connects to its peers with a separate certificate (peer-client-cert-file), but a converged member has one peer certificate. Nothing was changed.
+            Hint: Migrate the data instead: create a new cluster without take_over, on other ports or hosts, and restore a snapshot of this one into it. See the guide "Take over an existing cluster".
+        "#]],
+    );
+    // A package as it is installed.
+    refused(
+        |process, _| *process = Process::default(),
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member uses peer connections without TLS, which this provider does not support. Nothing was changed.
+            Hint: Migrate the data instead: create a new cluster without take_over, on other ports or hosts, and restore a snapshot of this one into it. See the guide "Take over an existing cluster".
         "#]],
     );
     replaced(
@@ -349,6 +376,18 @@ fn refuses_unsupported_members_with_a_hint() {
             Hint: Remove /etc/systemd/system/etcd-k8s-1.service.d/a.conf, and plan again.
         "#]],
     );
+}
+
+#[test]
+fn comments_and_a_missing_client_cert_auth_change_nothing() {
+    let desired = requested(1);
+    let mut observed = previous_tool(&desired);
+    let before = diagnostics(&desired, &observed);
+    let text = &mut host_mut(&mut observed, "1").processes[0].configuration;
+    *text = text
+        .replace("  client-cert-auth: true\n", "")
+        .replace('\n', " # a comment\n");
+    assert_eq!(diagnostics(&desired, &observed), before);
 }
 
 #[test]
