@@ -8,6 +8,7 @@ pub mod cluster;
 pub mod desk;
 pub mod footprint;
 pub mod frozen;
+pub mod layouts;
 pub mod newcomer;
 pub mod page;
 pub mod plugin;
