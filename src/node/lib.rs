@@ -10,6 +10,7 @@
 
 mod backup;
 mod clock;
+pub mod delta;
 mod disk_space;
 mod ensure;
 mod etcd;

@@ -1,6 +1,7 @@
 //! Backup formats: jobs, file names, manifests and retention.
 
 mod compression;
+pub mod delta;
 mod destination;
 mod files;
 mod job;

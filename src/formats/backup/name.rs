@@ -10,7 +10,7 @@ use crate::name::Name;
 pub const CLAIMS: &str = "claims/";
 
 const DAY: StaticFormatDescription = format_description!("[year]/[month]/");
-const INSTANT: StaticFormatDescription =
+pub(super) const INSTANT: StaticFormatDescription =
     format_description!("[year][month][day]T[hour][minute][second]Z");
 
 /// The schedule name of backups that `etcd_snapshot` takes.

@@ -5,11 +5,19 @@
 
 mod builder;
 mod ca;
+mod deltas;
 mod etcd;
 mod harness;
 mod imaging;
 mod install;
 mod member;
+#[expect(
+    unreachable_pub,
+    dead_code,
+    reason = "it is shared with the crate `tests`"
+)]
+#[path = "../../../../tests/support/random.rs"]
+mod random;
 mod release;
 mod renewal;
 mod signing;

@@ -1,0 +1,19 @@
+//! Point-in-time recovery: the names of deltas, the chains that they form, and their retention.
+//!
+//! Hosts may only list and write objects, so everything that links a chain is encoded in names.
+
+mod entry;
+#[cfg(test)]
+mod fixture;
+mod recovery;
+mod retention;
+mod state;
+mod timeline;
+mod window;
+
+pub use entry::{Entry, Kind, Timeline, folder, hour_prefix, series};
+pub use recovery::{Recovery, Target, Unavailable, select};
+pub use retention::{Expiry, expiry};
+pub use state::{PROGRESS_FORMAT, Progress, Settings, progress_file};
+pub use timeline::{membership, starts};
+pub use window::{Catalog, Window};

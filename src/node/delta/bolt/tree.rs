@@ -1,0 +1,182 @@
+//! Reads buckets, and extends their B+ trees at the right edge.
+
+use std::{collections::BTreeMap, io, path::Path};
+
+use super::{
+    file::Pages,
+    page::{Element, Node, corrupt, number},
+};
+
+/// A bucket's value starts with its root page ID and its sequence. If the ID is 0, its only page follows.
+const BUCKET_HEADER_BYTES: usize = 16;
+
+/// Stops at a cycle. No real tree is nearly as deep.
+const MAX_DEPTH: usize = 32;
+
+/// A snapshot that is open for appending.
+pub(crate) struct Database {
+    pages: Pages,
+    buckets: Vec<Element>,
+}
+
+impl Database {
+    pub(crate) fn open(path: &Path) -> io::Result<Self> {
+        let (pages, mut buckets) = (Pages::open(path)?, Vec::new());
+        collect(&pages, pages.read(pages.root()?)?, 0, &mut buckets)?;
+        Ok(Self { pages, buckets })
+    }
+
+    fn position(&self, bucket: &[u8]) -> io::Result<usize> {
+        let mut all = self.buckets.iter();
+        let found = all.position(|element| {
+            element.key == bucket && element.value.len() >= BUCKET_HEADER_BYTES
+        });
+        found.ok_or_else(|| corrupt("one of etcd's buckets is missing"))
+    }
+
+    fn root(&self, bucket: &[u8]) -> io::Result<Node> {
+        let value = &self.buckets[self.position(bucket)?].value;
+        match number(value, 0, 8)? {
+            0 => Node::decode(&value[BUCKET_HEADER_BYTES..]),
+            id => self.pages.read(id),
+        }
+    }
+
+    /// Reads a whole bucket into memory.
+    pub(crate) fn read(&self, bucket: &[u8]) -> io::Result<BTreeMap<Vec<u8>, Vec<u8>>> {
+        let mut elements = Vec::new();
+        collect(&self.pages, self.root(bucket)?, 0, &mut elements)?;
+        Ok(elements
+            .into_iter()
+            .map(|element| (element.key, element.value))
+            .collect())
+    }
+
+    /// Continues a bucket after its last key.
+    pub(crate) fn appender(&self, bucket: &[u8]) -> io::Result<Appender> {
+        let (mut levels, mut node) = (Vec::new(), self.root(bucket)?);
+        while !node.is_leaf {
+            // The last child is rewritten, and then added again.
+            let child = node.elements.pop().filter(|_| levels.len() < MAX_DEPTH);
+            let child = child.ok_or_else(|| corrupt("a branch leads to no leaf"))?;
+            levels.push(node);
+            node = self.pages.read(child.tag)?;
+        }
+        levels.push(node);
+        levels.reverse();
+        Ok(Appender { levels })
+    }
+
+    /// Replaces the content of buckets. Returns the database's size and its SHA-256 in hex.
+    pub(crate) fn commit<const N: usize>(
+        mut self,
+        changed: [(&[u8], Appender); N],
+    ) -> io::Result<(u64, String)> {
+        for (bucket, appender) in changed {
+            let (position, root) = (self.position(bucket)?, appender.finish(&mut self.pages)?);
+            let value = &mut self.buckets[position].value;
+            value.truncate(BUCKET_HEADER_BYTES);
+            value[..8].copy_from_slice(&root.to_le_bytes());
+        }
+        let mut buckets = Appender::empty();
+        for bucket in self.buckets {
+            buckets.add(&mut self.pages, 0, bucket)?;
+        }
+        let root = buckets.finish(&mut self.pages)?;
+        self.pages.commit(root)
+    }
+}
+
+fn collect(pages: &Pages, node: Node, depth: usize, found: &mut Vec<Element>) -> io::Result<()> {
+    if node.is_leaf {
+        found.extend(node.elements);
+        return Ok(());
+    }
+    if depth == MAX_DEPTH {
+        return Err(corrupt("a branch leads to no leaf"));
+    }
+    let mut children = node.elements.iter();
+    children.try_for_each(|child| collect(pages, pages.read(child.tag)?, depth + 1, found))
+}
+
+/// The right edge of a tree that is being written. It holds about one page per level.
+pub(crate) struct Appender {
+    /// The leaf, and then its ancestors.
+    levels: Vec<Node>,
+}
+
+impl Appender {
+    pub(crate) fn empty() -> Self {
+        Self {
+            levels: vec![Node {
+                is_leaf: true,
+                elements: Vec::new(),
+            }],
+        }
+    }
+
+    /// The greatest key, and its value.
+    pub(crate) fn last(&self) -> Option<(&[u8], &[u8])> {
+        let last = self.levels.first()?.elements.last()?;
+        Some((last.key.as_slice(), last.value.as_slice()))
+    }
+
+    /// Adds a key that is greater than all others.
+    pub(crate) fn push(
+        &mut self,
+        database: &mut Database,
+        key: Vec<u8>,
+        value: Vec<u8>,
+    ) -> io::Result<()> {
+        if self.last().is_some_and(|(last, _)| last >= key.as_slice()) {
+            return Err(corrupt("its keys are out of order"));
+        }
+        self.add(&mut database.pages, 0, Element { key, value, tag: 0 })
+    }
+
+    fn add(&mut self, pages: &mut Pages, level: usize, element: Element) -> io::Result<()> {
+        if level == self.levels.len() {
+            self.levels.push(Node {
+                is_leaf: false,
+                elements: Vec::new(),
+            });
+        }
+        let node = &mut self.levels[level];
+        node.elements.push(element);
+        // bbolt panics when it rebalances below a branch with a single child.
+        let least = if node.is_leaf { 1 } else { 2 };
+        if node.size() <= pages.page_bytes || node.elements.len() < 2 * least {
+            return Ok(());
+        }
+        let full = Node {
+            is_leaf: node.is_leaf,
+            elements: node.elements.drain(..node.elements.len() - least).collect(),
+        };
+        self.write(pages, level, &full)
+    }
+
+    /// Writes a node of `level`, and adds it to its parent.
+    fn write(&mut self, pages: &mut Pages, level: usize, node: &Node) -> io::Result<()> {
+        let first = node
+            .elements
+            .first()
+            .ok_or_else(|| corrupt("a page is empty"))?;
+        let child = Element {
+            key: first.key.clone(),
+            value: Vec::new(),
+            tag: pages.append(node)?,
+        };
+        self.add(pages, level + 1, child)
+    }
+
+    /// Writes the rest, and returns the page ID of the root.
+    fn finish(mut self, pages: &mut Pages) -> io::Result<u64> {
+        let mut level = 0;
+        while level + 1 < self.levels.len() {
+            let node = self.levels[level].clone();
+            self.write(pages, level, &node)?;
+            level += 1;
+        }
+        pages.append(&self.levels[level])
+    }
+}

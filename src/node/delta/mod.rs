@@ -1,0 +1,9 @@
+//! Deltas: the changes between two revisions of a cluster, read by a watch and applied to a snapshot.
+
+mod bolt;
+mod capture;
+mod line;
+mod replay;
+
+pub use capture::{CaptureError, Gap, Position, capture};
+pub use replay::{ReplayError, Replayed, replay};
