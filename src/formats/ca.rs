@@ -14,14 +14,17 @@ pub enum Part {
     RootKey,
     Intermediate,
     ProvisionerKey,
+    /// The provisioners and names of a CA that was taken over.
+    Previous,
 }
 
 impl Part {
-    pub const ALL: [Self; 4] = [
+    pub const ALL: [Self; 5] = [
         Self::Intermediate,
         Self::RootKey,
         Self::ProvisionerKey,
         Self::Root,
+        Self::Previous,
     ];
 
     /// Its key in the facts of a host. Private states store these, so they must never change.
@@ -29,6 +32,7 @@ impl Part {
         match self {
             Self::Root => "root",
             Self::RootKey => "key of the root",
+            Self::Previous => "previous provisioners",
             Self::Intermediate => "intermediate",
             Self::ProvisionerKey => "provisioner key",
         }
@@ -39,6 +43,7 @@ impl Part {
         match self {
             Self::Root => "root certificate",
             Self::RootKey => "root key",
+            Self::Previous => "list of previous provisioners",
             Self::Intermediate => "intermediate",
             Self::ProvisionerKey => "provisioner key",
         }

@@ -437,6 +437,7 @@ fn activity(call: &str) -> &'static str {
         "SetDataAside" => "moving the data directory aside",
         "TakeOver" => "adopting the member",
         "RetireJob" => "disabling the previous tool's job",
+        "RetireCa" => "stopping the previous tool's CA",
         "ReadSnapshot" | "KeepSnapshot" => "taking a snapshot",
         "BackUp" | "RunBackupSchedule" => "taking a backup",
         "ListBackups" => "listing the backups",

@@ -898,6 +898,31 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "RetireJob"));
             self.inner.unary(req, path, codec).await
         }
+        /// Disables and stops the service with which another tool ran a CA that was taken over.
+        pub async fn retire_ca(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::RetireCaRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::TakeOverResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/RetireCa",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "RetireCa"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Streams a snapshot from a healthy member, preferably a follower. The first message is the
         /// metadata; the rest are chunks. The snapshot ends with its SHA-256.
         pub async fn read_snapshot(

@@ -167,6 +167,15 @@ impl Sent for proto::CaFact {
         self.trial_error.make_printable();
         self.intermediate_fingerprint.make_printable();
         self.request_der.make_printable();
+        self.previous.make_printable();
+    }
+}
+impl Sent for proto::PreviousCa {
+    fn make_printable(&mut self) {
+        self.root_fingerprint.make_printable();
+        self.dns_names.make_printable();
+        self.provisioners.make_printable();
+        self.obstacle.make_printable();
     }
 }
 impl Sent for proto::Consumer {

@@ -302,6 +302,9 @@ pub struct CaQuery {
     pub urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, tag = "4")]
     pub root_fingerprint: ::prost::alloc::string::String,
+    /// The service with which another tool runs a step-ca. `directory` may then be empty.
+    #[prost(string, tag = "60")]
+    pub previous_unit: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -889,6 +892,32 @@ pub struct CaFact {
     /// The CSR for the intermediate; empty unless the CA is its own trust anchor.
     #[prost(bytes = "vec", tag = "31")]
     pub request_der: ::prost::alloc::vec::Vec<u8>,
+    /// Set if the query names a previous unit.
+    #[prost(message, optional, tag = "60")]
+    pub previous: ::core::option::Option<PreviousCa>,
+}
+/// A step-ca that another tool runs, as its command line and its ca.json describe it.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PreviousCa {
+    /// SHA-256 of the root in DER, hex. Empty if the root cannot be read.
+    #[prost(string, tag = "1")]
+    pub root_fingerprint: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "2")]
+    pub port: u32,
+    #[prost(string, repeated, tag = "3")]
+    pub dns_names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The names of its provisioners.
+    #[prost(string, repeated, tag = "4")]
+    pub provisioners: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(bool, tag = "5")]
+    pub has_database: bool,
+    /// Whether the root key is beside the intermediate key, and has the same password.
+    #[prost(bool, tag = "6")]
+    pub has_root_key: bool,
+    /// Why it cannot be taken over; empty if it can.
+    #[prost(string, tag = "7")]
+    pub obstacle: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1545,6 +1574,10 @@ pub struct InitialiseCaRequest {
     /// Replaces the intermediate certificate. It must have the subject and the key of the root.
     #[prost(string, tag = "32")]
     pub signed_intermediate_pem: ::prost::alloc::string::String,
+    /// A new CA copies the keys of the step-ca that this service runs. While it is set, ca.json keeps
+    /// the provisioners and names of that CA.
+    #[prost(string, tag = "60")]
+    pub previous_unit: ::prost::alloc::string::String,
 }
 /// An existing CA, either in PEM or as paths on the host.
 #[allow(clippy::all)]
@@ -2098,6 +2131,18 @@ pub struct CopiedFile {
     pub group: ::prost::alloc::string::String,
     #[prost(uint32, tag = "5")]
     pub mode: u32,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RetireCaRequest {
+    #[prost(string, tag = "1")]
+    pub owner: ::prost::alloc::string::String,
+    /// The service of the previous tool.
+    #[prost(string, tag = "2")]
+    pub unit: ::prost::alloc::string::String,
+    /// The CA that replaces it. It must have the same root, and be able to sign.
+    #[prost(string, tag = "3")]
+    pub ca_directory: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

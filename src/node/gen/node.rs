@@ -277,6 +277,14 @@ pub mod node_server {
             tonic::Response<::messages::TakeOverResponse>,
             tonic::Status,
         >;
+        /// Disables and stops the service with which another tool ran a CA that was taken over.
+        async fn retire_ca(
+            &self,
+            request: tonic::Request<::messages::RetireCaRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::TakeOverResponse>,
+            tonic::Status,
+        >;
         /// Server streaming response type for the ReadSnapshot method.
         type ReadSnapshotStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<
@@ -1894,6 +1902,51 @@ pub mod node_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RetireJobSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/RetireCa" => {
+                    #[allow(non_camel_case_types)]
+                    struct RetireCaSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<::messages::RetireCaRequest>
+                    for RetireCaSvc<T> {
+                        type Response = ::messages::TakeOverResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::RetireCaRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::retire_ca(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RetireCaSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -9,7 +9,7 @@ use crate::{
         ca::{self, Configuration, Register},
         x509,
     },
-    proto::{CaFact, CaQuery},
+    proto::{CaFact, CaQuery, PreviousCa},
     system::latency::SLOW_TIMEOUT,
 };
 
@@ -18,11 +18,15 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
         return Ok(external_fact(query).await);
     }
     let directory = &query.directory;
-    let place = root.checked_path(directory)?;
     let mut fact = CaFact {
         directory: directory.clone(),
+        previous: previous(root, &query.previous_unit).await?,
         ..CaFact::default()
     };
+    if directory.is_empty() && fact.previous.is_some() {
+        return Ok(fact);
+    }
+    let place = root.checked_path(directory)?;
     let Ok(root_pem) = fs::read_to_string(place.join(ca::ROOT)) else {
         return Ok(fact);
     };
@@ -72,6 +76,17 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
     }
     fact.root_pem = root_pem;
     Ok(fact)
+}
+
+/// The CA that another tool runs with this unit, if one is named.
+async fn previous(root: &Root, unit: &str) -> Result<Option<PreviousCa>, Failed> {
+    if unit.is_empty() {
+        return Ok(None);
+    }
+    let (root, name) = (root.clone(), unit.to_owned());
+    let read = tokio::task::spawn_blocking(move || ca::previous_fact(&root, &name));
+    let fact = read.await.map_err(|error| Failed::internal(unit, error))?;
+    Ok(Some(fact))
 }
 
 async fn health(place: &Path, port: u32, root_pem: &str) -> Result<(), String> {

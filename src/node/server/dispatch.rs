@@ -444,6 +444,20 @@ impl Node for Service {
         .await
     }
 
+    async fn retire_ca(
+        &self,
+        request: Request<wire::RetireCaRequest>,
+    ) -> Answer<wire::TakeOverResponse> {
+        let call = Call::new("RetireCa", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.owner, &request.unit);
+        self.change(call, move |root, _| {
+            let outcome = ca::retire_previous(root, &request)?.into();
+            Ok(wire::TakeOverResponse { outcome })
+        })
+        .await
+    }
+
     async fn retire_job(
         &self,
         request: Request<wire::RetireJobRequest>,

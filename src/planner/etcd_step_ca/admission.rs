@@ -1,7 +1,7 @@
 //! Checks whether a CA can be created on its hosts. Runs at plan time and again before the first
 //! step.
 
-use super::{desired::Desired, names, observed::Observed, render};
+use super::{desired::Desired, names, observed::Observed, render, takeover};
 use crate::{
     host::unmanaged,
     observation::facts::{Fact, HostFacts},
@@ -68,13 +68,14 @@ pub(super) fn admit(
                 format!("{directory} on {} is not empty", node.host),
                 "The directory belongs to another CA, or to a CA that is missing from the host's \
                  ledger. Nothing was changed.\nHint: To run a second CA on this host, set an \
-                 instance name, such as instance = \"b\", and a different port. If the ledger was \
-                 lost, restore /var/lib/etcd-node/ledger.json from a backup and import the CA."
+                 instance name, such as instance = \"b\", and a different port. To keep that CA's root, set \
+                 instance and take_over_unit. If the ledger was lost, restore /var/lib/etcd-node/ledger.json from a backup and import the CA."
                     .to_owned(),
             );
         }
         if let Some(fact) = host.ports.get(&desired.port)
-            && (fact.listening || !fact.claimed_by.is_empty())
+            && ((fact.listening && !takeover::is_port_held(desired, host))
+                || !fact.claimed_by.is_empty())
         {
             let who = [&fact.claimed_by, &fact.process]
                 .into_iter()

@@ -2,7 +2,7 @@
 
 use super::{
     admission::admit, change::refuse, desired::Desired, machine::check_machines,
-    observed::Observed, origin_checks, render::file as unit_file, root::other_root,
+    observed::Observed, origin_checks, render::file as unit_file, root::other_root, takeover,
     warnings::warnings,
 };
 use crate::{
@@ -21,7 +21,7 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
     check::run(&CHECKS, stage, view)
 }
 
-const CHECKS: [Check<View>; 14] = [
+const CHECKS: [Check<View>; 17] = [
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
             refuse(before, &view.desired, problems);
@@ -32,6 +32,9 @@ const CHECKS: [Check<View>; 14] = [
     }),
     row(CREATIONS, origin_checks::check_creation),
     row(&[Stage::PlanChange], origin_checks::check_change),
+    row(CREATIONS, takeover::check_creation),
+    row(JOINS, takeover::check_joining),
+    row(&[Stage::PlanChange], takeover::check_change),
     row(CREATIONS, on_hosts::warn_resumed),
     row(CREATIONS, |view, problems| {
         check_unfinished_creation(&view.desired, &view.observed, problems);

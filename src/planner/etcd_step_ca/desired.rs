@@ -46,6 +46,8 @@ pub struct Config {
     /// Maximum lifetime of leaf certificates.
     pub max_lifetime: Option<String>,
     pub origin: OriginConfig,
+    /// The unit with which another tool runs the CA that is to be taken over.
+    pub previous_unit: Option<String>,
     /// Known checksums of release archives.
     pub archives: Archives,
 }
@@ -64,6 +66,8 @@ pub struct Desired {
     /// The root certificate in the state; `None` until the CA exists.
     pub root: Option<Certificate>,
     pub origin: Origin,
+    /// The unit with which another tool ran this CA. Its provisioners are kept while this is set.
+    pub previous_unit: Option<String>,
     /// The active node of the previous apply. Set only during a change.
     pub former_active: Option<NodeKey>,
     pub nodes: BTreeMap<NodeKey, Node>,
@@ -139,6 +143,7 @@ impl Desired {
         }
         let lifetimes = read_lifetimes(config, problems);
         check_may_issue(config, problems);
+        check_previous_unit(config, problems);
         let origin = Origin::read(&config.origin, problems);
         if problems.has_errors() {
             return None;
@@ -162,6 +167,7 @@ impl Desired {
             root_fingerprint: None,
             root: None,
             origin,
+            previous_unit: config.previous_unit.clone(),
             former_active: None,
         })
     }
@@ -216,13 +222,14 @@ impl Desired {
             .map(|(key, node)| format!("{key}={}", node.host))
             .collect();
         let text = format!(
-            "{} {} {} {} {}{}",
+            "{} {} {} {} {}{}{}",
             self.name,
             self.port,
             nodes.join(" "),
             names::directory(self.instance.as_ref()),
             self.provisioner,
-            self.origin.identity()
+            self.origin.identity(),
+            self.takeover_mark()
         );
         sha256(text.as_bytes())
     }
@@ -243,13 +250,19 @@ impl Desired {
     /// SHA-256 of the settings in `ca.json`. A change requires a restart.
     pub fn configuration_hash(&self) -> String {
         let text = format!(
-            "{} {} {} {}",
+            "{} {} {} {}{}",
             self.dns_names().join(","),
             self.port,
             self.provisioner,
-            self.lifetimes.join(",")
+            self.lifetimes.join(","),
+            self.takeover_mark()
         );
         sha256(text.as_bytes())
+    }
+
+    /// Empty without a takeover, so that the hashes of other CAs do not change.
+    fn takeover_mark(&self) -> &'static str {
+        self.previous_unit.as_ref().map_or("", |_| " takeover")
     }
 }
 
@@ -287,6 +300,38 @@ fn read_lifetimes(config: &Config, problems: &mut Problems) -> [String; 3] {
         );
     }
     lifetimes
+}
+
+fn check_previous_unit(config: &Config, problems: &mut Problems) {
+    let Some(unit) = &config.previous_unit else {
+        return;
+    };
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.@".contains(letter);
+    let is_name = unit.strip_suffix(".service").is_some_and(|stem| {
+        stem.starts_with(char::is_alphanumeric) && stem.len() < 200 && stem.chars().all(is_plain)
+    });
+    let instance = config
+        .instance
+        .as_deref()
+        .and_then(|text| Name::parse(text).ok());
+    if !is_name {
+        let detail = format!("{unit:?} is not the name of a service, such as \"step-ca.service\".");
+        problems.error(&["take_over_unit"], "Invalid unit name", detail);
+    } else if config.origin != OriginConfig::default() {
+        problems.error(
+            &["take_over_unit"],
+            "take_over_unit conflicts with an import or a parent CA",
+            "A CA that is taken over keeps its own keys and root. Remove the import_ attributes, parent_root and \
+             signed_chain.",
+        );
+    } else if *unit == names::unit(instance.as_ref()) {
+        problems.error(
+            &["instance"],
+            format!("The CA needs a unit other than {unit}"),
+            "The previous unit and its directory are left in place.\nHint: Set instance to a new name, such as the \
+             name of the CA.",
+        );
+    }
 }
 
 /// These names go into sudoers rules, where anything but a plain word could grant extra rights.

@@ -4,7 +4,9 @@
 
 use formats::ca::Part;
 
-use super::{copies, desired::Desired, names, observed::Observed, render, step::Step, sudo};
+use super::{
+    copies, desired::Desired, names, observed::Observed, render, step::Step, sudo, takeover,
+};
 use crate::{
     config::duration,
     host::{
@@ -133,6 +135,9 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     unit_file(desired, key, host, &mut found);
     sudo_rules(desired, key, host, &mut found);
     let has_keys = !is_copy || source.is_some();
+    if has_keys {
+        found.extend(previous_unit(desired, key, host));
+    }
     if has_keys && desired.runs_on(key) {
         unit(desired, key, host, reconfigured, &step_ca, &mut found);
     }
@@ -141,6 +146,16 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         found.push(pending(Step::ClaimCreation { node: node() }));
     }
     found
+}
+
+/// The previous tool's unit holds the CA's port, or could take it at boot.
+fn previous_unit(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Finding> {
+    let (node, unit) = (
+        key.clone(),
+        takeover::unit_to_retire(desired, host)?.to_owned(),
+    );
+    let sentence = format!("{unit} of the previous tool is running or enabled");
+    Some(drift(sentence, Step::RetirePrevious { node, unit }))
 }
 
 /// What the node that holds the original keys has lost. No step can repair it.

@@ -24,6 +24,7 @@ mod status;
 mod steady;
 mod step;
 pub mod sudo;
+mod takeover;
 mod warnings;
 
 pub use checks::View;
@@ -36,6 +37,7 @@ pub use plan::{plan, wave};
 pub use render::{file as unit_file, starting as unit_file_starting};
 pub use run::{manifest, stops, unreachable_standbys};
 pub use step::Step;
+pub use takeover::is_port_held;
 
 #[cfg(test)]
 use {drift::drift, plan::announce_creation};

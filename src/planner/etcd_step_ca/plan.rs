@@ -62,6 +62,9 @@ pub fn wave(desired: &Desired, steps: &[Step]) -> Vec<Step> {
 pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     let active = desired.called(&desired.active);
     let keys = match (&desired.origin.import, &desired.origin.parent_root) {
+        _ if desired.previous_unit.is_some() => {
+            "copy the existing keys and provisioners, and generate"
+        }
         (Some(_), _) => "import the CA's certificate and key, and generate",
         (None, Some(_)) => "generate the signing key, its certificate signing request and",
         (None, None) => "generate the root, the intermediate and",
@@ -73,8 +76,10 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
             version::STEP
         ),
         format!("{keys} provisioner {} on {active}", desired.provisioner),
-        format!("start step-ca on port {}", desired.port),
     ];
+    let previous = desired.previous_unit.iter();
+    steps.extend(previous.map(|unit| format!("stop and disable {unit} on each node that has it")));
+    steps.push(format!("start step-ca on port {}", desired.port));
     let standbys = desired.nodes.keys().filter(|key| **key != desired.active);
     steps.extend(standbys.map(|key| announce_standby(desired, key)));
     steps

@@ -29,6 +29,8 @@ pub enum Step {
     WriteFiles { node: NodeKey },
     /// Writes the sudo rules for `etcd-node issue`.
     WriteSudoRules { node: NodeKey },
+    /// Disables and stops the unit with which another tool ran the CA.
+    RetirePrevious { node: NodeKey, unit: String },
     /// Enables the unit at boot.
     EnableUnit { node: NodeKey },
     /// Starts step-ca.
@@ -76,6 +78,10 @@ impl Step {
             Self::WriteSudoRules { node } => (
                 node,
                 format!("update the sudo rules for may_issue on node {node}"),
+            ),
+            Self::RetirePrevious { node, unit } => (
+                node,
+                format!("stop and disable {unit} of the previous tool on node {node}"),
             ),
             Self::EnableUnit { node } => (node, format!("enable the systemd unit on node {node}")),
             Self::StartUnit { node } => (node, format!("start step-ca on node {node}")),

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::previous_ca::PreviousCa;
+
 /// An observed value, or the reason why it could not be observed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "some names need no explanation")]
@@ -492,6 +494,9 @@ pub struct CaFact {
     /// The CSR for the intermediate; empty if the CA generated a root of its own.
     #[serde(default)]
     pub request_pem: String,
+    /// The CA that another tool runs on the host, if a takeover names its unit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous: Option<PreviousCa>,
 }
 
 /// A TCP port.

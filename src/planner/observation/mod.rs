@@ -2,4 +2,5 @@
 
 pub mod facts;
 pub mod observed;
+pub mod previous_ca;
 pub(crate) mod private_state;

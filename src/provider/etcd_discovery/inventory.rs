@@ -15,7 +15,7 @@ use planner::{
     observation::facts::EtcdFact,
 };
 
-use super::{configuration, takeover};
+use super::{authorities::Authorities, configuration, takeover};
 use crate::{etcd_status::HostAccess, lifecycle::recorded::Recorded, remote::facts};
 
 /// Everything that discovery found.
@@ -29,6 +29,8 @@ pub(crate) struct Inventory {
     pub(super) unmanaged_cas: BTreeSet<String>,
     /// The etcd jobs of other tools, such as backups, each prefixed with its host.
     unmanaged_jobs: BTreeSet<String>,
+    /// The unmanaged CAs that can be taken over with their clusters.
+    authorities: Authorities,
     /// The unreachable hosts.
     pub(crate) problems: Vec<Problem>,
 }
@@ -108,7 +110,13 @@ impl Inventory {
         let mut resources = self.managed.clone();
         for cluster in clusters(&self.unmanaged_members) {
             match cluster.config() {
-                Ok(config) => takeover::add_resources(&config, &mut resources),
+                Ok(config) => {
+                    let adoption = self.authorities.adoption(&config).unwrap_or_else(|reason| {
+                        comments.push(reason);
+                        None
+                    });
+                    takeover::add_resources(&config, adoption.as_ref(), &mut resources);
+                }
                 Err(reason) => comments.push(reason),
             }
         }
@@ -173,6 +181,14 @@ impl Inventory {
         self.unmanaged_members.extend(join_all(queries).await);
         self.unmanaged_members
             .sort_by(|one, other| (&one.0, &one.1.name).cmp(&(&other.0, &other.1.name)));
+        let members = &self.unmanaged_members;
+        let authorities = ledgers.iter().filter_map(|(target, response)| {
+            let units = &response.as_ref().ok()?.ca_units;
+            Some(Authorities::inspect(access, target, units, members))
+        });
+        for found in join_all(authorities.collect::<Vec<_>>()).await {
+            self.authorities.extend(found);
+        }
         self.problems.extend(access.unreachable(hosts, &ledgers));
     }
 }

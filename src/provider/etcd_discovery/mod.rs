@@ -1,6 +1,7 @@
 //! Finds clusters and CAs on hosts and generates the configuration that imports or takes over each one, for the
 //! `discover` command and the `etcd_discovery` data source.
 
+mod authorities;
 mod configuration;
 mod data_source;
 mod hcl;

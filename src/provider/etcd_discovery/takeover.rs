@@ -3,17 +3,25 @@
 use planner::{config::node::NodeConfig, etcd_cluster::Config, options};
 use tf_plugin::Value;
 
-use crate::lifecycle::recorded::Recorded;
+use super::authorities::Adoption;
+use crate::lifecycle::recorded::{Recorded, hosts_in};
 
-/// Adds the cluster and a dedicated CA. The CA is not shared because, while the members still use the certificates of the
+/// Adds the cluster and its CA: the one that it has, or else a new one. A new CA is not shared because, while the members still use the certificates of the
 /// previous tool, they accept every certificate that it issues.
-pub(super) fn add_resources(config: &Config, all: &mut Vec<Recorded>) {
+pub(super) fn add_resources(
+    config: &Config,
+    adoption: Option<&Adoption<'_>>,
+    all: &mut Vec<Recorded>,
+) {
     let Some((key, first)) = config.nodes.first_key_value() else {
         return;
     };
+    let is_its_ca =
+        |resource: &Recorded| adoption.is_some_and(|adoption| adoption.is_done_by(resource));
     let (mut name, mut number) = (config.name.clone(), 1);
     while all.iter().any(|other| {
         other.name == name
+            && !is_its_ca(other)
             && other
                 .hosts
                 .iter()
@@ -30,13 +38,21 @@ pub(super) fn add_resources(config: &Config, all: &mut Vec<Recorded>) {
     {
         port += 1;
     }
-    let ca = Value::object([
-        ("name", Value::string(&name)),
-        ("instance", Value::string(&name)),
-        ("port", Value::integer(port)),
-        ("nodes", Value::object([(key.as_str(), node(first))])),
-        ("active_node", Value::string(key)),
-    ]);
+    let existing = all
+        .iter()
+        .find(|resource| is_its_ca(resource))
+        .map(|ca| ca.values.clone());
+    let is_new = existing.is_none();
+    let adopted = existing.or_else(|| Some(adoption?.values(&name, config)));
+    let ca = adopted.unwrap_or_else(|| {
+        Value::object([
+            ("name", Value::string(&name)),
+            ("instance", Value::string(&name)),
+            ("port", Value::integer(port)),
+            ("nodes", Value::object([(key.as_str(), node(first))])),
+            ("active_node", Value::string(key)),
+        ])
+    });
     let integer = |number: Option<i64>| number.map_or(Value::Null, Value::integer);
     let mut cluster = Value::object([
         ("name", Value::string(&name)),
@@ -73,6 +89,9 @@ pub(super) fn add_resources(config: &Config, all: &mut Vec<Recorded>) {
             },
         );
     }
+    if let Some(adoption) = adoption {
+        adoption.keep_clients(&mut cluster);
+    }
     if !config.extra_options.is_empty() {
         let extra = config.extra_options.iter();
         cluster.set(
@@ -85,10 +104,8 @@ pub(super) fn add_resources(config: &Config, all: &mut Vec<Recorded>) {
         .values()
         .map(|node| node.host.clone())
         .collect();
-    for (kind, hosts, values) in [
-        ("etcd_step_ca", vec![first.host.clone()], ca),
-        ("etcd_cluster", hosts, cluster),
-    ] {
+    let ca = is_new.then(|| ("etcd_step_ca", Vec::from_iter(hosts_in(&ca)), ca));
+    for (kind, hosts, values) in ca.into_iter().chain([("etcd_cluster", hosts, cluster)]) {
         all.push(Recorded {
             kind: kind.to_owned(),
             name: name.clone(),

@@ -20,7 +20,7 @@ use crate::{
 use super::{origin, schema};
 
 /// Attributes that must be known before anything can be planned.
-const REQUIRED_FOR_PLANNING: [&str; 15] = [
+const REQUIRED_FOR_PLANNING: [&str; 16] = [
     "name",
     "active_node",
     "standbys_renew",
@@ -36,6 +36,7 @@ const REQUIRED_FOR_PLANNING: [&str; 15] = [
     "import_certificate",
     "import_certificate_file",
     "import_key_file",
+    "take_over_unit",
 ];
 
 /// The attributes that affect the plan and are known only after apply.
@@ -88,6 +89,7 @@ pub(super) fn read(
         default_lifetime: text(values, "default_lifetime"),
         max_lifetime: text(values, "max_lifetime"),
         origin: origin::read(values, &mut problems),
+        previous_unit: text(values, "take_over_unit"),
         archives: archives.clone(),
     };
     let has_bad_parts = has_bad_nodes || bad_numbers.has_errors();

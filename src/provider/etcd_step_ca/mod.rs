@@ -20,7 +20,7 @@ use planner::{
     observation::observed::Observed,
     release::checksums::Archives,
 };
-use tf_plugin::{Diagnostics, Schema, Value};
+use tf_plugin::{Diagnostic, Diagnostics, Schema, Value};
 
 use crate::{
     clock,
@@ -90,6 +90,22 @@ impl Kind for EtcdStepCa {
 
     async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
         work::run(job, limits).await
+    }
+
+    fn check_removal(state: &Value) -> Diagnostics {
+        let Some(unit) = state.get("take_over_unit").as_str() else {
+            return Diagnostics::new();
+        };
+        let detail = format!(
+            "{unit} stays stopped, so the previous tool's certificates are no longer renewed. Its keys stay on \
+             the hosts, even with delete_data.\nHint: To return to that CA, run `systemctl enable --now {unit}` on \
+             its former active host after the destroy."
+        );
+        Diagnostic::warning(
+            "Destroying the CA does not restart the one that it took over",
+            detail,
+        )
+        .into()
     }
 
     async fn plan_removal(context: &Arc<Context>, target: &Target<Desired>) -> Diagnostics {

@@ -25,16 +25,18 @@ pub(super) fn request(desired: &Desired) -> ObserveRequest {
     ];
     let directories = planner_ca::binary_directories().into_iter();
     files.extend(directories.map(|path| file(path, false)));
+    let units = std::iter::once(planner_ca::unit(desired.instance.as_ref()));
     ObserveRequest {
         files,
         certificates: vec![CertificateQuery {
             path: root_path(&desired.name),
             ..CertificateQuery::default()
         }],
-        units: vec![planner_ca::unit(desired.instance.as_ref())],
+        units: units.chain(desired.previous_unit.clone()).collect(),
         cas: vec![CaQuery {
             directory,
             port: desired.port.into(),
+            previous_unit: desired.previous_unit.clone().unwrap_or_default(),
             ..CaQuery::default()
         }],
         ports: vec![desired.port.into()],

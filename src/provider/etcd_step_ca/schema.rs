@@ -100,6 +100,14 @@ pub(super) fn attributes() -> Vec<Attribute> {
             "Maximum lifetime of the certificates that the CA issues. Default: `26280h` (three \
              years).",
         ),
+        text(
+            "take_over_unit",
+            "The systemd service with which another tool runs step-ca on the active node, such as \
+             `step-ca.service`. The creation [takes that CA over](../guides/migrate-from-etcd-ansible.md): \
+             it keeps the root, the port and the provisioners, and stops and disables the service on all \
+             nodes. Removing this attribute removes those provisioners, and their certificates can no longer \
+             be renewed.",
+        ),
     ];
     attributes.extend(origin::attributes());
     attributes.extend(attributes::deletion(

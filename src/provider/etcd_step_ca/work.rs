@@ -5,8 +5,8 @@ use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 use async_trait::async_trait;
 use futures::future::join_all;
 use host::proto::{
-    EnsureRequest, InitialiseCaRequest, OfferKeyRequest, PlaceCaRequest, SealCaRequest,
-    control_unit_request::Verb,
+    EnsureRequest, InitialiseCaRequest, OfferKeyRequest, PlaceCaRequest, RetireCaRequest,
+    SealCaRequest, control_unit_request::Verb,
 };
 use planner::{
     etcd_step_ca::{self as planner_ca, Desired, Observed, Step},
@@ -147,11 +147,36 @@ impl CaWork<'_> {
     }
 
     async fn prepare(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
-        let mut request = self.request(Some(self.manifest(step)));
-        request.claims_ports = true;
-        request.ports = vec![self.desired.port.into()];
-        ensure(self.hosts, key, request).await?;
+        let is_held = held(&self.last)
+            .host(key)
+            .is_some_and(|host| planner_ca::is_port_held(self.desired, host));
+        self.record(key, step, !is_held).await?;
         Ok(Ensure::Added)
+    }
+
+    /// Writes the manifest of a step. After a takeover, the port is claimed only when the previous unit has stopped.
+    async fn record(
+        &self,
+        key: &NodeKey,
+        step: &Step,
+        claims_ports: bool,
+    ) -> Result<Ensure, HostError> {
+        let mut request = self.request(Some(self.manifest(step)));
+        request.claims_ports = claims_ports;
+        request.ports = vec![self.desired.port.into()];
+        ensure(self.hosts, key, request).await
+    }
+
+    async fn retire(&self, key: &NodeKey, unit: &str) -> Result<Ensure, HostError> {
+        let request = RetireCaRequest {
+            owner: self.owner(),
+            unit: unit.to_owned(),
+            ca_directory: planner_ca::directory(self.desired.instance.as_ref()),
+        };
+        let retired = self.hosts.call(key, "RetireCa", |mut client| async move {
+            client.retire_ca(request).await
+        });
+        Ok(ensured(retired.await?.outcome()))
     }
 
     async fn install(&self, key: &NodeKey) -> Result<Ensure, HostError> {
@@ -201,8 +226,8 @@ impl CaWork<'_> {
 
     /// Makes a node active or a standby.
     async fn set_role(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
-        let manifest = self.manifest(step);
-        ensure(self.hosts, key, self.request(Some(manifest))).await?;
+        self.record(key, step, self.desired.previous_unit.is_some())
+            .await?;
         if planner_ca::stops(self.desired, step) {
             for verb in [Verb::Disable, Verb::Stop] {
                 control(self.hosts, key, &self.owner(), &self.unit(), verb, true).await?;
@@ -235,6 +260,7 @@ impl CaWork<'_> {
             is_copy,
             root_fingerprint: desired.root_fingerprint.clone().unwrap_or_default(),
             renews_intermediate: matches!(step, Step::RenewIntermediate { .. }),
+            previous_unit: desired.previous_unit.clone().unwrap_or_default(),
             has_parent: desired.origin.parent_root.is_some(),
             import: origin::import(desired, self.config).filter(|_| !is_copy),
             signed_intermediate_pem: signed.map(|signed| signed.pem.clone()).unwrap_or_default(),
@@ -257,8 +283,8 @@ impl CaWork<'_> {
 
     async fn start(&self, key: &NodeKey, step: &Step, verb: Verb) -> Result<Ensure, HostError> {
         let done = control(self.hosts, key, &self.owner(), &self.unit(), verb, true).await?;
-        let manifest = self.manifest(step);
-        ensure(self.hosts, key, self.request(Some(manifest))).await?;
+        self.record(key, step, self.desired.previous_unit.is_some())
+            .await?;
         Ok(done)
     }
 
@@ -322,6 +348,7 @@ impl Work for CaWork<'_> {
             | Step::InstallIntermediate { node }
             | Step::Configure { node } => self.initialise(node, step).await,
             Step::CopyKeys { node, from } => self.copy(node, from).await,
+            Step::RetirePrevious { node, unit } => self.retire(node, unit).await,
             Step::WriteFiles { node } => self.write(node).await,
             Step::WriteSudoRules { node } => {
                 let mut request = self.request(None);

@@ -11,6 +11,7 @@ use planner::observation::facts::{
     AccountFact, CaFact, CertificateFact, EtcdFact, FileFact, FileKind, Firewall, HostFacts,
     JournalFact, MemberFact, OwnerFact, PortConflict, PortFact, Process, SpaceFact, UnitFact,
 };
+use planner::observation::previous_ca::PreviousCa;
 
 use crate::{
     download::Architecture,
@@ -295,11 +296,24 @@ fn ca(fact: proto::CaFact) -> CaFact {
         parts: fact.parts.into_iter().collect(),
         trial_error: fact.trial_error,
         intermediate_fingerprint: fact.intermediate_fingerprint,
+        previous: fact.previous.map(previous_ca),
         request_pem: if fact.request_der.is_empty() {
             String::new()
         } else {
             ca_certificate::pem("CERTIFICATE REQUEST", &fact.request_der)
         },
+    }
+}
+
+pub(crate) fn previous_ca(fact: proto::PreviousCa) -> PreviousCa {
+    PreviousCa {
+        root_fingerprint: fact.root_fingerprint,
+        port: fact.port,
+        dns_names: fact.dns_names,
+        provisioners: fact.provisioners,
+        has_database: fact.has_database,
+        has_root_key: fact.has_root_key,
+        obstacle: fact.obstacle,
     }
 }
 

@@ -29,6 +29,7 @@ resource "etcd_step_ca" "this" {
   import_key              = var.import_key
   import_certificate_file = var.import_certificate_file
   import_key_file         = var.import_key_file
+  take_over_unit          = var.take_over_unit
 
   dynamic "timeouts" {
     for_each = length(var.timeouts) > 0 ? [var.timeouts] : []

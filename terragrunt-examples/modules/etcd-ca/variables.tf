@@ -102,6 +102,12 @@ variable "import_key_file" {
   default     = null
 }
 
+variable "take_over_unit" {
+  description = "The systemd service of an existing step-ca that the creation takes over, such as step-ca.service."
+  type        = string
+  default     = null
+}
+
 variable "deletion_protection" {
   description = "Whether a destroy is refused. Set it to false and apply before you destroy. Default: true."
   type        = bool

@@ -430,6 +430,10 @@ impl Node for Helper {
         self.unexpected("SealCa")
     }
 
+    async fn retire_ca(&self, _: Request<wire::RetireCaRequest>) -> Answer<wire::TakeOverResponse> {
+        self.unexpected("RetireCa")
+    }
+
     async fn place_ca(&self, _: Request<wire::PlaceCaRequest>) -> Answer<wire::PlaceCaResponse> {
         self.unexpected("PlaceCa")
     }

@@ -11,7 +11,7 @@ use rcgen::KeyPair;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use super::{CONFIGURATION, token};
+use super::{CONFIGURATION, previous::Kept, token};
 use crate::{
     failure::Failed,
     proto::{InitialiseCaRequest, failure::Kind},
@@ -111,7 +111,11 @@ impl Configuration {
 }
 
 /// Renders the desired ca.json.
-pub(super) fn render(request: &InitialiseCaRequest, provisioner_key: &KeyPair) -> String {
+pub(super) fn render(
+    request: &InitialiseCaRequest,
+    provisioner_key: &KeyPair,
+    kept: Kept,
+) -> String {
     let directory = &request.directory;
     let claims = json!({
         "minTLSCertDuration": request.min_lifetime,
@@ -119,13 +123,21 @@ pub(super) fn render(request: &InitialiseCaRequest, provisioner_key: &KeyPair) -
         "defaultTLSCertDuration": request.default_lifetime,
     });
     let mut dns_names = request.dns_names.clone();
-    for own in [LOCALHOST, "127.0.0.1"] {
-        if !dns_names.iter().any(|name| name == own) {
-            dns_names.push(own.to_owned());
+    let own = [LOCALHOST, "127.0.0.1"].map(str::to_owned);
+    for name in own.into_iter().chain(kept.dns_names) {
+        if !dns_names.contains(&name) {
+            dns_names.push(name);
         }
     }
+    let mut provisioners = vec![json!({
+        "type": "JWK",
+        "name": request.provisioner,
+        "key": token::jwk(provisioner_key),
+        "claims": claims,
+    })];
+    provisioners.extend(kept.provisioners);
     // There is no "db": without ACME it would store only used tokens, and a standby could not share
-    // it. The provisioner has no "encryptedKey", because step-ca would publish it to any client.
+    // it. Our provisioner has no "encryptedKey", because step-ca would publish it to any client.
     let configuration = json!({
         "root": format!("{directory}/{}", super::ROOT),
         "crt": format!("{directory}/{}", super::INTERMEDIATE),
@@ -135,12 +147,7 @@ pub(super) fn render(request: &InitialiseCaRequest, provisioner_key: &KeyPair) -
         "logger": { "format": "text" },
         "authority": {
             "claims": claims,
-            "provisioners": [{
-                "type": "JWK",
-                "name": request.provisioner,
-                "key": token::jwk(provisioner_key),
-                "claims": claims,
-            }],
+            "provisioners": provisioners,
         },
     });
     let mut text =
@@ -169,11 +176,15 @@ mod tests {
     #[test]
     fn round_trips_and_publishes_no_private_key() {
         let key = KeyPair::generate().expect("a key");
-        let text = render(&request(), &key);
+        let text = render(&request(), &key, Kept::default());
         assert!(
             !text.contains("encryptedKey") && !text.contains("\"d\":") && !text.contains("\"db\"")
         );
-        assert_eq!(text, render(&request(), &key), "rendering is deterministic");
+        assert_eq!(
+            text,
+            render(&request(), &key, Kept::default()),
+            "rendering is deterministic"
+        );
         let configuration: Configuration = serde_json::from_str(&text).expect("readable");
         assert_eq!(configuration.provisioners(), ["etcd-provisioner"]);
         assert_eq!(configuration.provisioner(&key), Some("etcd-provisioner"));
@@ -194,7 +205,7 @@ mod tests {
         let key = KeyPair::generate().expect("a key");
         let mut request = request();
         request.dns_names.push("main.ca.etcd.internal".to_owned());
-        let text = render(&request, &key);
+        let text = render(&request, &key, Kept::default());
         let configuration: Configuration = serde_json::from_str(&text).expect("readable");
         let name = configuration.own_name().expect("a name");
         assert_eq!(name, "main.ca.etcd.internal");
@@ -214,7 +225,7 @@ mod tests {
                 ..request()
             };
             let configuration: Configuration =
-                serde_json::from_str(&render(&request, &key)).expect("readable");
+                serde_json::from_str(&render(&request, &key, Kept::default())).expect("readable");
             assert_eq!(configuration.own_address().to_string(), expected);
         }
     }

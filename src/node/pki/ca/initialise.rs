@@ -9,7 +9,7 @@ use rcgen::KeyPair;
 use super::{
     CONFIGURATION, PROVISIONER_KEY, ROOT, anchor, configuration,
     key_pair::{self, Stage},
-    permissions, sign,
+    permissions, previous, sign,
 };
 use crate::{
     clock, ensure,
@@ -68,7 +68,8 @@ pub(crate) fn initialise(
     create_provisioner_key(&place)?;
     // New files are accessible only to root so far.
     permissions::protect(&place, service)?;
-    let text = configuration::render(request, &sign::provisioner_key(&place)?);
+    let kept = previous::kept(&place, request)?;
+    let text = configuration::render(request, &sign::provisioner_key(&place)?, kept);
     let path = format!("{}/{CONFIGURATION}", request.directory);
     let desired = ensure::DesiredFile {
         path: &path,
@@ -104,6 +105,7 @@ fn create_keys(
     step: &str,
     request: &InitialiseCaRequest,
 ) -> Result<bool, Failed> {
+    let is_adopted = previous::adopt(root, place, request)?;
     let new_anchor = anchor::create(root, place, request)?;
     let new_root = key_pair::create(
         place,
@@ -130,7 +132,7 @@ fn create_keys(
         },
     )?;
     let is_signed = anchor::install(place, &request.signed_intermediate_pem)?;
-    Ok(new_anchor || new_root || new_intermediate || is_signed)
+    Ok(is_adopted || new_anchor || new_root || new_intermediate || is_signed)
 }
 
 /// The lifetime of a new intermediate. A replacement must not outlive the root, which is as old as

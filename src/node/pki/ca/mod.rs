@@ -11,6 +11,7 @@ mod issue;
 mod jwe;
 mod key_pair;
 mod permissions;
+mod previous;
 mod raw_name;
 mod response;
 mod short_lived;
@@ -27,6 +28,7 @@ pub(crate) use initialise::initialise;
 pub use issue::run as issue;
 pub(crate) use key_pair::missing_files;
 pub(crate) use permissions::{exposed, unreadable};
+pub(crate) use previous::{fact as previous_fact, retire as retire_previous};
 pub(crate) use response::Signed;
 pub(crate) use sign::{is_standby, sign};
 pub(crate) use signing_key::test_signing;
@@ -40,5 +42,7 @@ pub(crate) const INTERMEDIATE: &str = "certs/intermediate_ca.crt";
 pub(crate) const REQUEST: &str = "certs/intermediate_ca.csr";
 /// step-ca's configuration.
 pub(crate) const CONFIGURATION: &str = "config/ca.json";
+/// The provisioners and names of a CA that was taken over.
+const PREVIOUS: &str = "config/previous.json";
 /// The provisioner's private key; step-ca itself never needs it.
 pub(crate) const PROVISIONER_KEY: &str = "secrets/provisioner_key";

@@ -11,7 +11,7 @@ use std::{
 
 use formats::ca::user;
 
-use super::{CONFIGURATION, INTERMEDIATE, PROVISIONER_KEY, REQUEST, ROOT};
+use super::{CONFIGURATION, INTERMEDIATE, PREVIOUS, PROVISIONER_KEY, REQUEST, ROOT};
 use crate::{
     failure::Failed,
     files::{atomic, ownership::Ids, record, root::Root},
@@ -27,11 +27,12 @@ const DIRECTORIES: [(&str, u32); 4] = [
 ];
 
 /// Files that are written once, with their modes.
-pub(super) const FILES: [(&str, u32); 9] = [
+pub(super) const FILES: [(&str, u32); 10] = [
     (ROOT, 0o444),
     (INTERMEDIATE, 0o444),
     (REQUEST, 0o444),
     (CONFIGURATION, CONFIGURATION_MODE),
+    (PREVIOUS, 0o400),
     (PROVISIONER_KEY, 0o400),
     ("secrets/root_ca_key", 0o400),
     ("secrets/root_password", 0o400),

@@ -115,12 +115,17 @@ pub(super) fn open(place: &Path) -> Result<rcgen::KeyPair, String> {
     test_signing(place)?;
     let pair = INTERMEDIATE_PAIR;
     let (key, password) = (read(place, pair.key)?, read(place, pair.password)?);
-    let text = std::str::from_utf8(key.expose()).unwrap_or_default();
+    decrypt(key.expose(), password.expose())
+        .ok_or_else(|| format!("{} is not in step's encrypted key format", pair.key))
+}
+
+/// Reads a PEM key that is unencrypted, or encrypted as step does it.
+pub(super) fn decrypt(key: &[u8], password: &[u8]) -> Option<rcgen::KeyPair> {
+    let text = std::str::from_utf8(key).unwrap_or_default();
     Encrypted::parse(text)
-        .and_then(|key| key.open(password.expose().trim_ascii_end()))
+        .and_then(|key| key.open(password.trim_ascii_end()))
         .and_then(|der| rcgen::KeyPair::try_from(der.expose()).ok())
         .or_else(|| x509::private_key(text))
-        .ok_or_else(|| format!("{} is not in step's encrypted key format", pair.key))
 }
 
 struct Encrypted {

@@ -16,7 +16,7 @@ use formats::ca::Part;
 use store::Transient;
 
 use super::{
-    INTERMEDIATE, PROVISIONER_KEY, ROOT,
+    INTERMEDIATE, PREVIOUS, PROVISIONER_KEY, ROOT,
     consumers::REGISTER,
     initialise,
     permissions::{self, FILES},
@@ -35,7 +35,7 @@ use crate::{
 
 /// The files of each part of a CA's key material. A password is hashed together with its key,
 /// because its hash alone could be brute-forced.
-const PARTS: [(Part, &[&str]); 4] = [
+const PARTS: [(Part, &[&str]); 5] = [
     (Part::Root, &[ROOT]),
     (
         Part::RootKey,
@@ -50,6 +50,7 @@ const PARTS: [(Part, &[&str]); 4] = [
         ],
     ),
     (Part::ProvisionerKey, &[PROVISIONER_KEY]),
+    (Part::Previous, &[PREVIOUS]),
 ];
 
 /// Larger than all of a CA's files together, so that no reallocation leaves a copy in memory.

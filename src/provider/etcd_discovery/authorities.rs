@@ -1,0 +1,230 @@
+//! Finds the step-ca that issued the certificates of an unmanaged cluster, and generates the resource that takes it over.
+
+use std::{collections::BTreeSet, net::IpAddr};
+
+use host::{
+    Target,
+    proto::{CaQuery, CertificateQuery, ObserveRequest},
+};
+use planner::{
+    config::address,
+    etcd_cluster::Config,
+    etcd_discovery::{UnmanagedCa, UnmanagedMember},
+};
+use tf_plugin::Value;
+
+use crate::{etcd_status::HostAccess, lifecycle::recorded::Recorded, remote::facts};
+
+/// The unmanaged CAs on the inspected hosts, and the certificates of their unmanaged members.
+#[derive(Default)]
+pub(super) struct Authorities {
+    cas: Vec<UnmanagedCa>,
+    members: Vec<Certificates>,
+}
+
+/// What a member trusts, and the names under which clients can verify it.
+struct Certificates {
+    host: String,
+    client_url: String,
+    root_fingerprint: String,
+    server_names: BTreeSet<String>,
+}
+
+/// The takeover of a cluster's CA.
+pub(super) struct Adoption<'a> {
+    /// The active node, followed by the standbys.
+    nodes: Vec<&'a UnmanagedCa>,
+    /// The names in every member's server certificate that a new one would not have by default.
+    server_sans: Vec<String>,
+}
+
+impl Authorities {
+    /// Reads the CAs that `units` run on a host, and the certificates of its members.
+    pub(super) async fn inspect(
+        access: &HostAccess,
+        target: &Target,
+        units: &[String],
+        members: &[(String, UnmanagedMember)],
+    ) -> Self {
+        let cas = cas(access, target, units).await.unwrap_or_default();
+        let mut found = Vec::new();
+        for (host, member) in members {
+            if *host == target.host {
+                found.extend(certificates(access, target, member).await);
+            }
+        }
+        Self {
+            cas,
+            members: found,
+        }
+    }
+
+    pub(super) fn extend(&mut self, other: Self) {
+        self.cas.extend(other.cas);
+        // Hosts respond in any order, and the generated node keys must not depend on it.
+        self.cas.sort_by(|one, other| one.host.cmp(&other.host));
+        self.members.extend(other.members);
+    }
+
+    /// The takeover of the CA that all members of a cluster trust, if one of the hosts runs it.
+    ///
+    /// # Errors
+    /// A sentence that explains why that CA cannot be taken over.
+    pub(super) fn adoption(&self, config: &Config) -> Result<Option<Adoption<'_>>, String> {
+        let port = format!(":{}", config.client_port.unwrap_or(2379));
+        let is_of_cluster = |member: &&Certificates| {
+            let mut nodes = config.nodes.values();
+            nodes.any(|node| node.host == member.host)
+                && member.client_url.trim_end_matches('/').ends_with(&port)
+        };
+        let members: Vec<&Certificates> = self.members.iter().filter(is_of_cluster).collect();
+        let Some(first) = members.first() else {
+            return Ok(None);
+        };
+        let root = &first.root_fingerprint;
+        let nodes = UnmanagedCa::nodes(&self.cas, root);
+        let is_shared = members
+            .iter()
+            .all(|member| member.root_fingerprint == *root);
+        let Some(active) = nodes.first().filter(|_| is_shared) else {
+            return Ok(None);
+        };
+        if !active.facts.obstacle.is_empty() {
+            return Err(format!(
+                "cluster {} gets a new CA, because {} on {} cannot be taken over: {}",
+                config.name, active.unit, active.host, active.facts.obstacle
+            ));
+        }
+        let is_additional = |name: &&String| {
+            let is_usable = match name.parse::<IpAddr>() {
+                Ok(ip) => !ip.is_loopback(),
+                Err(_) => *name != "localhost" && address::is_name(name),
+            };
+            is_usable
+                && config.nodes.values().all(|node| node.host != **name)
+                && members
+                    .iter()
+                    .all(|member| member.server_names.contains(*name))
+        };
+        let server_sans = first
+            .server_names
+            .iter()
+            .filter(is_additional)
+            .cloned()
+            .collect();
+        Ok(Some(Adoption { nodes, server_sans }))
+    }
+}
+
+impl Adoption<'_> {
+    /// Whether a resource takes this CA over already, for another cluster or since an earlier apply.
+    pub(super) fn is_done_by(&self, resource: &Recorded) -> bool {
+        let active = self.nodes[0];
+        resource.values.get("take_over_unit").as_str() == Some(active.unit.as_str())
+            && resource.hosts.contains(&active.host)
+    }
+
+    /// Adds the arguments with which the cluster's clients keep working after the members get new certificates.
+    pub(super) fn keep_clients(&self, cluster: &mut Value) {
+        if !self.server_sans.is_empty() {
+            cluster.set(
+                "server_sans",
+                Value::strings(self.server_sans.iter().map(String::as_str)),
+            );
+        }
+    }
+
+    /// The arguments of the CA. A host that also runs a member has the same node key in both resources.
+    pub(super) fn values(&self, name: &str, config: &Config) -> Value {
+        let mut unused = (1_u32..).map(|number| format!("ca{number}"));
+        let mut key_of = |ca: &UnmanagedCa| {
+            let member = config.nodes.iter().find(|(_, node)| node.host == ca.host);
+            let key = member.map(|(key, _)| key.clone());
+            key.or_else(|| unused.find(|key| !config.nodes.contains_key(key)))
+                .unwrap_or_default()
+        };
+        let keys: Vec<String> = self.nodes.iter().copied().map(&mut key_of).collect();
+        let nodes = keys.iter().zip(&self.nodes).map(|(key, ca)| {
+            let member = config.nodes.get(key);
+            let address = member.and_then(|node| node.address.as_deref());
+            let node = [
+                ("host", Value::string(&ca.host)),
+                ("address", Value::optional_string(address)),
+            ];
+            (key.as_str(), Value::object(node))
+        });
+        let active = self.nodes[0];
+        Value::object([
+            ("name", Value::string(name)),
+            ("instance", Value::string(name)),
+            ("port", Value::integer(i64::from(active.facts.port))),
+            ("nodes", Value::object(nodes)),
+            ("active_node", Value::string(&keys[0])),
+            (
+                "provisioner_name",
+                Value::string(active.unused_provisioner()),
+            ),
+            ("take_over_unit", Value::string(&active.unit)),
+        ])
+    }
+}
+
+async fn cas(access: &HostAccess, target: &Target, units: &[String]) -> Option<Vec<UnmanagedCa>> {
+    if units.is_empty() {
+        return None;
+    }
+    let query = |unit: &String| CaQuery {
+        previous_unit: unit.clone(),
+        ..CaQuery::default()
+    };
+    let request = ObserveRequest {
+        cas: units.iter().map(query).collect(),
+        units: units.to_vec(),
+        ..ObserveRequest::default()
+    };
+    let response = access.observe(target, request).await.ok()?;
+    let found = response
+        .units
+        .into_iter()
+        .zip(response.cas)
+        .map(|(unit, ca)| UnmanagedCa {
+            host: target.host.clone(),
+            is_running: unit.active_state == "active",
+            is_enabled: unit.unit_file_state == "enabled",
+            unit: unit.name,
+            facts: facts::previous_ca(ca.previous.unwrap_or_default()),
+        });
+    Some(found.collect())
+}
+
+async fn certificates(
+    access: &HostAccess,
+    target: &Target,
+    member: &UnmanagedMember,
+) -> Option<Certificates> {
+    let client_url = member.client_url()?.to_owned();
+    let [root_path, server_path, _] = member.tls.clone()?;
+    let request = facts::file_request(&root_path, false);
+    let file = access.observe(target, request).await.ok()?.files.pop()?;
+    let root_path = facts::link_destination(&root_path, &file).unwrap_or(root_path);
+    let query = |path| CertificateQuery {
+        path,
+        ..CertificateQuery::default()
+    };
+    let request = ObserveRequest {
+        certificates: vec![query(root_path), query(server_path)],
+        ..ObserveRequest::default()
+    };
+    let mut found = access.observe(target, request).await.ok()?.certificates;
+    let (server, root) = (found.pop()?, found.pop()?);
+    Some(Certificates {
+        host: target.host.clone(),
+        client_url,
+        root_fingerprint: root.fingerprint,
+        server_names: server
+            .dns_names
+            .into_iter()
+            .chain(server.ip_addresses)
+            .collect(),
+    })
+}
