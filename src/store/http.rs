@@ -1,32 +1,90 @@
-//! The HTTP client for the AWS SDK, with its trust store and DNS resolver.
+//! The HTTP client for the AWS SDK, with its trust store, proxy and DNS resolver.
+
+use std::{env, fs, path::Path, sync::LazyLock};
 
 use aws_smithy_http_client::{
-    Builder,
+    Builder, Connector,
     tls::{self, TlsContext, TrustStore, rustls_provider::CryptoMode},
 };
-use aws_smithy_runtime_api::client::http::SharedHttpClient;
+use aws_smithy_runtime_api::client::{
+    http::SharedHttpClient, runtime_components::RuntimeComponents,
+};
+use base64::{Engine, prelude::BASE64_STANDARD};
+use formats::text::normalize_pem;
+use rustls::{
+    RootCertStore,
+    pki_types::{CertificateDer, pem::PemObject},
+};
 
 use crate::{
     error::{Error, Kind},
+    proxy,
     resolver::Resolver,
     web,
 };
 
-/// A client that trusts the system's roots and `ca_pem`.
+/// Names a PEM file with further CA certificates, as for the AWS CLI.
+const BUNDLE_VARIABLE: &str = "AWS_CA_BUNDLE";
+
+static HAS_SYSTEM_ROOTS: LazyLock<bool> = LazyLock::new(|| !web::system_roots().is_empty());
+
+fn failed(why: String) -> Error {
+    Error::new(Kind::Other, "creating an HTTP client", why)
+}
+
+/// A client that trusts `ca_pem`, the file of `AWS_CA_BUNDLE`, and the system's roots, or Mozilla's
+/// on a system without any.
 pub(crate) fn client(ca_pem: Option<&str>) -> Result<SharedHttpClient, Error> {
-    let failed = |why: String| Error::new(Kind::Other, "creating an HTTP client", why);
-    let mut roots = TrustStore::default();
+    let mut roots = TrustStore::empty().with_native_roots(*HAS_SYSTEM_ROOTS);
+    if !*HAS_SYSTEM_ROOTS {
+        roots.add_pem_certificate(to_pem(webpki_root_certs::TLS_SERVER_ROOT_CERTS));
+    }
     if let Some(pem) = ca_pem {
         // The SDK's client panics on an invalid certificate.
         web::check_certificates(pem).map_err(|error| failed(error.to_string()))?;
-        roots.add_pem_certificate(formats::text::normalize_pem(pem).as_bytes());
+        roots.add_pem_certificate(normalize_pem(pem).as_bytes());
+    }
+    if let Some(path) = env::var_os(BUNDLE_VARIABLE).filter(|path| !path.is_empty()) {
+        roots.add_pem_certificate(to_pem(&read_bundle(Path::new(&path))?));
     }
     let context = TlsContext::builder().with_trust_store(roots).build();
     let context = context.map_err(|error| failed(error.to_string()))?;
     let resolver = Resolver::new()
         .ok_or_else(|| failed("the system's DNS configuration is unusable".to_owned()))?;
-    Ok(Builder::new()
-        .tls_provider(tls::Provider::Rustls(CryptoMode::AwsLc))
-        .tls_context(context)
-        .build_with_resolver(resolver))
+    // The other methods of the builder have no proxy setting.
+    let client = Builder::new().build_with_connector_fn(move |settings, components| {
+        let mut connector = Connector::builder().proxy_config(proxy::for_aws());
+        connector.set_connector_settings(settings.cloned());
+        connector.set_sleep_impl(components.and_then(RuntimeComponents::sleep_impl));
+        connector
+            .tls_provider(tls::Provider::Rustls(CryptoMode::AwsLc))
+            .tls_context(context.clone())
+            .build_with_resolver(resolver.clone())
+    });
+    Ok(client)
+}
+
+/// The usable certificates of a file. A bundle of many may include some that rustls rejects.
+fn read_bundle(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
+    let unusable = |why: String| failed(format!("{BUNDLE_VARIABLE} is {}: {why}", path.display()));
+    let text = fs::read_to_string(path).map_err(|error| unusable(error.to_string()))?;
+    let (text, mut accepted) = (normalize_pem(&text), RootCertStore::empty());
+    let certificates: Vec<_> = CertificateDer::pem_slice_iter(text.as_bytes())
+        .flatten()
+        .filter(|certificate| accepted.add(certificate.clone()).is_ok())
+        .collect();
+    if certificates.is_empty() {
+        return Err(unusable(web::Error::NoCertificate.to_string()));
+    }
+    Ok(certificates)
+}
+
+fn to_pem(certificates: &[CertificateDer<'_>]) -> String {
+    let mut pem = String::new();
+    for certificate in certificates {
+        pem += "-----BEGIN CERTIFICATE-----\n";
+        BASE64_STANDARD.encode_string(certificate, &mut pem);
+        pem += "\n-----END CERTIFICATE-----\n";
+    }
+    pem
 }

@@ -6,6 +6,8 @@ use formats::text::normalize_pem;
 use reqwest::redirect;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 
+use crate::proxy;
+
 /// Why the client could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -21,7 +23,8 @@ pub enum Error {
 /// any, such as a minimal container image. `read_timeout` limits inactivity, not the duration of a
 /// transfer.
 pub fn client(read_timeout: Duration, ca: Option<&str>) -> Result<reqwest::Client, Error> {
-    dns::client_builder()
+    proxy::apply(dns::client_builder())
+        .map_err(Error::Build)?
         .connect_timeout(Duration::from_secs(10))
         .read_timeout(read_timeout)
         .user_agent(concat!(
@@ -90,11 +93,17 @@ pub fn check_certificates(pem: &str) -> Result<(), Error> {
     Ok(())
 }
 
-fn tls(ca: Option<&str>) -> Result<rustls::ClientConfig, Error> {
+/// The system's root certificates. A minimal container image has none.
+pub(crate) fn system_roots() -> rustls::RootCertStore {
     let mut roots = rustls::RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    roots
+}
+
+fn tls(ca: Option<&str>) -> Result<rustls::ClientConfig, Error> {
+    let mut roots = system_roots();
     if roots.is_empty() {
-        roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
+        roots.add_parsable_certificates(webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().cloned());
     }
     if let Some(pem) = ca.map(normalize_pem) {
         let certificates = CertificateDer::pem_slice_iter(pem.as_bytes()).flatten();
