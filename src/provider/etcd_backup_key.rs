@@ -14,7 +14,7 @@ use tf_plugin::{
 use crate::{
     config::{
         attributes::AWS_CREDENTIALS,
-        values::{text, texts},
+        values::{text, text_map, texts},
     },
     lifecycle::{
         computed::unknown,
@@ -37,6 +37,7 @@ fn read(values: &Value) -> BackupKey {
         decrypters: texts(values, "decrypters"),
         rotation_days: days("rotation_days", DEFAULT_ROTATION),
         deletion_days: days("deletion_days", DEFAULT_DELETION),
+        tags: text_map(values, "tags"),
     }
 }
 
@@ -64,22 +65,6 @@ async fn service(values: &Value, arn: &str) -> Result<Kms, Diagnostics> {
     service.map_err(|error| failed("Cannot create the KMS client", &error))
 }
 
-/// The drift of the key with this ARN, or `None` if the key does not exist.
-async fn drift(
-    service: &Kms,
-    key: &BackupKey,
-    arn: &str,
-) -> Result<Option<Vec<String>>, store::Error> {
-    let Some(observed) = service.observe_key(arn).await? else {
-        return Ok(None);
-    };
-    let mut drift = key.drift(&observed);
-    if service.alias_target(key).await? != Some(observed.arn) {
-        drift.push(format!("alias/{} does not point to this key", key.alias));
-    }
-    Ok(Some(drift))
-}
-
 async fn create(change: &Change) -> Result<Outcome, Diagnostics> {
     let (key, service) = (read(&change.planned), service(&change.planned, "").await?);
     let arn = service.create_key(&key).await.map_err(|error| {
@@ -103,7 +88,8 @@ async fn create(change: &Change) -> Result<Outcome, Diagnostics> {
 async fn update(change: &Change) -> Result<Outcome, Diagnostics> {
     let arn = text(&change.prior, "arn").unwrap_or_default();
     let service = service(&change.prior, &arn).await?;
-    let updated = service.update_key(&read(&change.planned), &arn).await;
+    let (prior, key) = (read(&change.prior), read(&change.planned));
+    let updated = service.update_key(&prior, &key, &arn).await;
     updated.map_err(|error| failed("Cannot update the backup key", &error))?;
     Ok(present(
         change.planned.clone(),
@@ -129,7 +115,8 @@ async fn delete(current: &Current) -> Result<Diagnostics, Diagnostics> {
         ),
         format!(
             "After that, backups that were encrypted with it can never be decrypted. To cancel \
-             the deletion before then, run `aws kms cancel-key-deletion --key-id {arn}`."
+             the deletion before then, run `aws kms cancel-key-deletion --key-id {arn}`, and then \
+             `aws kms enable-key --key-id {arn}`, because a key is disabled after the cancellation."
         ),
     );
     Ok(diagnostics)
@@ -153,7 +140,9 @@ impl Resource for EtcdBackupKey {
                 description: format!(
                     "Manages an AWS KMS key for encrypting backups. Its key policy lets the hosts \
                      encrypt backups without being able to decrypt them.\n\nCredentials come from \
-                     {AWS_CREDENTIALS}.\n\n!> **Warning:** Once the key is deleted, no backup \
+                     {AWS_CREDENTIALS}. KMS and IAM are eventually consistent, so the provider waits \
+                     up to 2 minutes for a new key or principal to become visible. For an \
+                     endpoint with a private CA, set `AWS_CA_BUNDLE`.\n\n!> **Warning:** Once the key is deleted, no backup \
                      that was encrypted with it can be restored."
                 ),
                 attributes: vec![
@@ -172,7 +161,13 @@ impl Resource for EtcdBackupKey {
                         Type::list(Type::String),
                         "ARNs of the IAM principals that may decrypt backups to restore them. The \
                          key policy grants decryption to no other principal, including account \
-                         administrators.",
+                         administrators. An administrator can change the policy, which the next \
+                         plan reports as drift if the change is still in place.",
+                    ),
+                    Attribute::optional(
+                        "tags",
+                        Type::map(Type::String),
+                        "Tags of the key. Tags that were never set here are left alone.",
                     ),
                     days(
                         "rotation_days",
@@ -227,6 +222,7 @@ impl Resource for EtcdBackupKey {
             "decrypters",
             "rotation_days",
             "deletion_days",
+            "tags",
         ]
         .into_iter()
         .filter(|name| !config.get(name).is_wholly_known())
@@ -238,7 +234,7 @@ impl Resource for EtcdBackupKey {
     async fn read(&self, current: Current) -> Outcome {
         let arn = text(&current.state, "arn").unwrap_or_default();
         let found = match service(&current.state, &arn).await {
-            Ok(service) => drift(&service, &read(&current.state), &arn).await,
+            Ok(service) => service.key_drift(&read(&current.state), &arn).await,
             Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
         };
         match found {

@@ -106,6 +106,17 @@ impl Error {
             || (self.kind == Kind::Other && matches!(self.status, 400 | 405))
     }
 
+    /// Whether the service responded with one of these error codes.
+    pub(crate) fn has_code(&self, codes: &[&str]) -> bool {
+        codes.contains(&&*self.code)
+    }
+
+    /// Appends a sentence to the cause.
+    pub(crate) fn with_note(mut self, note: &str) -> Self {
+        self.why = format!("{}. {note}", self.why.trim_end_matches('.'));
+        self
+    }
+
     /// Whether a concurrent request for the same object prevented this one.
     pub(crate) fn is_conflict(&self) -> bool {
         self.status == 409
@@ -115,7 +126,7 @@ impl Error {
     pub fn hint(&self) -> &'static str {
         match self.kind {
             Kind::Denied
-                if &*self.code == "AccessDenied" && self.doing.starts_with("writing s3:") =>
+                if self.has_code(&["AccessDenied"]) && self.doing.starts_with("writing s3:") =>
             {
                 "Check the credentials, their IAM policy, and the bucket's policy. If the bucket \
                  requires an encryption header, set s3.server_side_encryption. With SSE-KMS, \

@@ -27,6 +27,15 @@ fn a_backup_key_is_generated_protected_and_imported() -> Outcome {
     assert_eq!(site.state("etcd_backup_key.main")?["arn"], cloud::KEY);
     frozen::keep_resource(site.directory(), "etcd_backup_key")?;
 
+    for tags in ["{ team = \"a\", cost = \"1\" }", "{ team = \"b\" }"] {
+        site.write("main.tf", &key(&format!("tags = {tags}")))?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+    }
+    let log = kms.kms_log();
+    let untagged = log.iter().filter(|line| line.starts_with("UntagResource"));
+    assert_eq!(untagged.count(), 1);
+
     let refused = site.destroy()?;
     assert!(!refused.is_ok());
     refused.expect_says("protected from deletion");
@@ -38,5 +47,6 @@ fn a_backup_key_is_generated_protected_and_imported() -> Outcome {
     let removed = site.destroy()?;
     removed.expect_ok();
     removed.expect_says("Backup key etcd-backup will be deleted in 7 days");
+    removed.expect_says("enable-key");
     Ok(())
 }

@@ -20,6 +20,7 @@ struct CreatedKey {
     state: &'static str,
     policy: String,
     rotation: Value,
+    tags: Vec<Value>,
 }
 
 /// An error response in the format of KMS.
@@ -83,6 +84,7 @@ impl Secrets {
                 state: "Enabled",
                 policy: "{}".to_owned(),
                 rotation: Value::Null,
+                tags: Vec::new(),
             });
         }
         let key = self.1.as_mut().ok_or("NotFoundException")?;
@@ -98,13 +100,25 @@ impl Secrets {
             "EnableKey" => key.state = "Enabled",
             "CancelKeyDeletion" => key.state = "Disabled",
             "ScheduleKeyDeletion" => key.state = "PendingDeletion",
-            "CreateKey" | "DescribeKey" | "GetKeyPolicy" | "GetKeyRotationStatus" => {}
+            "CreateKey" | "TagResource" => {
+                for tag in body["Tags"].as_array().into_iter().flatten() {
+                    key.tags.retain(|other| other["TagKey"] != tag["TagKey"]);
+                    key.tags.push(tag.clone());
+                }
+            }
+            "UntagResource" => {
+                for name in body["TagKeys"].as_array().into_iter().flatten() {
+                    key.tags.retain(|tag| tag["TagKey"] != *name);
+                }
+            }
+            "DescribeKey" | "GetKeyPolicy" | "GetKeyRotationStatus" | "ListResourceTags" => {}
             _ => return Err("UnsupportedOperationException"),
         }
         Ok(json!({
             "KeyId": KEY,
             "KeyMetadata": { "KeyId": KEY, "Arn": KEY, "KeyState": key.state },
             "Policy": key.policy,
+            "Tags": key.tags,
             "KeyRotationEnabled": !key.rotation.is_null(),
             "RotationPeriodInDays": key.rotation,
         }))

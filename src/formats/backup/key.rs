@@ -1,10 +1,13 @@
 //! The KMS key for backups: validation, key policy and drift.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 
 use crate::problem::Problems;
 
-/// The actions that let the account administer the key without being able to decrypt backups.
+/// The actions that let the account administer the key. To decrypt backups, an administrator would
+/// have to change the policy first.
 const ADMIN_ACTIONS: [&str; 15] = [
     // `kms:CreateGrant` is omitted: a grant could allow decryption without showing in the policy.
     "kms:CreateAlias",
@@ -41,6 +44,7 @@ pub struct BackupKey {
     pub rotation_days: i64,
     /// Days during which a deletion can be cancelled.
     pub deletion_days: i64,
+    pub tags: BTreeMap<String, String>,
 }
 
 /// The observed state of a key.
@@ -67,8 +71,8 @@ impl BackupKey {
             problems.error(&["alias"], "Invalid alias", detail);
         }
         if self.decrypters.is_empty() {
-            let detail = "List the principals that run restores, such as your CI role. No other principal can \
-             decrypt with this key, not even an account administrator.";
+            let detail = "List the principals that run restores, such as your CI role. The key policy lets no \
+             other principal decrypt, not even an account administrator.";
             problems.error(
                 &["decrypters"],
                 "No principal could decrypt the backups",
@@ -96,6 +100,24 @@ impl BackupKey {
                 let (least, most) = (allowed.start(), allowed.end());
                 let detail = format!("KMS accepts {least} to {most} days.");
                 problems.error(&[attribute], "Invalid number of days", detail);
+            }
+        }
+        self.check_tags(problems);
+    }
+
+    /// The limits are those of `TagResource` in the KMS API reference.
+    fn check_tags(&self, problems: &mut Problems) {
+        if self.tags.len() > 50 {
+            problems.error(&["tags"], "Too many tags", "A KMS key can have 50 tags.");
+        }
+        for (name, value) in &self.tags {
+            let fits = (1..=128).contains(&name.chars().count()) && value.chars().count() <= 256;
+            if !fits || name.to_lowercase().starts_with("aws:") {
+                let detail = format!(
+                    "The tag \"{name}\" needs a key of 1 to 128 characters that does not start with \
+                     \"aws:\", and a value of at most 256 characters."
+                );
+                problems.error(&["tags"], "Invalid tag", detail);
             }
         }
     }
@@ -154,12 +176,14 @@ impl BackupKey {
     }
 }
 
-/// Normalizes a policy. KMS returns lists in any order, and a one-element list as a scalar.
+/// Normalizes a policy. KMS returns lists in any order, and a one-element list as a scalar. A
+/// repeated element has no effect.
 fn normalize(value: Value) -> Value {
     match value {
         Value::Array(items) => {
             let mut items: Vec<Value> = items.into_iter().map(normalize).collect();
             items.sort_by_key(ToString::to_string);
+            items.dedup();
             match items.as_mut_slice() {
                 [only] => only.take(),
                 _ => Value::Array(items),
@@ -190,6 +214,7 @@ mod tests {
             decrypters: vec!["arn:aws:iam::111122223333:role/ci".to_owned()],
             rotation_days: 365,
             deletion_days: 30,
+            tags: BTreeMap::new(),
         }
     }
 
@@ -242,6 +267,13 @@ mod tests {
     }
 
     #[test]
+    fn a_repeated_principal_is_not_drift() {
+        let mut repeating = key();
+        repeating.decrypters.extend(key().decrypters);
+        assert_eq!(repeating.drift(&observed()), [""; 0]);
+    }
+
+    #[test]
     fn rejects_invalid_keys() {
         let summaries_after = |change: fn(&mut BackupKey)| {
             let (mut key, mut problems) = (key(), Problems::default());
@@ -251,6 +283,10 @@ mod tests {
             summaries.collect::<Vec<_>>().join(", ")
         };
         assert_eq!(summaries_after(|_| {}), "");
+        assert_eq!(
+            summaries_after(|key| key.tags = [("AWS:x".to_owned(), String::new())].into()),
+            "Invalid tag"
+        );
         assert_eq!(
             summaries_after(|key| key.decrypters.clear()),
             "No principal could decrypt the backups"
