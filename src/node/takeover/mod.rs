@@ -5,6 +5,7 @@
 //! accessed by path. Each directory is opened relative to its parent, without following links.
 
 pub(crate) mod jobs;
+mod renewer;
 
 use std::{fs, io, os::unix::fs::MetadataExt, path::Path, time::Duration};
 
@@ -240,6 +241,7 @@ fn retire(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     // first, or they would restart their services.
     unmanaged.sort_by_key(|path| !has_extension(path, "timer"));
     for path in unmanaged {
+        renewer::keep(root, path)?;
         if let Some(unit) = path.strip_prefix(UNITS) {
             unit::apply_verb(unit, Verb::Disable, false, STOP_TIMEOUT)?;
             unit::apply_verb(unit, Verb::Stop, false, STOP_TIMEOUT)?;
