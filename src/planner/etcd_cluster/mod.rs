@@ -62,7 +62,6 @@ pub use render::restoration::{
 pub use render::revocation::{revocation_list, revocation_timer};
 pub use render::running::as_it_runs;
 pub use resource::Answers;
-pub use spec::Spec;
 pub use spec::adoption::Adoption;
 pub use spec::checksums::{check_pins, corrected};
 pub use spec::config::Config;
@@ -71,6 +70,7 @@ pub use spec::metrics::MetricsAddress;
 pub use spec::migration::Migration;
 pub use spec::restore::{Restore, Restored};
 pub use spec::trust::{Trust, roots as kept_roots, server_name, stem as kept_stem};
+pub use spec::{ClientNames, Spec};
 pub use state::configuration_file::other_trusted_roots;
 pub use state::healthy_peer::{healthy_peer, healthy_peer_or_self};
 pub use state::interrupted_join::{added, notes_before};

@@ -155,6 +155,14 @@ fn arguments() -> Vec<Attribute> {
              Changing it triggers a rolling restart. Default: `false`.",
         ),
         Attribute::optional(
+            "verify_client_name",
+            Type::Bool,
+            "Whether a client certificate must contain the cluster's client name. If `false`, members accept \
+             every certificate from the CA, including those of its other clusters and those that \
+             [a previous tool](../guides/migrate-from-etcd-ansible.md) requested. Changing it triggers a \
+             rolling restart. Default: `true`.",
+        ),
+        Attribute::optional(
             "issuer_password",
             Type::String,
             "Provisioner password of a step-ca that this provider does not manage. It is needed \

@@ -126,6 +126,7 @@ impl Adoption<'_> {
 
     /// Adds the arguments with which the cluster's clients keep working after the members get new certificates.
     pub(super) fn keep_clients(&self, cluster: &mut Value) {
+        cluster.set("verify_client_name", Value::Bool(false));
         if !self.server_sans.is_empty() {
             cluster.set(
                 "server_sans",

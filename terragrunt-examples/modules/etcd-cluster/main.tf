@@ -24,6 +24,7 @@ resource "etcd_cluster" "this" {
   metrics_address           = var.metrics_address
   http_gateway              = var.http_gateway
   certificate_revocation    = var.certificate_revocation
+  verify_client_name        = var.verify_client_name
   defragmentation_hour      = var.defragmentation_hour
   data_dir                  = var.data_dir
   wal_dir                   = var.wal_dir

@@ -79,6 +79,12 @@ variable "certificate_revocation" {
   default     = null
 }
 
+variable "verify_client_name" {
+  description = "Whether a client certificate must contain the cluster's client name. If null, it must."
+  type        = bool
+  default     = null
+}
+
 variable "defragmentation_hour" {
   description = "Hour of the day (UTC) for scheduled defragmentation. If null, none is scheduled."
   type        = number

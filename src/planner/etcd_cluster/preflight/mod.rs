@@ -4,6 +4,7 @@ mod admin_user;
 pub(crate) mod admission;
 pub(crate) mod backup;
 pub(crate) mod ca_rotation;
+mod client_names;
 pub(crate) mod combinations;
 pub(crate) mod data_directories;
 pub(crate) mod gateway;
@@ -82,6 +83,7 @@ const CHECKS: &[Check<View>] = &[
     }),
     row(PLANS, |view, problems| {
         gateway::warn(view.before.as_ref(), &view.desired, problems);
+        client_names::warn(view.before.as_ref(), &view.desired, problems);
     }),
     row(PLANS, |view, problems| {
         check_token_files(&view.desired, &view.answers.access, problems);

@@ -11,6 +11,7 @@ use crate::{
         names,
         render::{certificate::admitted, defragmentation, gateway::GatewayFiles, revocation},
         spec::{
+            ClientNames,
             disks::Disks,
             trust::{self, Trust},
         },
@@ -255,7 +256,9 @@ fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
         // The previous tool's certificates do not contain this cluster's names.
         let is_open = match role {
             Role::Peer => desired.migration.accepts_whole_ca(),
-            Role::Server | Role::Client => desired.migration.serves_old_clients(),
+            Role::Server | Role::Client => {
+                desired.migration.serves_old_clients() || desired.client_names == ClientNames::Any
+            }
         };
         if desired.trust == Trust::Issuer && !is_open {
             let allowed = format!("[{}]", admitted(desired, allowed));

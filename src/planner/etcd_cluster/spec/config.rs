@@ -51,6 +51,8 @@ pub struct Config {
     pub http_gateway: Option<bool>,
     /// Whether members reject revoked client certificates. Defaults to false.
     pub certificate_revocation: Option<bool>,
+    /// Whether clients need the cluster's client name in their certificates. Defaults to true.
+    pub verify_client_name: Option<bool>,
     /// Hour of the day for scheduled defragmentation, which is disabled if unset.
     pub defragmentation_hour: Option<i64>,
     /// Parent of the members' data directories. Defaults to `/var/lib/etcd`.
@@ -145,6 +147,7 @@ impl Spec {
         check_scope(config, problems);
         check_admin_user(config.admin_user.as_deref(), problems);
         let adoption = read_adoption(config, problems);
+        let client_names = read_client_names(config, problems);
         let user = config
             .user
             .clone()
@@ -165,6 +168,7 @@ impl Spec {
             metrics_address,
             has_gateway: config.http_gateway == Some(true),
             checks_revocation: config.certificate_revocation == Some(true),
+            client_names,
             defragmentation_hour,
             disks,
             options: options?,
@@ -454,6 +458,21 @@ fn read_migration(config: &Config, problems: &mut Problems) -> Migration {
         );
     }
     migration
+}
+
+fn read_client_names(config: &Config, problems: &mut Problems) -> super::ClientNames {
+    if config.verify_client_name != Some(false) {
+        return super::ClientNames::Verified;
+    }
+    if config.http_gateway == Some(true) {
+        problems.error(
+            &["verify_client_name"],
+            "verify_client_name cannot be false together with http_gateway",
+            "With the HTTP gateway, members always check the name in a client certificate. Give \
+             every client a certificate from this provider, and remove verify_client_name.",
+        );
+    }
+    super::ClientNames::Any
 }
 
 fn read_adoption(config: &Config, problems: &mut Problems) -> Adoption {

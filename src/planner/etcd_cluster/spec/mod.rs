@@ -33,6 +33,15 @@ use crate::{
     release::checksums::Archives,
 };
 
+/// Which certificates of the trusted CAs the client port admits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientNames {
+    /// Only those with the cluster's client name.
+    Verified,
+    /// All, including those that a previous tool requested from a CA that was taken over.
+    Any,
+}
+
 /// A cluster as configured: known, valid and complete.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spec {
@@ -56,6 +65,8 @@ pub struct Spec {
     pub has_gateway: bool,
     /// Whether members reject revoked client certificates.
     pub checks_revocation: bool,
+    /// Whether the client port checks the name in a certificate.
+    pub client_names: ClientNames,
     /// Hour of the day (UTC) for scheduled defragmentation, if enabled.
     pub defragmentation_hour: Option<u8>,
     /// The data and write-ahead log directories.

@@ -8,7 +8,10 @@ use crate::{
         change::Desired,
         names,
         refusal::Refusal,
-        spec::trust::{self, Trust},
+        spec::{
+            ClientNames,
+            trust::{self, Trust},
+        },
         state::{
             membership::{Standing, called, standing, unknown_members},
             origin::Origin,
@@ -447,9 +450,18 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
             "Members of {name} will switch to certificates from {}",
             desired.issuer.name
         ),
-        "After this apply, members accept only certificates from that CA.\nHint: Before you \
-         apply, add its root certificate to every client's trust bundle and give each client a \
-         certificate from it, for example with etcd_client_certificate.",
+        match desired.client_names {
+            ClientNames::Verified => {
+                "After this apply, members accept only certificates from that CA that have the cluster's client \
+                 name.\nHint: Before you apply, add its root certificate to every client's trust bundle and give each \
+                 client a certificate from it, for example with etcd_client_certificate."
+            }
+            ClientNames::Any => {
+                "After this apply, members accept only certificates from that CA. If it took over the previous \
+                 tool's CA, clients need no change.\nHint: Check that server_sans has every additional name that \
+                 clients connect to."
+            }
+        },
     );
 }
 

@@ -94,7 +94,7 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
         lines.insert(
             0,
             format!(
-                "The members do not accept certificates from {issuer} yet. Setting converge = \
+                "The members accept certificates from {issuer} only if it took over their CA. Setting converge = \
                  \"now\", or changing an option or the version, has these effects:"
             ),
         );

@@ -45,7 +45,7 @@ impl ClusterWork<'_> {
             id: &self.desired.id,
             project: Project::Etcd,
             version: &self.desired.version,
-            unit_link: &planner::etcd_cluster::names::link(&self.desired.version).0,
+            unit_link: &names::link(&self.desired.version).0,
             machine: &machine,
             address: self.desired.nodes.get(key).map(|node| node.address),
             archives: &self.desired.archives,

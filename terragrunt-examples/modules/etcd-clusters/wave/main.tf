@@ -41,6 +41,7 @@ module "cluster" {
   metrics_address           = lookup(each.value, "metrics_address", null)
   http_gateway              = lookup(each.value, "http_gateway", null)
   certificate_revocation    = lookup(each.value, "certificate_revocation", null)
+  verify_client_name        = lookup(each.value, "verify_client_name", null)
   defragmentation_hour      = lookup(each.value, "defragmentation_hour", null)
   data_dir                  = lookup(each.value, "data_dir", null)
   wal_dir                   = lookup(each.value, "wal_dir", null)
