@@ -17,6 +17,7 @@ use tests::{Outcome, Site, cluster::until, page::code};
 use crate::killed::{Kill, apply_with_kills};
 
 mod converge;
+mod etcd_ansible;
 
 const GUIDE: &str = "docs/guides/take-over-an-existing-cluster.md";
 

@@ -66,6 +66,13 @@ pub struct Unmanaged {
 impl Unmanaged {
     /// Boots hosts, starts a member on each, and waits until all of them serve.
     pub fn start(layout: Layout, members: usize) -> Result<Self, Box<dyn Error>> {
+        let cluster = Self::prepare(layout, members)?;
+        cluster.await_healthy()?;
+        Ok(cluster)
+    }
+
+    /// Boots hosts, and runs the layout's script on each.
+    pub fn prepare(layout: Layout, members: usize) -> Result<Self, Box<dyn Error>> {
         static LABS: AtomicUsize = AtomicUsize::new(0);
         let name = format!("{}{}", layout.name, LABS.fetch_add(1, Ordering::Relaxed));
         let site = Site::prepared(&name, vec![HostSpec::new(Release::Bookworm); members])?;
@@ -93,7 +100,6 @@ impl Unmanaged {
             }
             cluster.run(number, layout.script)?;
         }
-        cluster.await_healthy()?;
         Ok(cluster)
     }
 
