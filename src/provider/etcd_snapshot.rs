@@ -16,7 +16,7 @@ use tf_plugin::{
 
 use crate::{
     backup::{
-        bucket, local_directory,
+        bucket, kms, local_directory,
         snapshot::{self, Taken},
     },
     config::{
@@ -36,7 +36,7 @@ use crate::{
 };
 
 /// A change to any of these attributes takes a new snapshot.
-const TRIGGERING: [&str; 9] = [
+const TRIGGERING: [&str; 10] = [
     "triggers",
     "node",
     "directory",
@@ -44,6 +44,7 @@ const TRIGGERING: [&str; 9] = [
     "recipients",
     "kms_key_id",
     "kms_endpoint",
+    "kms_region",
     "compression",
     "cluster",
 ];
@@ -76,7 +77,9 @@ impl EtcdSnapshot {
             }
             Place::Other(to) => {
                 let credentials = bucket::credentials(change.config.get("s3"));
-                snapshot::take(&hosts, handle, &to, credentials.as_ref(), SNAPSHOT_NAME).await
+                let for_kms = kms::credentials(&change.config);
+                let (credentials, for_kms) = (credentials.as_ref(), for_kms.as_ref());
+                snapshot::take(&hosts, handle, &to, credentials, for_kms, SNAPSHOT_NAME).await
             }
         };
         let taken = taken.map_err(|error| error.diagnostic("Cannot take the snapshot"))?;
@@ -107,6 +110,11 @@ impl Place {
             let detail = "node cannot be combined with s3 or directory. Remove node, or remove the other \
                  two.";
             problems.error(&["node"], "Conflicting snapshot destinations", detail);
+        }
+        if !values.get(kms::CREDENTIALS).is_null() {
+            let detail = "With node, the host encrypts the snapshot with its own instance role. Remove \
+                 kms_credentials, or use s3 or directory instead of node.";
+            problems.error(&["node"], "kms_credentials would have no effect", detail);
         }
         let key = NodeKey::parse(&node).map_err(|error| {
             problems.error(&["node"], "Invalid node key", error.to_string());
@@ -256,7 +264,10 @@ impl Resource for EtcdSnapshot {
                      new one."
                         .to_owned(),
                 attributes,
-                blocks: vec![bucket::block(rights)],
+                blocks: vec![
+                    bucket::for_uploads(bucket::block(rights)),
+                    kms::credentials_block("kms:Encrypt", AWS_CREDENTIALS),
+                ],
             },
         }
     }
@@ -264,12 +275,14 @@ impl Resource for EtcdSnapshot {
     async fn validate(&self, config: &Value) -> Diagnostics {
         let is_known = TRIGGERING
             .iter()
-            .all(|name| *name == "cluster" || config.get(name).is_wholly_known());
+            .all(|name| *name == "cluster" || config.get(name).is_wholly_known())
+            && !config.get(kms::CREDENTIALS).is_unknown();
         let mut problems = match Place::read(config) {
             Err(problems) if is_known => problems,
             _ => bucket::check_access_keys(config),
         };
         problems.0.extend(local_directory::check(config).0);
+        problems.0.extend(kms::check(config).0);
         diagnostics::problems(problems)
     }
 

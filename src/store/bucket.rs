@@ -14,6 +14,7 @@ use aws_sdk_s3::{
     Client,
     config::{RequestChecksumCalculation, ResponseChecksumValidation},
     primitives::{ByteStream, DateTime},
+    types::ServerSideEncryption,
 };
 use aws_smithy_runtime_api::client::http::SharedHttpClient;
 use formats::backup::{Credentials, Listed, S3};
@@ -32,6 +33,9 @@ pub(crate) use upload::{Upload, part_size};
 pub struct Bucket {
     client: Client,
     name: String,
+    encryption: Option<ServerSideEncryption>,
+    /// The KMS key for `encryption`.
+    encryption_key_id: Option<String>,
     is_always_multipart: bool,
 }
 
@@ -66,7 +70,8 @@ pub(crate) async fn settings(
 impl Bucket {
     /// Creates the client without sending any request. Fails if the CA certificates are invalid.
     pub async fn open(s3: &S3, credentials: Option<&Credentials>) -> Result<Self, Error> {
-        let settings = settings(http::client(s3.ca_pem.as_deref())?, &s3.region, credentials).await;
+        let http = http::client(s3.ca_pem.as_deref(), s3.proxy.as_ref())?;
+        let settings = settings(http, &s3.region, credentials).await;
         let mut config = aws_sdk_s3::config::Builder::from(&settings)
             .force_path_style(s3.path_style)
             // Each upload sets its own checksum. Many S3-compatible services reject the ones that
@@ -79,6 +84,11 @@ impl Bucket {
         Ok(Self {
             client: Client::from_conf(config.build()),
             name: s3.bucket.clone(),
+            encryption: s3
+                .server_side_encryption
+                .as_deref()
+                .map(ServerSideEncryption::from),
+            encryption_key_id: s3.sse_kms_key_id.clone(),
             is_always_multipart: false,
         })
     }

@@ -10,7 +10,7 @@ use aws_smithy_runtime_api::client::{
     http::SharedHttpClient, runtime_components::RuntimeComponents,
 };
 use base64::{Engine, prelude::BASE64_STANDARD};
-use formats::text::normalize_pem;
+use formats::{backup::Proxy, text::normalize_pem};
 use rustls::{
     RootCertStore,
     pki_types::{CertificateDer, pem::PemObject},
@@ -34,7 +34,10 @@ fn failed(why: String) -> Error {
 
 /// A client that trusts `ca_pem`, the file of `AWS_CA_BUNDLE`, and the system's roots, or Mozilla's
 /// on a system without any.
-pub(crate) fn client(ca_pem: Option<&str>) -> Result<SharedHttpClient, Error> {
+pub(crate) fn client(
+    ca_pem: Option<&str>,
+    proxy: Option<&Proxy>,
+) -> Result<SharedHttpClient, Error> {
     let mut roots = TrustStore::empty().with_native_roots(*HAS_SYSTEM_ROOTS);
     if !*HAS_SYSTEM_ROOTS {
         roots.add_pem_certificate(to_pem(webpki_root_certs::TLS_SERVER_ROOT_CERTS));
@@ -51,9 +54,10 @@ pub(crate) fn client(ca_pem: Option<&str>) -> Result<SharedHttpClient, Error> {
     let context = context.map_err(|error| failed(error.to_string()))?;
     let resolver = Resolver::new()
         .ok_or_else(|| failed("the system's DNS configuration is unusable".to_owned()))?;
+    let proxy = proxy::for_aws(proxy)?;
     // The other methods of the builder have no proxy setting.
     let client = Builder::new().build_with_connector_fn(move |settings, components| {
-        let mut connector = Connector::builder().proxy_config(proxy::for_aws());
+        let mut connector = Connector::builder().proxy_config(proxy.clone());
         connector.set_connector_settings(settings.cloned());
         connector.set_sleep_impl(components.and_then(RuntimeComponents::sleep_impl));
         connector

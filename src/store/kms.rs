@@ -33,7 +33,7 @@ impl Kms {
     /// Creates the client without sending any request. Fails if the CA certificates are invalid.
     pub async fn open(kms: &Settings, credentials: Option<&Credentials>) -> Result<Self, Error> {
         let settings = settings(
-            http::client(kms.ca_pem.as_deref())?,
+            http::client(kms.ca_pem.as_deref(), kms.proxy.as_ref())?,
             &kms.region,
             credentials,
         )

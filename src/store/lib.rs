@@ -27,5 +27,5 @@ pub use error::{Error, Kind, chain};
 pub use formats::backup::Credentials;
 pub use identity::{InvalidIdentity, check_identity};
 pub use kms::{Kms, KmsCiphertext, default_region};
-pub use proxy::{check_proxy, use_proxy};
+pub use proxy::check_proxy;
 pub use sealed::{InvalidRecipient, Opened, Pieces, Transient, check_recipients, seal};

@@ -1,53 +1,44 @@
-//! The HTTP proxy of this process: the one that a backup schedule configures, or else the one of
+//! The HTTP proxy of a client: the one that a backup schedule configures, or else the one of
 //! `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`.
 
-use std::sync::OnceLock;
-
 use aws_smithy_http_client::proxy::ProxyConfig;
-use reqwest::{ClientBuilder, NoProxy, Url};
+use formats::backup::Proxy;
+use reqwest::{NoProxy, Url};
 
 use crate::error::{Error, Kind};
 
 /// The instance metadata service. A proxy would query that of its own machine.
 const ALWAYS_DIRECT: &str = "169.254.0.0/16,fd00:ec2::254";
 
-/// The URL, which may contain a password, and the exceptions.
-static CONFIGURED: OnceLock<(String, String)> = OnceLock::new();
-
 /// Checks the URL of a proxy. The error never quotes it.
-pub fn check_proxy(url: &str) -> Result<(), Error> {
-    let is_plain = |url: Url| url.path() == "/" && url.query().is_none();
-    if ProxyConfig::all(url).is_ok() && Url::parse(url).is_ok_and(is_plain) {
-        return Ok(());
-    }
-    let why = "its URL does not have the form http://[user:password@]host:port";
-    Err(Error::new(Kind::Other, "configuring the proxy", why))
+pub fn check_proxy(proxy: &Proxy) -> Result<(), Error> {
+    for_aws(Some(proxy)).map(drop)
 }
 
-/// Makes all clients that this process creates from now on use a proxy, except for the hosts in
-/// `no_proxy`, which has the syntax of `NO_PROXY`. Only the first call has an effect.
-pub fn use_proxy(url: &str, no_proxy: &str) -> Result<(), Error> {
-    check_proxy(url)?;
-    CONFIGURED.get_or_init(|| (url.to_owned(), format!("{ALWAYS_DIRECT},{no_proxy}")));
-    Ok(())
+fn exceptions(proxy: &Proxy) -> String {
+    format!("{ALWAYS_DIRECT},{}", proxy.no_proxy)
 }
 
 /// The setting for the AWS SDK.
-pub(crate) fn for_aws() -> ProxyConfig {
-    let configured = CONFIGURED.get().and_then(|(url, no_proxy)| {
-        let proxy = ProxyConfig::all(url.as_str()).ok()?;
-        Some(proxy.no_proxy(no_proxy))
-    });
-    configured.unwrap_or_else(ProxyConfig::from_env)
+pub(crate) fn for_aws(proxy: Option<&Proxy>) -> Result<ProxyConfig, Error> {
+    let Some(proxy) = proxy else {
+        return Ok(ProxyConfig::from_env());
+    };
+    let is_plain =
+        Url::parse(&proxy.url).is_ok_and(|url| url.path() == "/" && url.query().is_none());
+    match ProxyConfig::all(proxy.url.as_str()) {
+        Ok(config) if is_plain => Ok(config.no_proxy(exceptions(proxy))),
+        _ => {
+            let why = "its URL does not have the form http://[user:password@]host:port";
+            Err(Error::new(Kind::Other, "configuring the proxy", why))
+        }
+    }
 }
 
-/// Adds the setting to a client of reqwest, which reads the environment by itself.
-pub(crate) fn apply(client: ClientBuilder) -> reqwest::Result<ClientBuilder> {
-    let Some((url, no_proxy)) = CONFIGURED.get() else {
-        return Ok(client);
-    };
-    let proxy = reqwest::Proxy::all(url.as_str())?;
-    Ok(client.proxy(proxy.no_proxy(NoProxy::from_string(no_proxy))))
+/// The setting for reqwest, which otherwise reads the environment by itself.
+pub(crate) fn for_reqwest(proxy: &Proxy) -> reqwest::Result<reqwest::Proxy> {
+    let all = reqwest::Proxy::all(proxy.url.as_str())?;
+    Ok(all.no_proxy(NoProxy::from_string(&exceptions(proxy))))
 }
 
 #[cfg(test)]
@@ -56,8 +47,14 @@ mod tests {
 
     #[test]
     fn rejects_an_invalid_url_without_quoting_it() {
+        let check = |url: &str| {
+            check_proxy(&Proxy {
+                url: url.to_owned(),
+                no_proxy: String::new(),
+            })
+        };
         for url in ["http://proxy:3128", "https://ops:p%40ss@[fd00::1]:3128/"] {
-            assert_eq!(check_proxy(url), Ok(()), "{url}");
+            assert_eq!(check(url), Ok(()), "{url}");
         }
         for url in [
             "",
@@ -66,7 +63,7 @@ mod tests {
             "http://ops:hunter2 @proxy",
             "http://ops:1/hunter2@proxy:3128",
         ] {
-            let error = check_proxy(url).expect_err(url).to_string();
+            let error = check(url).expect_err(url).to_string();
             assert!(!error.contains("hunter2"), "{error}");
         }
     }

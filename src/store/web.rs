@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use formats::text::normalize_pem;
+use formats::{backup::Proxy, text::normalize_pem};
 use reqwest::redirect;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 
@@ -23,8 +23,20 @@ pub enum Error {
 /// any, such as a minimal container image. `read_timeout` limits inactivity, not the duration of a
 /// transfer.
 pub fn client(read_timeout: Duration, ca: Option<&str>) -> Result<reqwest::Client, Error> {
-    proxy::apply(dns::client_builder())
-        .map_err(Error::Build)?
+    client_through(None, read_timeout, ca)
+}
+
+/// Like [`client`], with a proxy in place of that of the environment.
+pub fn client_through(
+    proxy: Option<&Proxy>,
+    read_timeout: Duration,
+    ca: Option<&str>,
+) -> Result<reqwest::Client, Error> {
+    let mut client = dns::client_builder();
+    if let Some(proxy) = proxy {
+        client = client.proxy(proxy::for_reqwest(proxy).map_err(Error::Build)?);
+    }
+    client
         .connect_timeout(Duration::from_secs(10))
         .read_timeout(read_timeout)
         .user_agent(concat!(

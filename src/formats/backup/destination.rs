@@ -19,6 +19,8 @@ pub struct S3Config {
     pub path_style: Option<bool>,
     /// Certificates to trust, in PEM.
     pub ca_pem: Option<String>,
+    pub server_side_encryption: Option<String>,
+    pub sse_kms_key_id: Option<String>,
 }
 
 /// The encryption attributes before validation.
@@ -29,6 +31,9 @@ pub struct Keys {
     pub kms_key_id: Option<String>,
     /// A custom KMS endpoint URL.
     pub kms_endpoint: Option<String>,
+    pub kms_region: Option<String>,
+    /// Whether KMS has credentials that are separate from the bucket's.
+    pub has_kms_credentials: bool,
 }
 
 /// The validated storage and encryption of a backup.
@@ -101,6 +106,7 @@ impl S3Config {
             let detail = "Set the bucket's region, for example region = \"eu-central-1\".";
             problems.error(&["s3", "region"], "Missing region", detail);
         }
+        self.check_encryption(problems);
         S3 {
             bucket: bucket.clone(),
             prefix: if prefix.is_empty() {
@@ -112,6 +118,33 @@ impl S3Config {
             endpoint: self.endpoint.clone(),
             path_style: self.path_style.unwrap_or_else(|| self.endpoint.is_some()),
             ca_pem: self.ca_pem.clone(),
+            server_side_encryption: self.server_side_encryption.clone(),
+            sse_kms_key_id: self.sse_kms_key_id.clone(),
+            proxy: None,
+        }
+    }
+
+    fn check_encryption(&self, problems: &mut Problems) {
+        match (self.server_side_encryption.as_deref(), &self.sse_kms_key_id) {
+            (None | Some("AES256"), None) => {}
+            (Some("aws:kms" | "aws:kms:dsse"), key_id) => {
+                let is_valid =
+                    |id: &String| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_graphic());
+                if !key_id.as_ref().is_none_or(is_valid) {
+                    let detail = "Use the ID, ARN or alias of the bucket's KMS key.";
+                    problems.error(&["s3", "sse_kms_key_id"], "Invalid KMS key", detail);
+                }
+            }
+            (None | Some("AES256"), Some(_)) => problems.error(
+                &["s3", "sse_kms_key_id"],
+                "sse_kms_key_id would have no effect",
+                "Set server_side_encryption = \"aws:kms\", or remove sse_kms_key_id.",
+            ),
+            (Some(other), _) => problems.error(
+                &["s3", "server_side_encryption"],
+                "Invalid server-side encryption",
+                format!("\"{other}\" is not one of AES256, aws:kms and aws:kms:dsse."),
+            ),
         }
     }
 }
@@ -126,11 +159,20 @@ impl Keys {
                 if let Some(url) = &self.kms_endpoint {
                     check_url(&["kms_endpoint"], url, problems);
                 }
-                Some(Encryption::Kms(Kms::of(
-                    key_id,
-                    self.kms_endpoint.clone(),
-                    s3,
-                )))
+                let mut kms = Kms::of(key_id, self.kms_endpoint.clone(), s3);
+                kms.has_own_credentials = self.has_kms_credentials;
+                match &self.kms_region {
+                    Some(region) if key_id.starts_with("arn:") && *region != kms.region => {
+                        let detail = format!(
+                            "kms_region is \"{region}\", but the key's ARN names \"{}\". Remove kms_region.",
+                            kms.region
+                        );
+                        problems.error(&["kms_region"], "Conflicting KMS regions", detail);
+                    }
+                    Some(region) => kms.region.clone_from(region),
+                    None => {}
+                }
+                Some(Encryption::Kms(kms))
             }
             (given, _) => {
                 let summary = if given.is_some() {
@@ -162,6 +204,8 @@ impl Kms {
             region: region.to_owned(),
             endpoint,
             ca_pem: s3.and_then(|s3| s3.ca_pem.clone()),
+            has_own_credentials: false,
+            proxy: None,
         }
     }
 }
@@ -174,5 +218,47 @@ fn check_url(place: &[&str], url: &str, problems: &mut Problems) {
         let detail =
             format!("\"{url}\" is not a valid URL. Use the form https://minio.example:9000.");
         problems.error(place, "Invalid URL", detail);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn validates_server_side_encryption() {
+        let is_valid = |algorithm: Option<&str>, key_id: Option<&str>| {
+            let s3 = S3Config {
+                bucket: "acme".to_owned(),
+                region: Some("eu-central-1".to_owned()),
+                server_side_encryption: algorithm.map(str::to_owned),
+                sse_kms_key_id: key_id.map(str::to_owned),
+                ..S3Config::default()
+            };
+            let mut problems = Problems::default();
+            s3.checked(&mut problems);
+            !problems.has_errors()
+        };
+        assert!(is_valid(Some("AES256"), None) && is_valid(Some("aws:kms"), Some("alias/a")));
+        assert!(!is_valid(Some("aes256"), None) && !is_valid(Some("aws:kms"), Some("a\n")));
+        assert!(!is_valid(None, Some("alias/a")) && !is_valid(Some("AES256"), Some("alias/a")));
+    }
+
+    #[test]
+    fn kms_region_overrides_the_bucket_but_not_an_arn() {
+        let region = |key_id: &str| {
+            let keys = Keys {
+                kms_key_id: Some(key_id.to_owned()),
+                kms_region: Some("eu-west-1".to_owned()),
+                ..Keys::default()
+            };
+            let mut problems = Problems::default();
+            match keys.checked(Some(&S3::default()), &mut problems) {
+                Some(Encryption::Kms(kms)) if !problems.has_errors() => Some(kms.region),
+                _ => None,
+            }
+        };
+        assert_eq!(region("alias/backups").as_deref(), Some("eu-west-1"));
+        assert_eq!(region("arn:aws:kms:us-west-2:111122223333:key/1"), None);
     }
 }

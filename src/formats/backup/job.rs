@@ -1,5 +1,7 @@
 //! The configuration that the helper reads to run a backup schedule.
 
+use std::{fmt, ops::Not};
+
 use serde::{Deserialize, Serialize};
 
 use super::{compression::Compression, tiers::Tiers};
@@ -59,6 +61,16 @@ pub struct Job {
 }
 
 impl Job {
+    /// Sends the requests to the bucket and to KMS through the proxy of the schedule's secrets.
+    pub fn use_proxy(&mut self, secrets: &Secrets) {
+        if let Some(s3) = &mut self.s3 {
+            s3.proxy.clone_from(&secrets.proxy);
+        }
+        if let Encryption::Kms(kms) = &mut self.encryption {
+            kms.proxy.clone_from(&secrets.proxy);
+        }
+    }
+
     /// The oldest format that describes this job. A helper ignores fields that it does not know, and
     /// one without tiers would delete the backups that they keep.
     pub fn required_format(&self) -> u32 {
@@ -121,6 +133,12 @@ pub struct Kms {
     pub endpoint: Option<String>,
     /// CA certificates to trust in addition to the system's, in PEM.
     pub ca_pem: Option<String>,
+    /// Whether the credentials are separate from the bucket's.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub has_own_credentials: bool,
+    /// Set by [`Job::use_proxy`].
+    #[serde(skip)]
+    pub proxy: Option<Proxy>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -135,6 +153,29 @@ pub struct S3 {
     pub path_style: bool,
     /// CA certificates to trust in addition to the system's, in PEM.
     pub ca_pem: Option<String>,
+    /// The value of the header `x-amz-server-side-encryption`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server_side_encryption: Option<String>,
+    /// The key for server-side encryption with KMS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sse_kms_key_id: Option<String>,
+    /// Set by [`Job::use_proxy`].
+    #[serde(skip)]
+    pub proxy: Option<Proxy>,
+}
+
+/// An HTTP proxy. It is a secret, because its URL may contain a password.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Proxy {
+    pub url: String,
+    /// The hosts to reach directly, in the syntax of `NO_PROXY`.
+    pub no_proxy: String,
+}
+
+impl fmt::Debug for Proxy {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Proxy").finish_non_exhaustive()
+    }
 }
 
 /// How long backups are kept. A backup is deleted only if no rule keeps it.
@@ -146,6 +187,9 @@ pub struct Retention {
     pub keep_last: usize,
     #[serde(default, skip_serializing_if = "Tiers::is_empty")]
     pub tiers: Tiers,
+    /// Whether all versions of an expired object are deleted from a versioned bucket.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub deletes_versions: bool,
 }
 
 /// AWS credentials. They must never be printed.
@@ -158,7 +202,7 @@ pub struct Credentials {
 /// The content of a schedule's secrets file. It must never be printed.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Secrets {
-    /// Credentials for the bucket and KMS. Defaults to the host's own role.
+    /// Credentials for the bucket. Defaults to the host's own role.
     #[serde(flatten)]
     pub writing: Option<Credentials>,
     /// Credentials for deleting expired backups. Defaults to `writing`.
@@ -177,4 +221,33 @@ pub struct Secrets {
     /// The URL to call after a successful restore test.
     #[serde(default)]
     pub rehearsal_url: Option<String>,
+    /// Credentials for a KMS key that has its own. Defaults to the host's own role.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kms_writing: Option<Credentials>,
+    /// Credentials for KMS in restore tests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kms_reading: Option<Credentials>,
+    /// The proxy for the bucket, KMS and the URLs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<Proxy>,
+}
+
+impl Secrets {
+    /// The credentials with which KMS encrypts the key of a backup.
+    pub fn encrypting(&self, encryption: &Encryption) -> Option<&Credentials> {
+        match encryption {
+            Encryption::Kms(kms) if kms.has_own_credentials => self.kms_writing.as_ref(),
+            _ => self.writing.as_ref(),
+        }
+    }
+
+    /// The credentials with which KMS decrypts the key of a backup in a restore test.
+    pub fn decrypting(&self, kms: &Kms) -> Option<&Credentials> {
+        let default = if kms.has_own_credentials {
+            self.kms_writing.as_ref()
+        } else {
+            self.reading.as_ref().or(self.writing.as_ref())
+        };
+        self.kms_reading.as_ref().or(default)
+    }
 }

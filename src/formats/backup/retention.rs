@@ -175,6 +175,7 @@ mod tests {
             days,
             keep_last,
             tiers: Tiers::default(),
+            deletes_versions: false,
         }
     }
 

@@ -83,7 +83,7 @@ pub(super) async fn attempt(
         let _ = sender.send(chunk).await;
     }
     drop((sender, packed));
-    let credentials = secrets.writing.as_ref();
+    let credentials = secrets.encrypting(&job.encryption);
     let draft = Manifest {
         size,
         compression: job.compression,

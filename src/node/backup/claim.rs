@@ -184,6 +184,7 @@ mod tests {
                 days: 1,
                 keep_last: 1,
                 tiers: formats::backup::Tiers::default(),
+                deletes_versions: false,
             },
             cleans_bucket: false,
             secrets_file: None,

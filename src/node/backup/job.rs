@@ -20,7 +20,7 @@ use crate::{
 pub(super) fn load(root: &Root, name: &Name) -> Result<(Job, Secrets), Failed> {
     let path = formats::backup::job_file(name);
     let job: Option<Job> = record::read(&root.at(&path), JOB_FORMAT)?;
-    let job = job.ok_or_else(|| {
+    let mut job = job.ok_or_else(|| {
         Failed::new(
             Kind::NotFound,
             &path,
@@ -38,6 +38,7 @@ pub(super) fn load(root: &Root, name: &Name) -> Result<(Job, Secrets), Failed> {
         Failed::new(Kind::BrokenFile, path, format!("{path} cannot be parsed"))
             .hint("The next apply rewrites it.")
     })?;
+    job.use_proxy(&secrets);
     Ok((job, secrets))
 }
 

@@ -2,7 +2,7 @@
 //! warning.
 
 use formats::backup::{Job, Listed, Owner, Secrets, expired, folder};
-use store::{Bucket, Error};
+use store::{Bucket, Deleted, Error};
 
 use super::{destination, report};
 use crate::{clock, files::root::Root};
@@ -14,9 +14,12 @@ pub(super) async fn bucket(root: &Root, job: &Job, secrets: &Secrets) -> Option<
     let credentials = secrets.deleting.as_ref().or(secrets.writing.as_ref());
     let deleted = async {
         let bucket = Bucket::open(s3, credentials).await?;
-        let paths = expired_paths(job, &bucket.list(&folder).await?);
-        let paths: Vec<String> = paths.iter().map(|path| format!("{folder}{path}")).collect();
-        bucket.delete(&paths).await.map(|()| paths.len())
+        let select = |files: &[Listed]| expired_paths(job, files);
+        if job.retention.deletes_versions {
+            bucket.delete_selected_versions(&folder, select).await
+        } else {
+            bucket.delete_selected(&folder, select).await
+        }
     };
     log_result(root, job, deleted.await)
 }
@@ -26,7 +29,10 @@ pub(super) fn directory(root: &Root, job: &Job) -> Option<String> {
     let directory = destination::directory(root, job)?;
     let deleted = directory.list().and_then(|files| {
         let paths = expired_paths(job, &files);
-        directory.delete(&paths).map(|()| paths.len())
+        directory.delete(&paths).map(|()| Deleted {
+            count: paths.len(),
+            keeps_versions: false,
+        })
     });
     log_result(root, job, deleted)
 }
@@ -39,9 +45,23 @@ fn expired_paths(job: &Job, files: &[Listed]) -> Vec<String> {
     expired(files, owner, clock::now_ms() / 1000, &job.retention)
 }
 
-fn log_result(root: &Root, job: &Job, deleted: Result<usize, Error>) -> Option<String> {
-    if let Ok(count @ 1..) = deleted {
-        report::log(root, &job.name, &format!("deleted {count} expired files"));
+fn log_result(root: &Root, job: &Job, deleted: Result<Deleted, Error>) -> Option<String> {
+    if let Ok(Deleted {
+        count: count @ 1..,
+        keeps_versions,
+    }) = deleted
+    {
+        let note = if keeps_versions {
+            ", but the bucket keeps their versions until a lifecycle rule or \
+             retention.delete_versions removes them"
+        } else {
+            ""
+        };
+        report::log(
+            root,
+            &job.name,
+            &format!("deleted {count} expired files{note}"),
+        );
     }
     deleted.err().map(|error| {
         format!(

@@ -206,7 +206,7 @@ async fn identity(job: &Job, secrets: &Secrets, manifest: &Manifest) -> Result<S
             },
             Encryption::Kms(kms),
         ) => {
-            let credentials = secrets.reading.as_ref().or(secrets.writing.as_ref());
+            let credentials = secrets.decrypting(kms);
             let guarded = KmsCiphertext {
                 key_id: key_id.clone(),
                 secret: identity.clone(),

@@ -119,18 +119,19 @@ pub(super) async fn ping(secrets: &Secrets, is_success: bool) -> Option<String> 
     } else {
         &secrets.failure_url
     };
-    let why = call(url.as_ref()).await?;
+    let why = call(secrets, url.as_ref()).await?;
     let which = if is_success { "success" } else { "failure" };
     Some(format!("calling the {which} URL failed: {why}"))
 }
 
 /// Calls a URL with retries. Returns the last error if all attempts fail.
-pub(super) async fn call(url: Option<&String>) -> Option<String> {
+pub(super) async fn call(secrets: &Secrets, url: Option<&String>) -> Option<String> {
     let url = url?;
-    let client = match store::web::client(Duration::from_secs(10), None) {
-        Ok(client) => client,
-        Err(error) => return Some(error.to_string()),
-    };
+    let client =
+        match store::web::client_through(secrets.proxy.as_ref(), Duration::from_secs(10), None) {
+            Ok(client) => client,
+            Err(error) => return Some(error.to_string()),
+        };
     let mut why = String::new();
     for pause in std::iter::once(Duration::ZERO).chain(RETRY_DELAYS) {
         tokio::time::sleep(pause).await;

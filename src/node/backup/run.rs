@@ -128,7 +128,7 @@ async fn rehearse_now(root: &Root, job: &Job, secrets: &Secrets) -> Result<Strin
         let why = summary.as_ref().err().map(String::as_str);
         report::rehearsed(root, job, why);
     }
-    if is_restored && let Some(why) = report::call(secrets.rehearsal_url.as_ref()).await {
+    if is_restored && let Some(why) = report::call(secrets, secrets.rehearsal_url.as_ref()).await {
         report::log(
             root,
             &job.name,
@@ -353,7 +353,7 @@ async fn take(
             places,
             job.name.as_str(),
             &job.encryption,
-            secrets.writing.as_ref(),
+            secrets.encrypting(&job.encryption),
             draft,
             snapshot
         )

@@ -160,6 +160,7 @@ pub fn once(
             days: u32::MAX,
             keep_last: usize::MAX,
             tiers: Tiers::default(),
+            deletes_versions: false,
         },
         cleans_bucket: false,
         secrets_file: None,

@@ -5,7 +5,7 @@ use crate::{
     problem::Problems,
 };
 
-/// The numbers of the `retention` block, not yet validated.
+/// The rules of the `retention` block, not yet validated.
 #[derive(Clone, Debug, Default)]
 #[allow(missing_docs, reason = "some names need no explanation")]
 pub struct RetentionConfig {
@@ -17,6 +17,7 @@ pub struct RetentionConfig {
     pub daily: Option<i64>,
     pub weekly: Option<i64>,
     pub monthly: Option<i64>,
+    pub deletes_versions: bool,
 }
 
 /// `days` is the default. `is_enforced` is whether any host deletes backups.
@@ -51,6 +52,7 @@ pub(super) fn read(
         days: days?,
         keep_last: keep_last?,
         tiers,
+        deletes_versions: config.deletes_versions,
     })
 }
 

@@ -7,6 +7,7 @@ use planner::{
 use store::Credentials;
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
 
+use super::kms;
 use crate::{
     config::values::{text, texts},
     lifecycle::diagnostics,
@@ -35,6 +36,7 @@ pub(crate) fn key_attributes(needs: &str) -> Vec<Attribute> {
             "kms_endpoint",
             "Custom endpoint URL for the KMS API. Default: the AWS endpoint of the key's region.",
         ),
+        kms::region_attribute(),
     ]
 }
 
@@ -52,6 +54,8 @@ pub(crate) fn keys(values: &Value) -> Keys {
         recipients: texts(values, "recipients"),
         kms_key_id: text(values, "kms_key_id"),
         kms_endpoint: text(values, "kms_endpoint"),
+        kms_region: text(values, "kms_region"),
+        has_kms_credentials: !values.get(kms::CREDENTIALS).is_null(),
     }
 }
 
@@ -116,6 +120,25 @@ pub(crate) fn block(rights: &str) -> NestedBlock {
     block
 }
 
+/// Adds the attributes that only uploads need to an `s3` block.
+pub(crate) fn for_uploads(mut block: NestedBlock) -> NestedBlock {
+    let text = |name, description: &str| Attribute::optional(name, Type::String, description);
+    block.block.attributes.extend([
+        text(
+            "server_side_encryption",
+            "The server-side encryption to request with each upload, for a bucket whose policy \
+             requires the header: `AES256`, `aws:kms` or `aws:kms:dsse`. Backups are encrypted \
+             before the upload in any case. Default: the bucket's own setting.",
+        ),
+        text(
+            "sse_kms_key_id",
+            "The KMS key for `server_side_encryption`. Uploads need `kms:GenerateDataKey` and \
+             `kms:Decrypt` on it, so it cannot be an `etcd_backup_key`. Default: the service's own key.",
+        ),
+    ]);
+    block
+}
+
 /// The `s3` block without an access key, for uses in which the key would be stored in the state.
 pub(crate) fn place() -> NestedBlock {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
@@ -167,6 +190,8 @@ pub(crate) fn read(s3: &Value) -> S3Config {
         endpoint: text("endpoint"),
         path_style: s3.get("path_style").as_bool(),
         ca_pem: text("ca_certificate"),
+        server_side_encryption: text("server_side_encryption"),
+        sse_kms_key_id: text("sse_kms_key_id"),
     }
 }
 

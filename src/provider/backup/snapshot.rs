@@ -117,6 +117,7 @@ pub(crate) async fn take(
     handle: &Value,
     to: &Destination,
     credentials: Option<&Credentials>,
+    kms_credentials: Option<&Credentials>,
     label: &str,
 ) -> Result<Taken, HostError> {
     let refused = |why: &str| HostError::Refused {
@@ -139,7 +140,7 @@ pub(crate) async fn take(
                     &cluster,
                     &store,
                     to,
-                    credentials,
+                    kms_credentials,
                     label,
                 ))
             })
@@ -237,7 +238,7 @@ async fn receive(
     cluster: &Cluster,
     store: &Store,
     to: &Destination,
-    credentials: Option<&Credentials>,
+    kms_credentials: Option<&Credentials>,
     label: &str,
 ) -> Result<Response<Result<Written, store::Error>>, Status> {
     let mut stream = client.read_snapshot(request).await?.into_inner();
@@ -273,7 +274,7 @@ async fn receive(
         store.places(),
         label,
         &to.encryption,
-        credentials,
+        kms_credentials,
         draft,
         snapshot,
     );

@@ -1,7 +1,7 @@
 //! Converts a configuration or a state to the planner's types.
 
 use planner::{
-    backup::Secrets,
+    backup::{Proxy, Secrets},
     etcd_backup_schedule::{Cluster, Config, Desired, RetentionConfig, check_schedule},
     name::NodeKey,
     problem::Problems,
@@ -10,7 +10,7 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value, json};
 
 use super::schema;
 use crate::{
-    backup::bucket,
+    backup::{bucket, kms},
     config::{
         cluster_handle, issuer_handle,
         nodes::{self, Nodes},
@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Attributes and blocks that must be known before anything can be planned.
-const REQUIRED_FOR_PLANNING: [&str; 16] = [
+const REQUIRED_FOR_PLANNING: [&str; 19] = [
     "nodes",
     "name",
     "cluster",
@@ -31,6 +31,8 @@ const REQUIRED_FOR_PLANNING: [&str; 16] = [
     "recipients",
     "kms_key_id",
     "kms_endpoint",
+    "kms_region",
+    kms::CREDENTIALS,
     "compression",
     "directory",
     "secrets_version",
@@ -38,10 +40,11 @@ const REQUIRED_FOR_PLANNING: [&str; 16] = [
     "retention",
     "rehearsal",
     "ping",
+    "proxy",
 ];
 
 /// The blocks that an import recovers.
-const BLOCKS: [&str; 3] = ["s3", "retention", "rehearsal"];
+const BLOCKS: [&str; 4] = ["s3", kms::CREDENTIALS, "retention", "rehearsal"];
 
 /// The attributes that affect the plan and are known only after apply.
 pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
@@ -66,6 +69,16 @@ pub(super) fn complete(config: &Value, planned: &mut Value) {
 /// The validation that the planner does not perform.
 pub(super) fn check(values: &Value) -> Diagnostics {
     let mut problems = bucket::check(values);
+    problems.0.extend(kms::check(values).0);
+    let retention = values.get("retention");
+    if retention.get("delete_versions").as_bool() == Some(true) && retention.get("node").is_null() {
+        problems.error(
+            &["retention", "delete_versions"],
+            "Missing retention.node",
+            "No host would delete backups from the bucket, so delete_versions would have no effect. \
+             Set node to the key of the node whose host deletes them.",
+        );
+    }
     if let Some(schedule) = text(values, "schedule") {
         problems.0.extend(check_schedule(&schedule).0);
     }
@@ -98,7 +111,14 @@ pub(super) fn check(values: &Value) -> Diagnostics {
 /// Problems with the secrets that an apply would write to hosts.
 pub(super) fn check_write_only(config: &Value) -> Diagnostics {
     let mut problems = Problems::default();
-    let blocks = ["s3", "retention", "rehearsal", "ping"];
+    let blocks = [
+        "s3",
+        kms::CREDENTIALS,
+        "retention",
+        "rehearsal",
+        "ping",
+        "proxy",
+    ];
     let is_known = blocks.iter().all(|name| config.get(name).is_wholly_known());
     let version = config.get("secrets_version");
     let secrets = secrets(config);
@@ -106,8 +126,18 @@ pub(super) fn check_write_only(config: &Value) -> Diagnostics {
         problems.error(
             &["secrets_version"],
             "secrets_version is set, but there are no secrets",
-            "No write-only attribute of s3, retention, rehearsal or ping has a value. Nothing was changed.\nHint: Remove \
+            "No write-only attribute has a value. Nothing was changed.\nHint: Remove \
              secrets_version, or set the secrets. Ephemeral variables need a value in every plan and apply.",
+        );
+    }
+    if let Some(proxy) = secrets.proxy.as_ref().filter(|_| is_known)
+        && store::check_proxy(proxy).is_err()
+    {
+        problems.error(
+            &["proxy"],
+            "Invalid proxy URL",
+            "proxy.url must have the form http://[user:password@]host:port, or the same with https. \
+             Percent-encode special characters in the password.",
         );
     }
     let (rehearsal, recipients) = (config.get("rehearsal"), texts(config, "recipients"));
@@ -142,16 +172,28 @@ pub(super) fn has_any(secrets: &Secrets) -> bool {
         success_url,
         failure_url,
         rehearsal_url,
+        kms_writing,
+        kms_reading,
+        proxy,
     } = secrets;
-    let keys = [writing, deleting, reading];
+    let keys = [writing, deleting, reading, kms_writing, kms_reading];
     let texts = [identity, success_url, failure_url, rehearsal_url];
-    keys.iter().any(|key| key.is_some()) || texts.iter().any(|text| text.is_some())
+    proxy.is_some()
+        || keys.iter().any(|key| key.is_some())
+        || texts.iter().any(|text| text.is_some())
 }
 
 /// Secrets of a configuration. Plans and states have none.
 pub(super) fn secrets(config: &Value) -> Secrets {
     let (ping, rehearsal) = (config.get("ping"), config.get("rehearsal"));
+    let proxy = config.get("proxy");
     Secrets {
+        proxy: proxy.as_map().map(|_| Proxy {
+            url: text(proxy, "url").unwrap_or_default(),
+            no_proxy: text(proxy, "no_proxy").unwrap_or_default(),
+        }),
+        kms_writing: bucket::credentials(config.get(kms::CREDENTIALS)),
+        kms_reading: bucket::credentials(rehearsal.get(kms::CREDENTIALS)),
         reading: bucket::credentials(rehearsal),
         identity: text(rehearsal, "identity"),
         rehearsal_url: text(ping, "rehearsal_url"),
@@ -243,6 +285,7 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
             daily: number(retention, of_retention("daily"), "daily"),
             weekly: number(retention, of_retention("weekly"), "weekly"),
             monthly: number(retention, of_retention("monthly"), "monthly"),
+            deletes_versions: retention.get("delete_versions").as_bool() == Some(true),
         },
         cleaner: crate::config::values::text(retention, "node"),
         rehearser: crate::config::values::text(rehearsal, "node"),

@@ -3,7 +3,7 @@
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Schema, Type};
 
 use crate::{
-    backup::bucket,
+    backup::{bucket, kms},
     config::{
         attributes::{self, CLUSTER_REFERENCE, IDENTIFYING_ADDRESS, ISSUER_REFERENCE},
         issuer_handle, timeouts,
@@ -25,7 +25,15 @@ pub(super) fn schema() -> Schema {
                  hosts."
                 .to_owned(),
             attributes: attributes(),
-            blocks: vec![s3(), retention(), rehearsal(), ping(), timeouts::block()],
+            blocks: vec![
+                bucket::for_uploads(s3()),
+                kms::credentials_block("kms:Encrypt", "the instance role of each host"),
+                retention(),
+                rehearsal(),
+                ping(),
+                proxy(),
+                timeouts::block(),
+            ],
         },
     }
 }
@@ -125,8 +133,8 @@ fn block(name: &'static str, description: &str, attributes: Vec<Attribute>) -> N
 
 fn s3() -> NestedBlock {
     bucket::block(
-        "ID of the access key that uploads backups. It needs `s3:PutObject` and `s3:ListBucket`, \
-         and no permission to read or delete. Default: the instance role of each host.",
+        "ID of the access key that uploads backups. It needs `s3:PutObject`, \
+         `s3:AbortMultipartUpload` and `s3:ListBucket`, and no permission to read or delete. Default: the instance role of each host.",
     )
 }
 
@@ -159,6 +167,14 @@ fn retention() -> NestedBlock {
             "Key of the node whose host deletes expired backups from the bucket. If unset, the \
              provider deletes nothing there, and you can use a bucket lifecycle rule instead. \
              Each host always deletes its own expired backups from `directory`.",
+        ),
+        Attribute::optional(
+            "delete_versions",
+            Type::Bool,
+            "Whether to delete all versions of expired backups from a versioned bucket. Otherwise \
+             they take up space until a lifecycle rule removes them. It needs \
+             `s3:ListBucketVersions` and `s3:DeleteObjectVersion`, with which the host of `node` \
+             can permanently delete any backup. Default: `false`.",
         ),
         text(
             "access_key_id",
@@ -211,7 +227,7 @@ fn rehearsal() -> NestedBlock {
         )
         .write_only(),
     ];
-    block(
+    let mut rehearsal = block(
         "rehearsal",
         "Schedules a restore test. The test restores the latest backup into a temporary member, \
          compares the result with the backup's manifest, and deletes the member. A failed test is \
@@ -219,7 +235,14 @@ fn rehearsal() -> NestedBlock {
          **Note:** The host of `node` must be able to decrypt backups, so an attacker who \
          controls that host can read them.",
         attributes,
-    )
+    );
+    let default =
+        "the credentials of the top-level `kms_credentials`, or else those for the bucket";
+    rehearsal
+        .block
+        .blocks
+        .push(kms::credentials_block("kms:Decrypt", default));
+    rehearsal
 }
 
 fn ping() -> NestedBlock {
@@ -239,6 +262,29 @@ fn ping() -> NestedBlock {
         "ping",
         "Reports to a heartbeat monitoring service, such as Healthchecks.io, which alerts you \
          when backups stop. The URLs are treated as secrets.",
+        attributes,
+    )
+}
+
+fn proxy() -> NestedBlock {
+    let attributes = vec![
+        text(
+            "url",
+            "URL of the proxy, such as `http://proxy.example:3128`. It may contain a user name and \
+             a password.",
+        )
+        .write_only(),
+        text(
+            "no_proxy",
+            "Comma-separated domains, addresses and CIDR ranges to reach directly, as in `NO_PROXY`. \
+             The instance metadata service is always reached directly.",
+        )
+        .write_only(),
+    ];
+    block(
+        "proxy",
+        "The HTTP proxy through which the hosts reach the bucket, KMS and the `ping` URLs. Its \
+         settings are treated as secrets, so change `secrets_version` with them.",
         attributes,
     )
 }

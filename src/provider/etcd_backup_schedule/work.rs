@@ -68,9 +68,7 @@ fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostError> {
     if !config::has_any(&secrets) {
         return Err(HostError::Refused {
             why: "secrets_version is set, but the configuration has no secrets".to_owned(),
-            hint: "Set the write-only attributes of s3, retention or ping, or remove \
-                 secrets_version."
-                .to_owned(),
+            hint: "Set the write-only attributes, or remove secrets_version.".to_owned(),
         });
     }
     // Only one host gets the key that can delete, which limits what an attacker on another host can
@@ -81,7 +79,7 @@ fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostError> {
     // The same applies to the keys that can read and decrypt.
     let rehearses = job.desired.rehearsal.as_ref();
     if rehearses.is_none_or(|(node, _)| node != key) {
-        (secrets.reading, secrets.identity) = (None, None);
+        (secrets.reading, secrets.kms_reading, secrets.identity) = (None, None, None);
     }
     let file = File {
         path,

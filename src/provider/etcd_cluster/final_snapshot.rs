@@ -12,7 +12,7 @@ use tf_plugin::{Block, Diagnostics, NestedBlock, Nesting, Value};
 use super::observe;
 use crate::{
     backup::{
-        bucket, local_directory,
+        bucket, kms, local_directory,
         snapshot::{self, Store},
     },
     clock::now_ms,
@@ -34,7 +34,7 @@ pub(super) fn block() -> NestedBlock {
                  so credentials come from {AWS_CREDENTIALS}."
             ),
             attributes: snapshot::attributes(),
-            blocks: vec![bucket::place()],
+            blocks: vec![bucket::for_uploads(bucket::place())],
         },
     }
 }
@@ -48,6 +48,7 @@ pub(super) fn check(values: &Value) -> Problems {
     {
         problems.extend_in(NAME, found);
     }
+    problems.extend_in(NAME, kms::check(block));
     problems.extend_in(NAME, local_directory::check(block));
     problems
 }
@@ -81,7 +82,7 @@ pub(super) async fn take(
     }
     let to = snapshot::destination(block).map_err(diagnostics::problems)?;
     let (handle, name) = (state.get("cluster"), target.desired.name());
-    let taken = snapshot::take(&target.hosts, handle, &to, None, FINAL_NAME).await;
+    let taken = snapshot::take(&target.hosts, handle, &to, None, None, FINAL_NAME).await;
     let location = match taken {
         Ok(taken) => taken.location,
         Err(error) => earlier(target, &to, state).await.ok_or_else(|| {

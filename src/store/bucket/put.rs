@@ -71,6 +71,8 @@ impl Bucket {
             .set_checksum_sha256(sha256.clone())
             .set_content_md5(md5)
             .set_if_none_match(is_new.then(|| "*".to_owned()))
+            .set_server_side_encryption(self.encryption.clone())
+            .set_ssekms_key_id(self.encryption_key_id.clone())
             .body(ByteStream::from(content.to_vec()))
             .send()
             .await

@@ -98,6 +98,8 @@ impl Upload {
         let algorithm = (self.checksum == Checksum::Sha256).then_some(ChecksumAlgorithm::Sha256);
         let call = self.bucket.client.create_multipart_upload();
         let call = call.bucket(&self.bucket.name).key(&self.path);
+        let call = call.set_server_side_encryption(self.bucket.encryption.clone());
+        let call = call.set_ssekms_key_id(self.bucket.encryption_key_id.clone());
         let answer = call.set_checksum_algorithm(algorithm).send().await;
         let answer = answer.map_err(|error| self.failed(&error))?;
         self.id = Some(answer.upload_id.unwrap_or_default());

@@ -7,6 +7,7 @@ resource "etcd_backup_schedule" "this" {
   schedule            = try(coalesce(var.backup_schedule, try(var.backup.schedule, null)), null)
   recipients          = try(var.backup.recipients, null)
   kms_key_id          = try(var.backup.kms_key_id, null)
+  kms_region          = try(var.backup.kms_region, null)
   compression         = try(var.backup.compression, "zstd")
   directory           = try(var.backup.directory, null)
   deletion_protection = local.deletion_protection
@@ -22,6 +23,8 @@ resource "etcd_backup_schedule" "this" {
       daily     = try(retention.value.daily, null)
       weekly    = try(retention.value.weekly, null)
       monthly   = try(retention.value.monthly, null)
+
+      delete_versions = try(retention.value.delete_versions, null)
     }
   }
 
@@ -32,6 +35,9 @@ resource "etcd_backup_schedule" "this" {
       prefix   = lookup(s3.value, "prefix", null)
       region   = lookup(s3.value, "region", null)
       endpoint = lookup(s3.value, "endpoint", null)
+
+      server_side_encryption = lookup(s3.value, "server_side_encryption", null)
+      sse_kms_key_id         = lookup(s3.value, "sse_kms_key_id", null)
     }
   }
 }

@@ -275,19 +275,19 @@ variable "backup" {
   default     = null
   validation {
     condition = length(setsubtract(
-      try(keys(var.backup), []), ["recipients", "kms_key_id", "s3", "directory", "schedule", "retention", "compression"]
+      try(keys(var.backup), []), ["recipients", "kms_key_id", "kms_region", "s3", "directory", "schedule", "retention", "compression"]
     )) == 0
-    error_message = "backup supports only the keys recipients, kms_key_id, s3, directory, schedule, retention and compression."
+    error_message = "backup supports only the keys recipients, kms_key_id, kms_region, s3, directory, schedule, retention and compression."
   }
   validation {
     condition = length(setsubtract(
-      try(keys(var.backup.retention), []), ["node", "days", "keep_last", "hourly", "daily", "weekly", "monthly"]
+      try(keys(var.backup.retention), []), ["node", "days", "keep_last", "hourly", "daily", "weekly", "monthly", "delete_versions"]
     )) == 0
-    error_message = "backup.retention supports only the keys node, days, keep_last, hourly, daily, weekly and monthly."
+    error_message = "backup.retention supports only the keys node, days, keep_last, hourly, daily, weekly, monthly and delete_versions."
   }
   validation {
-    condition     = length(setsubtract(try(keys(var.backup.s3), []), ["bucket", "prefix", "region", "endpoint"])) == 0
-    error_message = "backup.s3 supports only the keys bucket, prefix, region and endpoint. For access keys or a custom CA, use an etcd_backup_schedule resource directly."
+    condition     = length(setsubtract(try(keys(var.backup.s3), []), ["bucket", "prefix", "region", "endpoint", "server_side_encryption", "sse_kms_key_id"])) == 0
+    error_message = "backup.s3 supports only the keys bucket, prefix, region, endpoint, server_side_encryption and sse_kms_key_id. For access keys, a proxy or a custom CA, use an etcd_backup_schedule resource directly."
   }
 }
 

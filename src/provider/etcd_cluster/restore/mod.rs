@@ -8,7 +8,7 @@ use planner::{
     backup::{BackupName, Kms, MANIFEST_FORMAT, Manifest, S3, Sealed, complete, folder},
     name::Name,
 };
-use store::{Bucket, Credentials, KmsCiphertext};
+use store::{Bucket, KmsCiphertext};
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
 use tokio::sync::OnceCell;
 
@@ -16,7 +16,7 @@ pub(super) use backup::Backup;
 use backup::{Key, Place};
 
 use crate::{
-    backup::{bucket, local_directory},
+    backup::{bucket, kms, local_directory},
     config::{attributes::AWS_CREDENTIALS, values::text},
 };
 
@@ -70,6 +70,11 @@ pub(super) fn block() -> NestedBlock {
             "kms_endpoint",
             "Custom endpoint URL for the KMS API. Default: the AWS endpoint of the key's region.",
         ),
+        text(
+            "kms_region",
+            "AWS region of the KMS key of an etcd-ansible backup. Other backups record their key's \
+             region. Default: the region of the bucket, or else that of the AWS profile.",
+        ),
     ];
     let access_key_description =
         &format!("ID of an access key that can read and list objects. Default: {AWS_CREDENTIALS}.");
@@ -82,7 +87,10 @@ pub(super) fn block() -> NestedBlock {
                  `trigger` changes. See [Backup and restore](../guides/backup-and-restore.md)."
                     .to_owned(),
             attributes,
-            blocks: vec![bucket::block(access_key_description)],
+            blocks: vec![
+                bucket::block(access_key_description),
+                kms::credentials_block("kms:Decrypt", AWS_CREDENTIALS),
+            ],
         },
     }
 }
@@ -171,7 +179,6 @@ async fn locate(config: &Value, own_name: &Name, id: &str, from: &str) -> Result
     let bucket = Bucket::open(&settings, credentials.as_ref()).await?;
     let keys = Keys {
         block,
-        credentials,
         s3: Some(&settings),
     };
     if from.ends_with(ENVELOPE) {
@@ -221,11 +228,7 @@ async fn local(block: &Value, from: &str) -> Result<Backup, Error> {
         );
         return Err(Error::Config(why));
     }
-    let keys = Keys {
-        block,
-        credentials: None,
-        s3: None,
-    };
+    let keys = Keys { block, s3: None };
     if from.ends_with(ENVELOPE) {
         return keys.envelope(Place::File(path), from).await;
     }
@@ -257,22 +260,21 @@ fn read_manifest(text: &[u8], name: &str) -> Result<Manifest, Error> {
 /// The keys that decrypt backups.
 struct Keys<'a> {
     block: &'a Value,
-    credentials: Option<Credentials>,
     s3: Option<&'a S3>,
 }
 
 impl Keys<'_> {
     async fn kms(&self, key_id: &str) -> Result<store::Kms, store::Error> {
         let endpoint = text(self.block, "kms_endpoint");
-        let mut kms = Kms::of(key_id, endpoint, self.s3);
-        // Neither an ARN nor a bucket determines the key's region.
-        if !key_id.starts_with("arn:")
-            && self.s3.is_none()
-            && let Some(region) = store::default_region().await
-        {
-            kms.region = region;
+        let mut settings = Kms::of(key_id, endpoint, self.s3);
+        if !key_id.starts_with("arn:") {
+            let region = match text(self.block, "kms_region") {
+                None if self.s3.is_none() => store::default_region().await,
+                region => region,
+            };
+            settings.region = region.unwrap_or(settings.region);
         }
-        store::Kms::open(&kms, self.credentials.as_ref()).await
+        store::Kms::open(&settings, kms::credentials(self.block).as_ref()).await
     }
 
     /// Opens an etcd-ansible backup.
