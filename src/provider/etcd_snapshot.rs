@@ -16,7 +16,7 @@ use tf_plugin::{
 
 use crate::{
     backup::{
-        bucket, kms, local_directory,
+        bucket, kms, local_directory, passphrase,
         snapshot::{self, Taken},
     },
     config::{
@@ -28,7 +28,7 @@ use crate::{
     etcd_cluster::handle_type,
     lifecycle::{
         computed,
-        diagnostics::{self, ToDiagnostic},
+        diagnostics::{self, HostError, ToDiagnostic},
         outcome::{created, removed},
     },
     provider::Shared,
@@ -36,7 +36,7 @@ use crate::{
 };
 
 /// A change to any of these attributes takes a new snapshot.
-const TRIGGERING: [&str; 10] = [
+const TRIGGERING: [&str; 11] = [
     "triggers",
     "node",
     "directory",
@@ -46,6 +46,7 @@ const TRIGGERING: [&str; 10] = [
     "kms_endpoint",
     "kms_region",
     "compression",
+    passphrase::NAME,
     "cluster",
 ];
 
@@ -59,7 +60,13 @@ impl EtcdSnapshot {
     async fn take(&self, change: &Change) -> Result<Outcome, Diagnostics> {
         let context = ready(&self.0.get())?;
         let mut state = change.planned.clone();
-        let to = Place::read(&change.config).map_err(diagnostics::problems)?;
+        let mut to = Place::read(&change.config).map_err(diagnostics::problems)?;
+        let encryption = match &mut to {
+            Place::Host(_, encryption, _) => encryption,
+            Place::Other(to) => &mut to.encryption,
+        };
+        let generated = passphrase::generate_key(encryption, &change.config).await;
+        generated.map_err(|error| HostError::from(error).diagnostic("Cannot take the snapshot"))?;
         let handle = state.get("cluster");
         let nodes = match state.get("nodes") {
             Value::Null => cluster_handle::nodes(handle),
@@ -95,14 +102,14 @@ enum Place {
     /// On the host of this node.
     Host(NodeKey, Encryption, Compression),
     /// In a bucket, or in a directory on the controller.
-    Other(Destination),
+    Other(Box<Destination>),
 }
 
 impl Place {
     /// Parses the destination. All of its attributes must be known.
     fn read(values: &Value) -> Result<Self, Problems> {
         let Some(node) = text(values, "node") else {
-            return snapshot::destination(values).map(Self::Other);
+            return snapshot::destination(values).map(|to| Self::Other(Box::new(to)));
         };
         let mut problems = Problems::default();
         let is_elsewhere = !values.get("s3").is_null() || !values.get("directory").is_null();
@@ -203,6 +210,7 @@ fn is_due(prior: &Value, planned: &Value) -> bool {
             s3.set("secret_access_key", Value::Null);
             s3
         }
+        passphrase::NAME => Value::Bool(values.get(name).is_null()),
         name => values.get(name).clone(),
     };
     prior.is_null()
@@ -267,6 +275,7 @@ impl Resource for EtcdSnapshot {
                 blocks: vec![
                     bucket::for_uploads(bucket::block(rights)),
                     kms::credentials_block("kms:Encrypt", AWS_CREDENTIALS),
+                    passphrase::block(),
                 ],
             },
         }
@@ -293,15 +302,16 @@ impl Resource for EtcdSnapshot {
     }
 
     async fn plan(&self, change: Change) -> Plan {
-        let mut planned = change.planned;
+        let (mut planned, mut diagnostics) = (change.planned, Diagnostics::new());
         if is_due(&change.prior, &planned) {
+            diagnostics = diagnostics::problems(passphrase::check(&change.config));
             computed::unknown(&mut planned, &computed().map(|attribute| attribute.name));
         }
         Plan {
             planned,
             private: change.private,
             identity: change.identity,
-            diagnostics: Diagnostics::new(),
+            diagnostics,
         }
     }
 

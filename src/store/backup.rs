@@ -158,6 +158,14 @@ async fn recipients(
         Encryption::Recipients(recipients) => {
             return Ok((recipients.clone(), Sealed::Recipients(recipients.clone())));
         }
+        Encryption::Passphrase(Some(key)) => {
+            let identity = key.identity.clone();
+            return Ok((vec![key.recipient.clone()], Sealed::Passphrase { identity }));
+        }
+        Encryption::Passphrase(None) => {
+            let why = "the key for the passphrase is missing. Increase secrets_version and apply";
+            return Err(Error::new(Kind::Other, "encrypting", why));
+        }
         Encryption::Kms(settings) => settings,
     };
     let context = [

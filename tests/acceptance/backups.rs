@@ -1,6 +1,8 @@
 //! Backups go to a real S3 server from one host at a time, and can be restored with stock tools
 //! only.
 
+mod passphrase;
+
 use std::{
     error::Error,
     fs,

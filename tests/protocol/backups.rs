@@ -99,6 +99,35 @@ async fn a_rehearsal_that_cannot_decrypt_is_refused() -> Outcome {
 }
 
 #[tokio::test]
+async fn a_missing_or_weak_passphrase_is_refused() -> Outcome {
+    let plugin = running().await?;
+    let (mut lifecycle, mut config) = schedule(&plugin).await?;
+    config.set("recipients", Value::Null);
+    config.set("secrets_version", Value::integer(1));
+    for (value, expected) in [
+        (Value::Null, "passphrase.value is not set"),
+        (Value::string("hunter2"), "shorter than 16 characters"),
+        (Value::string("hunter2 hunter2 hunter2\n"), "trimspace()"),
+    ] {
+        config.set(
+            "passphrase",
+            block(&lifecycle, "passphrase", [("value", value)]),
+        );
+        let refused = plan_errors(&mut lifecycle, &config).await?;
+        assert!(refused.contains(expected), "{expected} in {refused}");
+        assert!(!refused.contains("hunter2"), "{refused}");
+    }
+    let value = [("value", Value::string("correct horse battery staple"))];
+    config.set("passphrase", block(&lifecycle, "passphrase", value));
+    assert_eq!(plan_errors(&mut lifecycle, &config).await?, "");
+    config.set("secrets_version", Value::Null);
+    let refused = plan_errors(&mut lifecycle, &config).await?;
+    assert!(refused.contains("Missing secrets_version"), "{refused}");
+    plugin.shutdown().await?;
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_cluster_is_not_destroyed_with_its_only_snapshot_in_a_cache() -> Outcome {
     let plugin = running().await?;
     let directory = "/srv/live/.terragrunt-cache/a/b/snapshots";

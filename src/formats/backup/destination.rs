@@ -28,6 +28,8 @@ pub struct S3Config {
 pub struct Keys {
     /// age recipients.
     pub recipients: Vec<String>,
+    /// Whether the `passphrase` block is present.
+    pub has_passphrase: bool,
     pub kms_key_id: Option<String>,
     /// A custom KMS endpoint URL.
     pub kms_endpoint: Option<String>,
@@ -153,9 +155,14 @@ impl Keys {
     /// Returns the encryption for backups in `s3`, or in a directory if `s3` is `None`. Adds any
     /// errors to `problems`.
     pub fn checked(&self, s3: Option<&S3>, problems: &mut Problems) -> Option<Encryption> {
-        match (&self.kms_key_id, self.recipients.is_empty()) {
-            (None, false) => Some(Encryption::Recipients(self.recipients.clone())),
-            (Some(key_id), true) => {
+        match (
+            &self.kms_key_id,
+            self.recipients.is_empty(),
+            self.has_passphrase,
+        ) {
+            (None, true, true) => Some(Encryption::Passphrase(None)),
+            (None, false, false) => Some(Encryption::Recipients(self.recipients.clone())),
+            (Some(key_id), true, false) => {
                 if let Some(url) = &self.kms_endpoint {
                     check_url(&["kms_endpoint"], url, problems);
                 }
@@ -174,8 +181,8 @@ impl Keys {
                 }
                 Some(Encryption::Kms(kms))
             }
-            (given, _) => {
-                let summary = if given.is_some() {
+            (given, _, has_passphrase) => {
+                let summary = if given.is_some() || has_passphrase {
                     "Conflicting encryption settings"
                 } else {
                     "Backups would not be encrypted"
@@ -183,7 +190,8 @@ impl Keys {
                 problems.error(
                     &["recipients"],
                     summary,
-                    "Set exactly one of `recipients` and `kms_key_id`. Generate a recipient with \
+                    "Set exactly one of `recipients`, `kms_key_id` and, in a schedule or snapshot \
+                     resource, `passphrase`. Generate a recipient with \
                      `age-keygen`, and keep its private key off the hosts.",
                 );
                 None

@@ -74,22 +74,23 @@ impl Job {
     /// The oldest format that describes this job. A helper ignores fields that it does not know, and
     /// one without tiers would delete the backups that they keep.
     pub fn required_format(&self) -> u32 {
-        if self.retention.tiers.is_empty() {
-            1
-        } else {
+        let has_passphrase = matches!(self.encryption, Encryption::Passphrase(_));
+        if has_passphrase || !self.retention.tiers.is_empty() {
             2
+        } else {
+            1
         }
     }
 
     /// SHA-256 of the settings that only a successful backup can verify: destinations, keys,
     /// compression and the secrets version.
     pub fn fingerprint(&self) -> String {
-        let settings = (
-            &self.s3,
-            &self.directory,
-            &self.encryption,
-            self.secrets_version,
-        );
+        // The planner computes the fingerprint too, and does not know the generated key.
+        let encryption = match &self.encryption {
+            Encryption::Passphrase(_) => &Encryption::Passphrase(None),
+            other => other,
+        };
+        let settings = (&self.s3, &self.directory, encryption, self.secrets_version);
         // Hosts store the fingerprint, so it must not change for a job without compression.
         let text = match self.compression {
             Compression::None => serde_json::to_vec(&settings),
@@ -122,6 +123,17 @@ pub enum Encryption {
     Recipients(Vec<String>),
     /// Encrypted with a KMS key.
     Kms(Kms),
+    /// Encrypted to a key that a passphrase protects. The key is generated during an apply, so a
+    /// schedule's job file has none: the helper takes it from the [`Secrets`].
+    Passphrase(Option<ProtectedKey>),
+}
+
+/// An age key pair whose identity is encrypted with a passphrase.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProtectedKey {
+    pub recipient: String,
+    /// A passphrase-encrypted age file, in base64.
+    pub identity: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -214,6 +226,12 @@ pub struct Secrets {
     /// The age private key that decrypts backups that are not encrypted with KMS.
     #[serde(default)]
     pub identity: Option<String>,
+    /// The passphrase, on the host that runs restore tests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub passphrase: Option<String>,
+    /// The key of [`Encryption::Passphrase`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protected_key: Option<ProtectedKey>,
     /// The URL to call after a verified backup.
     pub success_url: Option<String>,
     /// The URL to call after a failed backup.

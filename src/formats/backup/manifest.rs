@@ -88,7 +88,12 @@ impl Manifest {
     /// The oldest format that describes this backup. Earlier releases restore a backup of format 1,
     /// and refuse any other with the version to use.
     pub fn required_format(&self) -> u32 {
-        if self.compression.is_none() { 1 } else { 2 }
+        let has_passphrase = matches!(self.sealed, Sealed::Passphrase { .. });
+        if has_passphrase || !self.compression.is_none() {
+            2
+        } else {
+            1
+        }
     }
 
     /// A lower bound for the size of the object, which also holds after it was re-encrypted.
@@ -97,7 +102,7 @@ impl Manifest {
     }
 }
 
-/// How a snapshot is encrypted. Both variants are age files.
+/// How a snapshot is encrypted. All variants are age files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Sealed {
@@ -111,6 +116,11 @@ pub enum Sealed {
         identity: String,
         /// The encryption context, which KMS requires for decryption.
         context: BTreeMap<String, String>,
+    },
+    /// Encrypted to an age identity, which is in turn encrypted with a passphrase.
+    Passphrase {
+        /// The identity as a passphrase-encrypted age file, in base64.
+        identity: String,
     },
 }
 

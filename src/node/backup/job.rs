@@ -3,7 +3,7 @@
 use std::fs;
 
 use formats::{
-    backup::{JOB_FORMAT, Job, Secrets, record_file},
+    backup::{Encryption, JOB_FORMAT, Job, Secrets, record_file},
     name::Name,
 };
 
@@ -34,11 +34,14 @@ pub(super) fn load(root: &Root, name: &Name) -> Result<(Job, Secrets), Failed> {
     let place = root.at(path);
     let text = fs::read(&place).map_err(|error| Failed::io("reading", &place, &error))?;
     // The parser's error could quote a secret.
-    let secrets = serde_json::from_slice(&text).map_err(|_| {
+    let secrets: Secrets = serde_json::from_slice(&text).map_err(|_| {
         Failed::new(Kind::BrokenFile, path, format!("{path} cannot be parsed"))
             .hint("The next apply rewrites it.")
     })?;
     job.use_proxy(&secrets);
+    if let Encryption::Passphrase(key) = &mut job.encryption {
+        key.clone_from(&secrets.protected_key);
+    }
     Ok((job, secrets))
 }
 

@@ -214,6 +214,11 @@ async fn identity(job: &Job, secrets: &Secrets, manifest: &Manifest) -> Result<S
             let kms = Kms::open(kms, credentials).await.map_err(store_failure)?;
             Some(kms.reveal(&guarded, context).await.map_err(store_failure)?)
         }
+        (Sealed::Passphrase { identity }, Encryption::Passphrase(_)) => {
+            let passphrase = secrets.passphrase.clone().unwrap_or_default();
+            let unlocked = store::unlock_key(identity.clone(), passphrase).await;
+            Some(unlocked.map_err(store_failure)?)
+        }
         _ => secrets.identity.clone(),
     };
     let identity = identity.ok_or_else(|| {

@@ -22,8 +22,8 @@ pub(crate) fn key_attributes(needs: &str) -> Vec<Attribute> {
             Type::list(Type::String),
             "The [age](https://age-encryption.org) public keys to encrypt backups to, as printed \
              by `age-keygen`. Keep the private keys off the hosts, so that a host can write \
-             backups but cannot read them. Exactly one of `recipients` and `kms_key_id` is \
-             required.",
+             backups but cannot read them. Backups need exactly one kind of \
+             encryption: `recipients`, `kms_key_id` or, where it is available, `passphrase`.",
         ),
         text(
             "kms_key_id",
@@ -52,6 +52,7 @@ pub(crate) fn compression_attribute() -> Attribute {
 pub(crate) fn keys(values: &Value) -> Keys {
     Keys {
         recipients: texts(values, "recipients"),
+        has_passphrase: !values.get("passphrase").is_null(),
         kms_key_id: text(values, "kms_key_id"),
         kms_endpoint: text(values, "kms_endpoint"),
         kms_region: text(values, "kms_region"),

@@ -3,4 +3,5 @@
 pub(crate) mod bucket;
 pub(crate) mod kms;
 pub(crate) mod local_directory;
+pub(crate) mod passphrase;
 pub(crate) mod snapshot;

@@ -10,7 +10,7 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value, json};
 
 use super::schema;
 use crate::{
-    backup::{bucket, kms},
+    backup::{bucket, kms, passphrase},
     config::{
         cluster_handle, issuer_handle,
         nodes::{self, Nodes},
@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Attributes and blocks that must be known before anything can be planned.
-const REQUIRED_FOR_PLANNING: [&str; 19] = [
+const REQUIRED_FOR_PLANNING: [&str; 20] = [
     "nodes",
     "name",
     "cluster",
@@ -41,10 +41,17 @@ const REQUIRED_FOR_PLANNING: [&str; 19] = [
     "rehearsal",
     "ping",
     "proxy",
+    passphrase::NAME,
 ];
 
 /// The blocks that an import recovers.
-const BLOCKS: [&str; 4] = ["s3", kms::CREDENTIALS, "retention", "rehearsal"];
+const BLOCKS: [&str; 5] = [
+    "s3",
+    kms::CREDENTIALS,
+    passphrase::NAME,
+    "retention",
+    "rehearsal",
+];
 
 /// The attributes that affect the plan and are known only after apply.
 pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
@@ -98,7 +105,8 @@ pub(super) fn check(values: &Value) -> Diagnostics {
         );
     }
     let secrets = secrets(values);
-    if has_any(&secrets) && values.get("secrets_version").is_null() {
+    let has_passphrase = values.get(passphrase::NAME).as_map().is_some();
+    if (has_passphrase || has_any(&secrets)) && values.get("secrets_version").is_null() {
         let detail = "Write-only attributes are not stored in the state, so the provider cannot detect \
              changes to them. Set secrets_version = 1, and increase it whenever one of them \
              changes.";
@@ -110,8 +118,12 @@ pub(super) fn check(values: &Value) -> Diagnostics {
 
 /// Problems with the secrets that an apply would write to hosts.
 pub(super) fn check_write_only(config: &Value) -> Diagnostics {
-    let mut problems = Problems::default();
+    let mut problems = passphrase::check(config);
+    if problems.has_errors() {
+        return diagnostics::problems(problems);
+    }
     let blocks = [
+        passphrase::NAME,
         "s3",
         kms::CREDENTIALS,
         "retention",
@@ -169,6 +181,8 @@ pub(super) fn has_any(secrets: &Secrets) -> bool {
         deleting,
         reading,
         identity,
+        passphrase,
+        protected_key: _,
         success_url,
         failure_url,
         rehearsal_url,
@@ -177,7 +191,13 @@ pub(super) fn has_any(secrets: &Secrets) -> bool {
         proxy,
     } = secrets;
     let keys = [writing, deleting, reading, kms_writing, kms_reading];
-    let texts = [identity, success_url, failure_url, rehearsal_url];
+    let texts = [
+        identity,
+        passphrase,
+        success_url,
+        failure_url,
+        rehearsal_url,
+    ];
     proxy.is_some()
         || keys.iter().any(|key| key.is_some())
         || texts.iter().any(|text| text.is_some())
@@ -196,6 +216,8 @@ pub(super) fn secrets(config: &Value) -> Secrets {
         kms_reading: bucket::credentials(rehearsal.get(kms::CREDENTIALS)),
         reading: bucket::credentials(rehearsal),
         identity: text(rehearsal, "identity"),
+        passphrase: passphrase::read(config),
+        protected_key: None,
         rehearsal_url: text(ping, "rehearsal_url"),
         writing: bucket::credentials(config.get("s3")),
         deleting: bucket::credentials(config.get("retention")),

@@ -3,7 +3,7 @@
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Schema, Type};
 
 use crate::{
-    backup::{bucket, kms},
+    backup::{bucket, kms, passphrase},
     config::{
         attributes::{self, CLUSTER_REFERENCE, IDENTIFYING_ADDRESS, ISSUER_REFERENCE},
         issuer_handle, timeouts,
@@ -21,13 +21,14 @@ pub(super) fn schema() -> Schema {
                  takes over if it fails.\n\nDestroying this resource removes the timers and keeps \
                  the backups. See [Backup and restore](../guides/backup-and-restore.md).\n\n~> \
                  **Note:** A backup can be restored only with the age private key of one of its \
-                 `recipients`, or with its KMS key. Store private keys away from the cluster's \
+                 `recipients`, its passphrase or its KMS key. Store private keys away from the cluster's \
                  hosts."
                 .to_owned(),
             attributes: attributes(),
             blocks: vec![
                 bucket::for_uploads(s3()),
                 kms::credentials_block("kms:Encrypt", "the instance role of each host"),
+                passphrase::block(),
                 retention(),
                 rehearsal(),
                 ping(),
@@ -212,7 +213,7 @@ fn rehearsal() -> NestedBlock {
         text(
             "identity",
             "The age private key that decrypts the backups, as written by `age-keygen`. Prefer a \
-             key pair that is used only for restore tests. Not needed with `kms_key_id`.",
+             key pair that is used only for restore tests. Not needed with `kms_key_id` or `passphrase`.",
         )
         .write_only(),
         text(

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use host::proto::{Absent, EnsureRequest, File, Item, control_unit_request::Verb, item};
 use planner::{
-    backup::secrets_file,
+    backup::{Encryption, secrets_file},
     etcd_backup_schedule::{Desired, Manifest, installed, service, timers},
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
@@ -32,7 +32,7 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
         record: desired.record.clone(),
     };
     let owner = desired.owner();
-    let mut items = vec![secrets(job, key)?];
+    let mut items = vec![secrets(job, key).await?];
     items.splice(0..0, requests::items(installed(desired, key)));
     let request = EnsureRequest {
         owner: owner.clone(),
@@ -58,7 +58,7 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
 }
 
 /// The secrets file. Only the configuration of the current apply has its content.
-fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostError> {
+async fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostError> {
     let path = secrets_file(&job.desired.name);
     if job.desired.secrets_version.is_none() {
         let item = Some(item::Item::Absent(Absent { path }));
@@ -71,6 +71,10 @@ fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostError> {
             hint: "Set the write-only attributes, or remove secrets_version.".to_owned(),
         });
     }
+    if matches!(job.desired.encryption, Encryption::Passphrase(_)) {
+        let passphrase = secrets.passphrase.clone().unwrap_or_default();
+        secrets.protected_key = Some(store::protect_key(passphrase).await?);
+    }
     // Only one host gets the key that can delete, which limits what an attacker on another host can
     // do.
     secrets.deleting = secrets
@@ -80,6 +84,7 @@ fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostError> {
     let rehearses = job.desired.rehearsal.as_ref();
     if rehearses.is_none_or(|(node, _)| node != key) {
         (secrets.reading, secrets.kms_reading, secrets.identity) = (None, None, None);
+        secrets.passphrase = None;
     }
     let file = File {
         path,

@@ -10,8 +10,16 @@ resource "etcd_backup_schedule" "this" {
   kms_region          = try(var.backup.kms_region, null)
   compression         = try(var.backup.compression, "zstd")
   directory           = try(var.backup.directory, null)
+  secrets_version     = try(var.backup.passphrase_version, null)
   deletion_protection = local.deletion_protection
   forget_unreachable  = var.forget_unreachable
+
+  dynamic "passphrase" {
+    for_each = try(var.backup.passphrase_version, null) == null ? [] : [true]
+    content {
+      value = var.backup_passphrase
+    }
+  }
 
   dynamic "retention" {
     for_each = try(var.backup.retention, null) == null ? [] : [var.backup.retention]

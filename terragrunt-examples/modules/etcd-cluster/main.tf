@@ -63,6 +63,7 @@ resource "etcd_cluster" "this" {
       gone_nodes = restore.value.gone_nodes
       cluster    = restore.value.cluster
       identity   = var.restore_identity
+      passphrase = var.restore_passphrase
 
       dynamic "s3" {
         for_each = restore.value.s3[*]

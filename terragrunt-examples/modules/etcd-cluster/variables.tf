@@ -270,14 +270,14 @@ variable "timeouts" {
 }
 
 variable "backup" {
-  description = "Arguments for etcd_backup_schedule: recipients or kms_key_id, s3 or directory, schedule, retention, and compression (default: zstd). If null, no backups are scheduled."
+  description = "Arguments for etcd_backup_schedule: recipients, kms_key_id or passphrase_version, s3 or directory, schedule, retention, and compression (default: zstd). If null, no backups are scheduled."
   type        = any
   default     = null
   validation {
     condition = length(setsubtract(
-      try(keys(var.backup), []), ["recipients", "kms_key_id", "kms_region", "s3", "directory", "schedule", "retention", "compression"]
+      try(keys(var.backup), []), ["recipients", "kms_key_id", "passphrase_version", "kms_region", "s3", "directory", "schedule", "retention", "compression"]
     )) == 0
-    error_message = "backup supports only the keys recipients, kms_key_id, kms_region, s3, directory, schedule, retention and compression."
+    error_message = "backup supports only the keys recipients, kms_key_id, passphrase_version, kms_region, s3, directory, schedule, retention and compression."
   }
   validation {
     condition = length(setsubtract(
@@ -307,6 +307,20 @@ variable "restore" {
     s3         = optional(map(string))
   })
   default = null
+}
+
+variable "restore_passphrase" {
+  description = "The passphrase that decrypts the backup selected by restore."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
+variable "backup_passphrase" {
+  description = "The passphrase that encrypts backups if backup.passphrase_version is set. Increase that number when it changes."
+  type        = string
+  default     = null
+  ephemeral   = true
 }
 
 variable "restore_identity" {

@@ -15,29 +15,35 @@ locals {
 }
 
 module "wave_1" {
-  source           = "./wave"
-  issuer           = var.issuer
-  issuer_password  = var.issuer_password
-  restore_identity = var.restore_identity
-  clusters         = local.waves[1]
+  source             = "./wave"
+  issuer             = var.issuer
+  issuer_password    = var.issuer_password
+  restore_identity   = var.restore_identity
+  restore_passphrase = var.restore_passphrase
+  backup_passphrase  = var.backup_passphrase
+  clusters           = local.waves[1]
 }
 
 module "wave_2" {
-  source           = "./wave"
-  issuer           = var.issuer
-  issuer_password  = var.issuer_password
-  restore_identity = var.restore_identity
-  clusters         = local.waves[2]
-  depends_on       = [module.wave_1]
+  source             = "./wave"
+  issuer             = var.issuer
+  issuer_password    = var.issuer_password
+  restore_identity   = var.restore_identity
+  restore_passphrase = var.restore_passphrase
+  backup_passphrase  = var.backup_passphrase
+  clusters           = local.waves[2]
+  depends_on         = [module.wave_1]
 }
 
 module "wave_3" {
-  source           = "./wave"
-  issuer           = var.issuer
-  issuer_password  = var.issuer_password
-  restore_identity = var.restore_identity
-  clusters         = local.waves[3]
-  depends_on       = [module.wave_1, module.wave_2]
+  source             = "./wave"
+  issuer             = var.issuer
+  issuer_password    = var.issuer_password
+  restore_identity   = var.restore_identity
+  restore_passphrase = var.restore_passphrase
+  backup_passphrase  = var.backup_passphrase
+  clusters           = local.waves[3]
+  depends_on         = [module.wave_1, module.wave_2]
 }
 
 output "clusters" {

@@ -10,6 +10,20 @@ variable "issuer_password" {
   ephemeral   = true
 }
 
+variable "restore_passphrase" {
+  description = "The passphrase that decrypts the backup selected by restore."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
+variable "backup_passphrase" {
+  description = "The passphrase that encrypts backups if backup.passphrase_version is set. Increase that number when it changes."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
 variable "restore_identity" {
   description = "The age private key that decrypts the backup selected by restore."
   type        = string

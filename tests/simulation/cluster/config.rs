@@ -157,7 +157,14 @@ impl Config {
             (key.as_str(), node)
         });
         let restore = self.restore.as_ref().map_or(Value::Null, |restore| {
-            let unset = ["gone_nodes", "cluster", "identity", "kms_endpoint", "s3"];
+            let unset = [
+                "gone_nodes",
+                "cluster",
+                "identity",
+                "passphrase",
+                "kms_endpoint",
+                "s3",
+            ];
             let mut block = Value::object(unset.map(|name| (name, Value::Null)));
             block.set("from", Value::string(&restore.from));
             block.set(

@@ -56,8 +56,8 @@ async fn take(access: &HostAccess, schedule: &Schedule) -> BackupRun {
         ..BackupRun::default()
     };
     match taken.await {
-        Ok((taker, response)) => {
-            run.host = Some(taker.node.host.clone());
+        Ok((host, response)) => {
+            run.host = Some(host.node.host.clone());
             run.location = Some(response.location);
             run.warnings = response.warnings;
         }

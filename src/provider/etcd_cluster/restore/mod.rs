@@ -63,7 +63,12 @@ pub(super) fn block() -> NestedBlock {
         text(
             "identity",
             "The age private key that decrypts the backup, as written by `age-keygen`. Not needed \
-             for backups that were encrypted with a KMS key.",
+             for backups that were encrypted with a KMS key or a passphrase.",
+        )
+        .write_only(),
+        text(
+            "passphrase",
+            "The passphrase of a backup that was encrypted with one.",
         )
         .write_only(),
         text(
@@ -110,9 +115,16 @@ pub(super) enum Error {
     /// The `identity` attribute is not set.
     #[error(
         "{0} is encrypted with age: set the private key of one of its recipients, such as \
-         identity = file(\"identity.txt\")"
+         identity = file(\"identity.txt\"). A backup with a passphrase or a KMS key needs its .json \
+         manifest beside it"
     )]
     NoIdentity(String),
+    /// The `passphrase` attribute is not set.
+    #[error("{0} is encrypted with a passphrase: set restore.passphrase")]
+    NoPassphrase(String),
+    /// The `passphrase` attribute does not decrypt the backup.
+    #[error("restore.passphrase does not decrypt {0}")]
+    WrongPassphrase(String),
 }
 
 impl Error {
@@ -122,7 +134,8 @@ impl Error {
         match self {
             Self::Identity(_) => ("Invalid age identity", "identity"),
             // Core cannot show the line of an attribute that is not set.
-            Self::NoIdentity(_) => (UNDECRYPTABLE, "from"),
+            Self::NoIdentity(_) | Self::NoPassphrase(_) => (UNDECRYPTABLE, "from"),
+            Self::WrongPassphrase(_) => (UNDECRYPTABLE, "passphrase"),
             Self::Store(error) if error.kind == store::Kind::WrongKey => {
                 (UNDECRYPTABLE, "identity")
             }
@@ -133,13 +146,26 @@ impl Error {
         }
     }
 
+    /// Converts the error of decrypting the backup `name` with the passphrase.
+    fn of_passphrase(error: store::Error, name: &str) -> Self {
+        match error.kind {
+            store::Kind::WrongKey => Self::WrongPassphrase(name.to_owned()),
+            _ => Self::Store(error),
+        }
+    }
+
     pub(super) fn hint(&self) -> String {
         match self {
             Self::Store(_) if self.is_permanent() => {
                 "Choose another backup, or set restore.identity to the key of this one.".to_owned()
             }
             Self::Store(error) => error.hint().to_owned(),
-            Self::Config(_) | Self::Identity(_) | Self::NoIdentity(_) => String::new(),
+            Self::WrongPassphrase(_) => {
+                "A backup keeps the passphrase that was configured when it was taken.".to_owned()
+            }
+            Self::Config(_) | Self::Identity(_) | Self::NoIdentity(_) | Self::NoPassphrase(_) => {
+                String::new()
+            }
         }
     }
 
@@ -149,8 +175,8 @@ impl Error {
             Self::Store(error) => {
                 matches!(error.kind, store::Kind::WrongKey | store::Kind::Damaged)
             }
-            Self::Identity(_) => true,
-            Self::Config(_) | Self::NoIdentity(_) => false,
+            Self::Identity(_) | Self::WrongPassphrase(_) => true,
+            Self::Config(_) | Self::NoIdentity(_) | Self::NoPassphrase(_) => false,
         }
     }
 }
@@ -277,6 +303,10 @@ impl Keys<'_> {
         store::Kms::open(&settings, kms::credentials(self.block).as_ref()).await
     }
 
+    fn passphrase(&self, name: &str) -> Result<String, Error> {
+        text(self.block, "passphrase").ok_or_else(|| Error::NoPassphrase(name.to_owned()))
+    }
+
     /// Opens an etcd-ansible backup.
     async fn envelope(&self, place: Place, name: &str) -> Result<Backup, Error> {
         Ok(Backup {
@@ -311,6 +341,10 @@ impl Keys<'_> {
                     secret: identity.clone(),
                 };
                 Key::Identity(self.kms(key_id).await?.reveal(&guarded, context).await?)
+            }
+            (Some(Sealed::Passphrase { identity }), _) => {
+                let unlocked = store::unlock_key(identity.clone(), self.passphrase(&name)?).await;
+                Key::Identity(unlocked.map_err(|error| Error::of_passphrase(error, &name))?)
             }
             (None, _) if !name.ends_with(SEALED) => Key::None,
             (_, Some(identity)) => {

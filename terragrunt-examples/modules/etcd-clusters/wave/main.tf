@@ -16,6 +16,20 @@ variable "issuer_password" {
   ephemeral   = true
 }
 
+variable "restore_passphrase" {
+  description = "The passphrase that decrypts the backup selected by restore."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
+variable "backup_passphrase" {
+  description = "The passphrase that encrypts backups if backup.passphrase_version is set. Increase that number when it changes."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
 variable "restore_identity" {
   description = "The age private key that decrypts the backup selected by restore."
   type        = string
@@ -31,6 +45,8 @@ module "cluster" {
   issuer                    = var.issuer
   issuer_password           = var.issuer_password
   restore_identity          = var.restore_identity
+  restore_passphrase        = var.restore_passphrase
+  backup_passphrase         = var.backup_passphrase
   restore                   = lookup(each.value, "restore", null)
   nodes                     = each.value.nodes
   api_servers               = lookup(each.value, "api_servers", {})

@@ -1,0 +1,239 @@
+//! Compressed backups with a passphrase and tiered retention, taken and listed with the CLI.
+
+use std::{error::Error, fs, path::Path, process::Command};
+
+use lab::{
+    HostSpec, Release,
+    bucket::{self, Bucket},
+};
+use serde_json::Value as Json;
+use tests::{Outcome, Run, Site, page::code};
+
+use super::{Age, GUIDE, TAKE, backups, found, guide};
+
+const PASSPHRASE: &str = "correct horse battery staple";
+
+/// Runs a command of the provider binary in the working directory.
+fn cli(site: &Site, words: &[&str]) -> Result<Run, Box<dyn Error>> {
+    let (provider, host) = (
+        tests::desk::provider(&lab::Home::open()?)?,
+        &site.hosts()[0],
+    );
+    let mut command = Command::new(provider.binary);
+    command.current_dir(site.directory()).args(words);
+    command.args(["--ssh-config", "none", "--user", host.user()]);
+    command.arg("--identity").arg(host.private_key_file());
+    command.arg("--known-hosts").arg(host.known_hosts_file());
+    Ok(command.env_remove("SSH_AUTH_SOCK").output()?.into())
+}
+
+/// Starts a bucket, and writes a schedule with `lines` and the `passphrase` block of the guide.
+fn schedule(site: &mut Site, lines: &str) -> Result<Bucket, Box<dyn Error>> {
+    site.environment
+        .push(("TF_VAR_passphrase", PASSPHRASE.into()));
+    let network = site.lab.network().ok_or("a network")?;
+    let bucket = Bucket::start_at(network.gateway(lab::Family::V4))?;
+    let text = format!(
+        r#"variable "passphrase" {{ ephemeral = true }}
+        resource "etcd_backup_schedule" "demo" {{
+          name                = "demo"
+          cluster             = etcd_cluster.demo.cluster
+          schedule            = "yearly"
+          compression         = "zstd"
+          deletion_protection = false
+          s3 {{
+            bucket            = "{}"
+            endpoint          = "{}"
+            prefix            = "etcd"
+            access_key_id     = "{}"
+            secret_access_key = "{}"
+          }}
+          {}
+          {lines}
+        }}"#,
+        bucket.name(),
+        bucket.endpoint(),
+        bucket::KEY,
+        bucket::SECRET,
+        code(GUIDE, "## Encrypt with a passphrase", "terraform")?.concat(),
+    );
+    site.write("backups.tf", &text)?;
+    Ok(bucket)
+}
+
+/// Replaces `identity.txt` with the key in a manifest, by the guide's procedure.
+fn unlock(age: &Age, manifest: &Path, directory: &Path) -> Outcome {
+    fs::copy(
+        manifest,
+        directory.join(manifest.file_name().ok_or("a name")?),
+    )?;
+    let commands = code(GUIDE, "## Encrypt with a passphrase", "shell")?.concat();
+    // age reads a passphrase only from a terminal.
+    let mut script = Command::new("sh");
+    script.args([
+        "-c",
+        r#"echo "$1" | script --quiet --return --command "$2" /dev/null"#,
+    ]);
+    script
+        .args(["sh", PASSPHRASE, &commands])
+        .current_dir(directory);
+    script.env("PATH", format!("{}:/usr/bin:/bin", age.programs.display()));
+    Run::from(script.env("SHELL", "/bin/sh").output()?).expect_ok();
+    Ok(())
+}
+
+#[test]
+fn the_cli_takes_and_lists_backups_that_a_passphrase_restores() -> Outcome {
+    let mut site = Site::prepared("passphrase", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let lines = r#"directory = "/srv/backups"
+        rehearsal {
+          node     = "3"
+          schedule = "yearly"
+        }
+        retention {
+          node      = "1"
+          days      = 1
+          keep_last = 1
+          monthly   = 3
+        }"#;
+    let bucket = schedule(&mut site, lines)?;
+    let snapshot = r#"resource "etcd_snapshot" "once" {
+          cluster   = etcd_cluster.demo.cluster
+          directory = "snapshots"
+          passphrase { value = var.passphrase }
+        }"#;
+    site.write("snapshot.tf", snapshot)?;
+    site.apply()?.expect_ok();
+    site.expect_no_change()?;
+    let (hosts, member) = (site.hosts(), site.member(2));
+
+    // Only the host that has tested a restore has the passphrase.
+    assert_eq!(backups(&bucket, ".rehearsed").len(), 1);
+    let state = fs::read_to_string(site.directory().join("terraform.tfstate"))?;
+    assert!(!state.contains(PASSPHRASE));
+    let search = format!("grep -rlsF '{PASSPHRASE}' /etc /srv /var/lib/etcd-node /var/log || true");
+    let expected = ["", "", "/etc/etcd-node/secrets/backup-demo.json"];
+    for (host, files) in hosts.iter().zip(expected) {
+        assert_eq!(host.root_text(&["sh", "-c", &search])?, files);
+    }
+
+    // The command takes a new backup even within the minute of the last one, and prunes.
+    let id = site.state("etcd_cluster.demo")?["id"].clone();
+    let id = id.as_str().ok_or("an id")?;
+    let old = |month: &str, day: &str, ending: &str| {
+        bucket.path(&format!(
+            "etcd/demo/2020/{month}/2020{month}{day}T000000Z-{id}-demo{ending}"
+        ))
+    };
+    let days = [("01", "10", false), ("02", "10", false), ("03", "05", true)];
+    for (month, day, _) in days.into_iter().chain([("02", "20", true)]) {
+        fs::create_dir_all(bucket.path(&format!("etcd/demo/2020/{month}")))?;
+        fs::write(old(month, day, ".db.age"), "old")?;
+        fs::write(old(month, day, ".json"), "{}")?;
+    }
+    member.etcdctl(&["put", "color", "green"])?;
+    let taken = cli(&site, &["backup", "--json"])?;
+    taken.expect_ok();
+    member.etcdctl(&["put", "color", "red"])?;
+    for (month, day, is_kept) in days {
+        assert_eq!(
+            old(month, day, ".db.age").exists(),
+            is_kept,
+            "{month} {day}"
+        );
+    }
+    let taken: Json = serde_json::from_str(&taken.text)?;
+    let listed = cli(&site, &["backups", "demo", "--json", "--limit", "2"])?;
+    listed.expect_ok();
+    let listed: Json = serde_json::from_str(&listed.text)?;
+    let path = listed[0]["backups"][0]["path"].as_str().ok_or("a path")?;
+    assert_eq!(
+        taken[0]["location"],
+        format!("s3://{}/etcd/demo/{path}", bucket.name())
+    );
+    assert_eq!(listed[0]["count"], backups(&bucket, ".db.age").len());
+    assert_eq!(listed[1]["backups"][0]["path"], path, "{listed}");
+    let first = &hosts[0].address().to_string();
+    cli(&site, &["backups", "demo", "--host", first])?
+        .expect_says(&format!("/srv/backups/demo/ on {first}"));
+    cli(&site, &["backup", "other"])?.expect_says("(known clusters: demo)");
+
+    // Stock tools restore it.
+    let by_hand = site.directory().join("by-hand");
+    fs::create_dir(&by_hand)?;
+    let (age, sealed) = (
+        Age::new(&by_hand)?,
+        bucket.path(&format!("etcd/demo/{path}")),
+    );
+    unlock(
+        &age,
+        &sealed.with_extension("").with_extension("json"),
+        &by_hand,
+    )?;
+    age.open(&sealed, &by_hand)?;
+    let restored = fs::read(by_hand.join("restored/member/snap/db"))?;
+    assert!(restored.windows(5).any(|bytes| bytes == b"green"));
+
+    // So does the provider, and the plan checks the passphrase.
+    let cluster = fs::read_to_string(site.directory().join("main.tf"))?;
+    let restore = |block: &str| -> Outcome {
+        site.write("main.tf", &cluster)?;
+        site.write("main.tf", &site.with(block)?)
+    };
+    let local = found(&site.directory().join("snapshots"), ".db.age").pop();
+    let local = format!(
+        "restore {{\n from = \"{}\"\n trigger = \"now\"\n passphrase = var.passphrase\n }}",
+        local.ok_or("a snapshot")?.display()
+    );
+    restore(&local)?;
+    site.plan()?
+        .expect_says("Cluster demo will be restored from /");
+    let latest = guide("## 5. Restore", &bucket, &age)?;
+    let with = |passphrase: &str| latest.replace("identity = file(\"identity.txt\")", passphrase);
+    restore(&with("passphrase = \"another\""))?;
+    site.plan()?
+        .expect_says("restore.passphrase does not decrypt 20");
+    restore(&with("passphrase = var.passphrase"))?;
+    site.apply()?.expect_ok();
+    assert!(member.etcdctl(&["get", "color"])?.ends_with("green"));
+    let state = fs::read_to_string(site.directory().join("terraform.tfstate"))?;
+    assert!(!state.contains(PASSPHRASE));
+
+    // Another host takes over, and a directory that cannot be listed is an error.
+    hosts[0].kill()?;
+    let taken = cli(&site, &["backup", "demo", "--timeout", "2"])?;
+    taken.expect_ok();
+    taken.expect_says(&format!("demo demo {} s3://", hosts[1].address()));
+    let listed = cli(&site, &["backups", "--timeout", "2"])?;
+    assert_eq!(listed.code, 1, "{listed}");
+    listed.expect_says(&format!("error: demo: {first} is unreachable"));
+    site.down()
+}
+
+mod soak {
+    use super::*;
+
+    /// Writes 300 MiB that zstd cannot compress, so that every upload buffer fills.
+    const FILL: &str = "for key in $(seq 300); do head -c 1048576 /dev/urandom | /opt/bin/etcdctl \
+        --endpoints https://$1:2379 --cacert /etc/etcd/ssl/main-root_ca.crt --command-timeout 60s \
+        --cert /etc/etcd/ssl/etcd-demo-1-client.crt --key /etc/etcd/ssl/etcd-demo-1-client.key put $key; done";
+
+    #[test]
+    #[expect(clippy::print_stdout, reason = "the test reports a measurement")]
+    fn compression_and_a_passphrase_keep_the_helper_under_64_mib() -> Outcome {
+        let host = HostSpec::new(Release::Bookworm).with_packages(&["time"]);
+        let mut site = Site::prepared("backup-memory", vec![host])?;
+        let bucket = schedule(&mut site, "")?;
+        site.apply()?.expect_ok();
+        let host = &site.hosts()[0];
+        host.root_text(&["sh", "-ec", FILL, "sh", &host.address().to_string()])?;
+        let timed = ["/usr/bin/time", "--format=%M", "--output=/root/peak"];
+        host.root_text(&[&timed[..], &TAKE[..]].concat())?;
+        let backup = backups(&bucket, ".db.age").pop().ok_or("a backup")?;
+        assert!(fs::metadata(backup)?.len() > 300 << 20);
+        let peak_kib: u64 = host.root_text(&["cat", "/root/peak"])?.parse()?;
+        println!("the helper's peak resident memory was {peak_kib} KiB");
+        assert!(peak_kib < 64 << 10, "{peak_kib} KiB");
+        site.down()
+    }
+}
