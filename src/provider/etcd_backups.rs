@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use futures::future::join_all;
 use planner::{
-    backup::{BackupName, Manifest, Rehearsed, complete, folder, rehearsed},
+    backup::{BackupName, Manifest, Rehearsed, complete, etcd_ansible, folder, rehearsed},
     name::Name,
     timestamp::rfc3339,
 };
@@ -75,7 +75,7 @@ impl DataSource for EtcdBackups {
                     Attribute::computed(
                         "backups",
                         Type::list(backup()),
-                        "All complete backups, newest first.",
+                        "All complete backups, newest first, including those of etcd-ansible.",
                     )
                     .with_nested(&[
                         (
@@ -83,7 +83,7 @@ impl DataSource for EtcdBackups {
                             "Path of the backup below the cluster's folder, for `restore.from` of \
                              `etcd_cluster`.",
                         ),
-                        ("cluster_id", "The `id` of the cluster that was backed up."),
+                        ("cluster_id", "The `id` of the cluster that was backed up, or `null` for a backup of etcd-ansible."),
                         ("taken_at", "When the backup was taken, in RFC 3339 format."),
                         ("size", "Size of the encrypted file in bytes."),
                         (
@@ -104,7 +104,9 @@ impl DataSource for EtcdBackups {
                     Attribute::computed(
                         "newest",
                         newest(),
-                        "Details of the latest backup, or `null` if there are no backups.",
+                        "Details of the latest backup, or `null` if there are no backups. For a backup of \
+                         etcd-ansible, only `path` and `taken_at` are set, and its offline backups are \
+                         not considered.",
                     )
                     .with_nested(&[
                         (
@@ -203,7 +205,54 @@ async fn find(config: &Value) -> Result<(Vec<Value>, Value), Diagnostic> {
             ("revision_at_least", revision),
         ])
     });
-    Ok((backups.collect(), newest.unwrap_or(Value::Null)))
+    let taken = completed.iter().map(|(name, _)| name.taken_s);
+    let mut backups: Vec<(i64, Value)> = taken.zip(backups).collect();
+    let inherited = etcd_ansible::backups(&files);
+    let newest = match inherited.iter().find(|backup| !backup.is_offline) {
+        Some(backup)
+            if backups
+                .first()
+                .is_none_or(|(own_s, _)| backup.taken_s > *own_s) =>
+        {
+            inherited_newest(backup)
+        }
+        _ => newest.unwrap_or(Value::Null),
+    };
+    // A stable merge, because the names of those backups order them better than their times do.
+    let mut position = 0;
+    for backup in &inherited {
+        position += backups[position..].partition_point(|(own_s, _)| *own_s >= backup.taken_s);
+        backups.insert(position, (backup.taken_s, inherited_backup(backup)));
+        position += 1;
+    }
+    Ok((
+        backups.into_iter().map(|(_, backup)| backup).collect(),
+        newest,
+    ))
+}
+
+fn inherited_newest(backup: &etcd_ansible::Backup) -> Value {
+    Value::object([
+        ("path", Value::string(&backup.path)),
+        ("taken_at", Value::string(rfc3339(backup.taken_s * 1000))),
+        ("database_size", Value::Null),
+        ("revision_at_least", Value::Null),
+        ("etcd_version", Value::Null),
+        ("sha256", Value::Null),
+    ])
+}
+
+fn inherited_backup(backup: &etcd_ansible::Backup) -> Value {
+    let size = i64::try_from(backup.size).unwrap_or(i64::MAX);
+    Value::object([
+        ("path", Value::string(&backup.path)),
+        ("cluster_id", Value::Null),
+        ("taken_at", Value::string(rfc3339(backup.taken_s * 1000))),
+        ("size", Value::integer(size)),
+        ("rehearsed_at", Value::Null),
+        ("rehearsal_failed", Value::Bool(false)),
+        ("revision_at_least", Value::Null),
+    ])
 }
 
 async fn describe(bucket: &Bucket, folder: &str, name: &BackupName) -> Result<Value, store::Error> {

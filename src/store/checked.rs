@@ -1,5 +1,7 @@
 //! Verifies streams that end with their own checksum.
 
+use std::io::{self, Cursor, Read};
+
 use aws_lc_rs::digest::{Context, SHA256};
 
 /// The length of the trailing SHA-256 (for etcd snapshots, see `Snapshot` in `maintenance.go`).
@@ -66,6 +68,41 @@ impl Checked {
     }
 }
 
+/// A reader that appends the checksum, which turns a member's database file into a snapshot.
+pub struct WithChecksum<R> {
+    content: R,
+    /// `None` after the end of the content.
+    hash: Option<Context>,
+    trailer: Cursor<Vec<u8>>,
+}
+
+impl<R> WithChecksum<R> {
+    /// Wraps the content.
+    pub fn new(content: R) -> Self {
+        Self {
+            content,
+            hash: Some(Context::new(&SHA256)),
+            trailer: Cursor::default(),
+        }
+    }
+}
+
+impl<R: Read> Read for WithChecksum<R> {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        if let Some(hash) = &mut self.hash {
+            let count = self.content.read(bytes)?;
+            hash.update(&bytes[..count]);
+            if count > 0 || bytes.is_empty() {
+                return Ok(count);
+            }
+        }
+        if let Some(hash) = self.hash.take() {
+            self.trailer = Cursor::new(hash.finish().as_ref().to_vec());
+        }
+        self.trailer.read(bytes)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use aws_lc_rs::digest::digest;
@@ -85,6 +122,9 @@ mod tests {
         let content: Vec<u8> = (0..=255).collect();
         let mut stream = content.clone();
         stream.extend_from_slice(digest(&SHA256, &content).as_ref());
+        let mut appended = Vec::new();
+        let read = WithChecksum::new(&content[..]).read_to_end(&mut appended);
+        assert_eq!((read.ok(), &appended), (Some(288), &stream));
         for size in [1, 7, 31, 32, 33, 200, 288] {
             assert_eq!(
                 check(&stream.chunks(size).collect::<Vec<_>>()),

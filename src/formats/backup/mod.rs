@@ -3,6 +3,7 @@
 mod compression;
 pub mod delta;
 mod destination;
+pub mod etcd_ansible;
 mod files;
 mod job;
 mod key;

@@ -304,6 +304,12 @@ pub(super) async fn query_backup(
             )
         },
     );
+    if found.offline_sha256.is_some() {
+        detail.push_str(
+            " It is an offline backup: a copy of one member's database file from when the cluster was \
+             unhealthy, which may lack recent writes.",
+        );
+    }
     if chosen == "latest" && !is_new {
         detail = format!(
             "{detail} If a scheduled backup completes before the apply, the apply stops without changing \

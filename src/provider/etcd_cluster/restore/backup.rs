@@ -7,7 +7,7 @@ use std::{
 };
 
 use planner::backup::Manifest;
-use store::{Bucket, Kms, Opened, check_envelope, open_envelope};
+use store::{Bucket, Kms, Opened, Salted, WithChecksum, check_envelope, open_envelope};
 use tokio::{
     io::{AsyncRead, AsyncWriteExt, duplex},
     runtime::Handle,
@@ -35,6 +35,8 @@ pub(super) enum Key {
     Identity(String),
     /// KMS, which holds the data key of an etcd-ansible backup.
     Envelope(Kms),
+    /// The passphrase of an etcd-ansible backup.
+    Salted(String),
 }
 
 pub(in super::super) struct Backup {
@@ -48,6 +50,9 @@ pub(in super::super) struct Backup {
     pub(super) whole: OnceCell<Arc<[u8]>>,
     /// Size of the file or object in bytes, once it is verified.
     pub(super) stored_size: u64,
+    /// Set for an offline backup of etcd-ansible, which is a database file without the checksum of a
+    /// snapshot: the SHA-256 of that file, or empty if it is unknown.
+    pub(in super::super) offline_sha256: Option<String>,
 }
 
 type Pieces = mpsc::Receiver<io::Result<Vec<u8>>>;
@@ -70,6 +75,7 @@ impl Backup {
             Key::None => {}
             Key::Identity(identity) => Opened::check(head, identity)?,
             Key::Envelope(kms) => check_envelope(&head, kms).await?,
+            Key::Salted(passphrase) => Salted::new(&head[..], passphrase)?.check()?,
         }
         // A store that sends no Content-Length reports 0. A backup that was re-encrypted does not have its `object_size`.
         if let Some(manifest) = &self.manifest
@@ -82,14 +88,21 @@ impl Backup {
             let doing = format!("checking {}", self.name);
             return Err(store::Error::new(store::Kind::Damaged, doing, why));
         }
+        // An operator has appended the checksum already. This is how etcdutl detects it.
+        if matches!(self.key, Key::None) && size % 512 == 32 {
+            self.offline_sha256 = None;
+        }
         self.stored_size = size;
         Ok(self)
     }
 
     /// SHA-256 of the database; empty if only the snapshot itself contains it.
     pub(in super::super) fn sha256(&self) -> String {
-        let manifest = self.manifest.as_ref();
-        manifest.map_or_else(String::new, |manifest| manifest.sha256.clone())
+        let recorded = self.manifest.as_ref().map(|manifest| &manifest.sha256);
+        recorded
+            .or(self.offline_sha256.as_ref())
+            .cloned()
+            .unwrap_or_default()
     }
 
     /// Streams the decrypted snapshot. On failure the reader ends early, and the task returns the error.
@@ -117,14 +130,26 @@ impl Backup {
                         .map_err(|error| error.to_string())
                 })
             }
+            Key::Salted(passphrase) => {
+                let (pieces, passphrase) = (self.pieces().await?, passphrase.clone());
+                Box::new(move || {
+                    Salted::new(store::Pieces::new(pieces), &passphrase)
+                        .map(|opened| Box::new(opened) as _)
+                        .map_err(|error| error.to_string())
+                })
+            }
             Key::None => {
                 let pieces = self.pieces().await?;
                 Box::new(|| Ok(Box::new(store::Pieces::new(pieces))))
             }
         };
+        let is_offline = self.offline_sha256.is_some();
         let (reader, mut writer) = duplex(CHUNK_BYTES);
         let feeding = tokio::task::spawn_blocking(move || {
             let (mut content, mut piece) = (content()?, vec![0; CHUNK_BYTES]);
+            if is_offline {
+                content = Box::new(WithChecksum::new(content));
+            }
             loop {
                 let count = content
                     .read(&mut piece)

@@ -1,6 +1,7 @@
 //! The `restore` block: selecting and opening the backup to restore.
 
 mod backup;
+mod etcd_ansible;
 
 use std::path::PathBuf;
 
@@ -20,9 +21,6 @@ use crate::{
     config::{attributes::AWS_CREDENTIALS, values::text},
 };
 
-/// File extension of etcd-ansible's backups.
-const ENVELOPE: &str = ".kms";
-
 /// File extension of encrypted snapshots.
 const SEALED: &str = ".age";
 
@@ -37,8 +35,8 @@ pub(super) fn block() -> NestedBlock {
             Type::String,
             "The backup to restore. One of:\n- `latest`: the cluster's latest backup in the `s3` \
              bucket.\n- The path of a backup in the bucket, such as \
-             `2026/12/20261221T093000Z-0123456789abcdef-hourly.db.age`. etcd-ansible's `.kms` \
-             backups are also supported.\n- The path of a snapshot on the machine that runs \
+             `2026/12/20261221T093000Z-0123456789abcdef-hourly.db.age`. The `.kms`, `.enc` \
+             and unencrypted backups of etcd-ansible are also supported.\n- The path of a snapshot on the machine that runs \
              OpenTofu or Terraform, such as `./snapshot.db`.\n- `member:<key>`, to recover from a \
              permanent loss of quorum: the member of that node forms a new cluster from its own \
              data (`force-new-cluster`), and the other members rejoin it.",
@@ -68,7 +66,8 @@ pub(super) fn block() -> NestedBlock {
         .write_only(),
         text(
             "passphrase",
-            "The passphrase of a backup that was encrypted with one.",
+            "The passphrase of a backup that was encrypted with one. For a `.enc` backup of \
+             etcd-ansible, this is its `step_ca_backup_password`.",
         )
         .write_only(),
         text(
@@ -190,7 +189,12 @@ pub(super) async fn find(
     from: &str,
 ) -> Result<Backup, Error> {
     let backup = Box::pin(locate(config, own_name, id, from)).await?;
-    Ok(Box::pin(backup.verified()).await?)
+    let salted = matches!(backup.key, Key::Salted(_)).then(|| backup.name.clone());
+    let verified = Box::pin(backup.verified()).await;
+    verified.map_err(|error| match salted {
+        Some(name) => Error::of_passphrase(error, &name),
+        None => error.into(),
+    })
 }
 
 async fn locate(config: &Value, own_name: &Name, id: &str, from: &str) -> Result<Backup, Error> {
@@ -207,20 +211,32 @@ async fn locate(config: &Value, own_name: &Name, id: &str, from: &str) -> Result
         block,
         s3: Some(&settings),
     };
-    if from.ends_with(ENVELOPE) {
-        let prefix = format!("s3://{}/", settings.bucket);
-        let path = from.strip_prefix(&prefix).unwrap_or(from).to_owned();
-        return keys.envelope(Place::Bucket { bucket, path }, from).await;
-    }
     let cluster = match text(block, "cluster") {
         Some(name) => Name::parse(&name).map_err(|error| Error::Config(error.to_string()))?,
         None => own_name.clone(),
     };
     let folder = folder(&settings.prefix, &cluster);
+    if etcd_ansible::is_named(from) {
+        let place = Box::pin(etcd_ansible::in_bucket(bucket, &folder, from)).await;
+        return Box::pin(etcd_ansible::open(&keys, place, from)).await;
+    }
     let name = if from == "latest" {
-        let whole = complete(&bucket.list(&folder).await?);
-        let place = format!("s3://{}/{folder}", settings.bucket);
-        newest(whole.into_iter().map(|(name, _)| name), id, &place)?
+        let files = bucket.list(&folder).await?;
+        let (whole, place) = (
+            complete(&files),
+            format!("s3://{}/{folder}", settings.bucket),
+        );
+        let has_own = !whole.is_empty();
+        let own = match newest(whole.into_iter().map(|(name, _)| name), id, &place) {
+            Err(ambiguous) if has_own => return Err(ambiguous),
+            own => own,
+        };
+        if let Some(name) = etcd_ansible::latest(&files, own.as_ref().ok())? {
+            let path = format!("{folder}{name}");
+            let place = Place::Bucket { bucket, path };
+            return Box::pin(etcd_ansible::open(&keys, place, &name)).await;
+        }
+        own?
     } else {
         // Accept the full path, as in the log and the `location` output, or a path relative to the folder.
         let path = from.rsplit_once(&folder).map_or(from, |(_, path)| path);
@@ -255,8 +271,8 @@ async fn local(block: &Value, from: &str) -> Result<Backup, Error> {
         return Err(Error::Config(why));
     }
     let keys = Keys { block, s3: None };
-    if from.ends_with(ENVELOPE) {
-        return keys.envelope(Place::File(path), from).await;
+    if etcd_ansible::is_named(from) {
+        return Box::pin(etcd_ansible::open(&keys, Place::File(path), from)).await;
     }
     let manifest = from
         .strip_suffix(".db.age")
@@ -307,18 +323,6 @@ impl Keys<'_> {
         text(self.block, "passphrase").ok_or_else(|| Error::NoPassphrase(name.to_owned()))
     }
 
-    /// Opens an etcd-ansible backup.
-    async fn envelope(&self, place: Place, name: &str) -> Result<Backup, Error> {
-        Ok(Backup {
-            place,
-            name: name.to_owned(),
-            manifest: None,
-            key: Key::Envelope(self.kms("").await?),
-            whole: OnceCell::new(),
-            stored_size: 0,
-        })
-    }
-
     /// Opens a backup of this provider, or a plain snapshot.
     async fn backup(
         &self,
@@ -360,6 +364,7 @@ impl Keys<'_> {
             key,
             whole: OnceCell::new(),
             stored_size: 0,
+            offline_sha256: None,
         })
     }
 }
