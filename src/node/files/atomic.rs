@@ -13,7 +13,7 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-use rustix::fs::OFlags;
+use rustix::fs::{OFlags, XattrFlags, fsetxattr, lgetxattr};
 
 use super::ownership::Ids;
 use crate::failure::Failed;
@@ -31,11 +31,22 @@ pub(crate) fn write(path: &Path, content: &[u8], ids: Ids, mode: u32) -> Result<
             .mode(0o600)
             .open(temporary)?;
         file.write_all(content)?;
+        copy_label(path, &file);
         fchown(&file, Some(ids.uid), Some(ids.gid))?;
         file.set_permissions(Permissions::from_mode(mode))?;
         file.sync_all()
     })
     .map_err(|error| Failed::io("writing", path, &error))
+}
+
+/// Gives `file` the `SELinux` label of the file that it replaces, because the policy labels a timer's new files differently.
+/// If the policy refuses, the file keeps the label that it was given.
+fn copy_label(replaced: &Path, file: &File) {
+    const ATTRIBUTE: &str = "security.selinux";
+    let mut label = [0_u8; 256];
+    if let Ok(length) = lgetxattr(replaced, ATTRIBUTE, &mut label[..]) {
+        let _ = fsetxattr(file, ATTRIBUTE, &label[..length], XattrFlags::empty());
+    }
 }
 
 /// Creates or replaces the symbolic link `path`.
