@@ -12,6 +12,9 @@ locals {
   state_bucket    = get_env("TG_STATE_BUCKET", "")
   state_endpoint  = get_env("TG_STATE_ENDPOINT", "")
   is_remote       = local.state_bucket != ""
+
+  # Whether to request server-side encryption. MinIO and Ceph refuse such a write unless they have a KMS.
+  state_encrypt = tobool(get_env("TG_STATE_ENCRYPT", local.state_endpoint == "" ? "true" : "false"))
 }
 
 remote_state {
@@ -29,7 +32,7 @@ remote_state {
         bucket       = local.state_bucket
         key          = "${path_relative_to_include("root")}/terraform.tfstate"
         region       = get_env("TG_STATE_REGION", "us-east-1")
-        encrypt      = true
+        encrypt      = local.state_encrypt
         use_lockfile = true
       },
       local.state_endpoint == "" ? {} : {
