@@ -1,5 +1,6 @@
 //! A real S3 server with one bucket, for Terraform states and backups.
 
+mod client;
 mod server;
 
 use std::fs;
@@ -12,9 +13,10 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-use crate::command::{self, command};
+use crate::command;
 use crate::home;
 use crate::program;
+pub use client::Client;
 pub use server::{MINIO_KMS_KEY, Server};
 
 /// The access key ID.
@@ -80,7 +82,7 @@ impl Bucket {
         // Some servers listen before they are ready.
         let end = Instant::now() + LISTENS_WITHIN;
         loop {
-            match bucket.request("PUT", "", &[]) {
+            match bucket.client().request("PUT", "", &[]) {
                 Ok(_) => return Ok(bucket),
                 Err(error) if Instant::now() > end => return Err(error),
                 Err(_) => thread::sleep(10 * POLL_INTERVAL),
@@ -145,44 +147,12 @@ impl Bucket {
         format!("{}://{}", self.scheme, self.address)
     }
 
-    /// The access key ID and the secret access key.
-    pub fn access_key(&self) -> (&'static str, &'static str) {
-        self.server.access_key()
-    }
-
-    /// Sends a signed request for the bucket with curl, and returns the response's body. `target`
-    /// is empty, `/key` or `?query`. Older versions of curl sign a query as it is written, so its
-    /// parameters must be sorted and encoded, each with an `=`. `options` are further arguments.
-    pub fn request(&self, method: &str, target: &str, options: &[&str]) -> Result<String, Error> {
-        let (key, secret) = self.access_key();
-        let mut curl = command(&["curl", "--silent", "--show-error", "--fail-with-body"]);
-        curl.args(["--noproxy", "*", "--max-time", "300", "--request", method]);
-        curl.args(["--aws-sigv4", "aws:amz:us-east-1:s3"]);
-        curl.args(["--user", &format!("{key}:{secret}")]);
-        curl.args(["--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]);
-        curl.args(options);
-        curl.arg(format!("{}/{BUCKET}{target}", self.endpoint()));
-        Ok(command::output(&mut curl)?)
-    }
-
-    /// The keys of the first 1,000 objects.
-    pub fn keys(&self) -> Result<Vec<String>, Error> {
-        let listing = self.request("GET", "?list-type=2", &[])?;
-        let keys = listing.split("<Key>").skip(1);
-        let keys = keys.filter_map(|rest| rest.split_once("</Key>"));
-        Ok(keys.map(|(key, _)| key.to_owned()).collect())
-    }
-
-    /// Copies an object into a file.
-    pub fn download(&self, key: &str, file: &Path) -> Result<(), Error> {
-        let options = ["--output", &file.to_string_lossy()];
-        self.request("GET", &format!("/{key}"), &options).map(drop)
-    }
-
-    /// Stores a file as an object.
-    pub fn upload(&self, key: &str, file: &Path) -> Result<(), Error> {
-        let options = ["--upload-file", &file.to_string_lossy()];
-        self.request("PUT", &format!("/{key}"), &options).map(drop)
+    /// A client for the bucket.
+    pub fn client(&self) -> Client {
+        Client {
+            endpoint: self.endpoint(),
+            access_key: self.server.access_key(),
+        }
     }
 
     /// The path of an object of the bucket. Only [`Server::Versity`] stores objects as files.
