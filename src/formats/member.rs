@@ -36,6 +36,40 @@ pub fn parse(text: &str) -> BTreeMap<String, String> {
     options
 }
 
+/// The end of the path of a member's token key, which is beside its client key.
+pub const TOKEN_KEY_SUFFIX: &str = "-token.pem";
+
+/// The path of the token key that belongs to a member's client key.
+pub fn token_key_beside(client_key: &str) -> Option<String> {
+    let stem = client_key.strip_suffix("-client.key")?;
+    Some(format!("{stem}{TOKEN_KEY_SUFFIX}"))
+}
+
+/// Whether a configuration file admits clients without a certificate. With either option, etcd requires one.
+pub fn is_password_only(configuration: &str) -> bool {
+    let options = parse(configuration);
+    let option = |name| options.get(&format!("client-transport-security.{name}"));
+    option("client-cert-auth").is_some_and(|value| value == "false")
+        && option("trusted-ca-file").is_none()
+}
+
+/// The same configuration, except that clients always need a certificate of the cluster.
+pub fn requiring_certificates(configuration: &str) -> String {
+    if !is_password_only(configuration) {
+        return configuration.to_owned();
+    }
+    let options = parse(configuration);
+    let copied = ["trusted-ca-file", "allowed-hostname"].map(|name| {
+        let value = options.get(&format!("peer-transport-security.{name}"));
+        value.map_or_else(String::new, |value| {
+            let value = value.replace(".peer.etcd.internal", ".client.etcd.internal");
+            format!("\n  {name}: {value}")
+        })
+    });
+    let required = format!("client-cert-auth: true{}", copied.concat());
+    configuration.replace("client-cert-auth: false", &required)
+}
+
 /// How to connect to a member from its own host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Placed {

@@ -29,6 +29,7 @@ mod system;
 mod takeover;
 #[cfg(test)]
 mod test_host;
+mod transit;
 
 /// Messages and server of the helper's interface, generated from `proto/node.proto`.
 #[expect(

@@ -380,7 +380,7 @@ const OPTIONS: &[EtcdOption] = &[
     extra(
         "auth-token-ttl",
         at_least(1),
-        "Lifetime of a simple token in seconds.",
+        "Lifetime in seconds of a simple token, or of a token with `password_only_clients`.",
     ),
     extra(
         "bcrypt-cost",

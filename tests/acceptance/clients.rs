@@ -2,6 +2,7 @@
 //! resource.
 
 pub(crate) mod gateway;
+pub(crate) mod password_only;
 
 use lab::{Host, HostSpec, Release};
 use tests::{Outcome, Site, cluster::until, frozen};

@@ -25,6 +25,9 @@ use crate::cluster::Member;
 const PACE: Duration = Duration::from_millis(50);
 const LIMIT: Duration = Duration::from_secs(5);
 
+/// A user and its password.
+type Login = (&'static str, &'static str);
+
 /// A client URL, and how to connect to it.
 #[derive(Clone, Debug)]
 pub struct Endpoint {
@@ -90,22 +93,44 @@ pub fn while_writing_to(
     endpoints: &[Endpoint],
     work: impl FnOnce() -> Result<(), Box<dyn Error>>,
 ) -> Result<(), Box<dyn Error>> {
-    let (result, history) = record_at(endpoints, PACE, work)?;
+    while_writing_with(None, endpoints, work)
+}
+
+/// Like [`while_writing`]. The client also logs in, and does so again after each failed request.
+///
+/// # Errors
+/// The operation failed, a write was lost, or a read was stale.
+pub fn while_writing_as(
+    login: Login,
+    members: &[Member<'_>],
+    work: impl FnOnce() -> Result<(), Box<dyn Error>>,
+) -> Result<(), Box<dyn Error>> {
+    let endpoints = members.iter().map(|member| endpoint(member, member.port));
+    while_writing_with(Some(login), &endpoints.collect::<Vec<_>>(), work)
+}
+
+fn while_writing_with(
+    login: Option<Login>,
+    endpoints: &[Endpoint],
+    work: impl FnOnce() -> Result<(), Box<dyn Error>>,
+) -> Result<(), Box<dyn Error>> {
+    let (result, history) = record_at(login, endpoints, PACE, work)?;
     result?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
     let mut listings = endpoints.iter();
-    let there = listings.find_map(|endpoint| runtime.block_on(keys(endpoint, &history.prefix)));
+    let there =
+        listings.find_map(|endpoint| runtime.block_on(keys(endpoint, login, &history.prefix)));
     let there = there.ok_or("no endpoint serves")?;
     let written = history.written.iter();
     let lost: Vec<&String> = written.filter(|key| !there.contains(*key)).collect();
     check(&history, &lost, &endpoints[0].url)
 }
 
-async fn keys(endpoint: &Endpoint, prefix: &str) -> Option<BTreeSet<String>> {
+async fn keys(endpoint: &Endpoint, login: Option<Login>, prefix: &str) -> Option<BTreeSet<String>> {
     let options = GetOptions::new().with_prefix().with_keys_only();
-    let mut client = connect(endpoint).await?;
+    let mut client = connect(endpoint, login).await?;
     let response = client.get(prefix, Some(options)).await.ok()?;
     let keys = response.kvs().iter().filter_map(|pair| pair.key_str().ok());
     Some(keys.map(str::to_owned).collect())
@@ -145,10 +170,11 @@ pub fn record<T>(
         let ports = std::iter::once(member.port).chain(member.other_port);
         ports.map(move |port| endpoint(member, port))
     });
-    record_at(&endpoints.collect::<Vec<_>>(), period, work)
+    record_at(None, &endpoints.collect::<Vec<_>>(), period, work)
 }
 
 fn record_at<T>(
+    login: Option<Login>,
     endpoints: &[Endpoint],
     period: Duration,
     work: impl FnOnce() -> T,
@@ -161,7 +187,8 @@ fn record_at<T>(
     Ok(thread::scope(|scope| {
         // It is also dropped if the work panics.
         let (running, over) = oneshot::channel::<()>();
-        let writer = scope.spawn(|| runtime.block_on(write(endpoints, prefix, period, over)));
+        let writer =
+            scope.spawn(|| runtime.block_on(write(login, endpoints, prefix, period, over)));
         let result = work();
         drop(running);
         (result, writer.join().expect("the writer does not panic"))
@@ -169,6 +196,7 @@ fn record_at<T>(
 }
 
 async fn write(
+    login: Option<Login>,
     places: &[Endpoint],
     prefix: String,
     period: Duration,
@@ -187,7 +215,7 @@ async fn write(
                     number += 1;
                     place = number % places.len();
                     if clients[place].is_none() {
-                        clients[place] = connect(&places[place]).await;
+                        clients[place] = connect(&places[place], login).await;
                     }
                     if clients[place].is_some() {
                         break;
@@ -245,7 +273,7 @@ fn endpoint(member: &Member<'_>, port: u16) -> Endpoint {
     }
 }
 
-async fn connect(endpoint: &Endpoint) -> Option<Client> {
+async fn connect(endpoint: &Endpoint, login: Option<Login>) -> Option<Client> {
     let mut options = ConnectOptions::new()
         .with_connect_timeout(LIMIT)
         .with_timeout(LIMIT);
@@ -253,6 +281,9 @@ async fn connect(endpoint: &Endpoint) -> Option<Client> {
         let identity = Identity::from_pem(fs::read(certificate).ok()?, fs::read(key).ok()?);
         let roots = Certificate::from_pem(fs::read(roots).ok()?);
         options = options.with_tls(TlsOptions::new().ca_certificate(roots).identity(identity));
+    }
+    if let Some((user, password)) = login {
+        options = options.with_user(user, password);
     }
     Client::connect([&endpoint.url], Some(options)).await.ok()
 }

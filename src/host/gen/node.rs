@@ -477,6 +477,31 @@ pub mod node_client {
             req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "PlaceCa"));
             self.inner.unary(req, path, codec).await
         }
+        /// Encrypts a cluster's token key to a key from OfferKey. The target installs it as a TokenKey item.
+        pub async fn seal_token_key(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::SealTokenKeyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::SealTokenKeyResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/SealTokenKey",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "SealTokenKey"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Adds a consumer to the CA's register without signing anything.
         pub async fn enter_consumer(
             &mut self,

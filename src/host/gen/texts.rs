@@ -334,6 +334,11 @@ impl Sent for proto::SealCaResponse {
         self.sealed.make_printable();
     }
 }
+impl Sent for proto::SealTokenKeyResponse {
+    fn make_printable(&mut self) {
+        self.sealed.make_printable();
+    }
+}
 impl Sent for proto::PlaceCaResponse {
     fn make_printable(&mut self) {
     }

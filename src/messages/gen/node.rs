@@ -806,6 +806,9 @@ pub struct EtcdFact {
     /// Whether etcd confirmed that authentication is disabled. Only asked with a certificate for the user root.
     #[prost(bool, tag = "50")]
     pub is_authentication_off: bool,
+    /// Whether etcd confirmed that it is enabled. Both are false if it was not asked, or did not answer.
+    #[prost(bool, tag = "51")]
+    pub is_authentication_on: bool,
     /// Whether a request timed out, as opposed to being refused. Not set for a member that reports
     /// that it has no leader.
     #[prost(bool, tag = "40")]
@@ -1070,7 +1073,7 @@ pub struct EnsureRequest {
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Item {
-    #[prost(oneof = "item::Item", tags = "1, 2, 3, 4, 5, 6, 7, 9, 20, 10")]
+    #[prost(oneof = "item::Item", tags = "1, 2, 3, 4, 5, 6, 7, 9, 20, 10, 25")]
     pub item: ::core::option::Option<item::Item>,
 }
 /// Nested message and enum types in `Item`.
@@ -1100,7 +1103,23 @@ pub mod item {
         Revocations(super::Revocations),
         #[prost(message, tag = "10")]
         GatewayTrust(super::GatewayTrust),
+        #[prost(message, tag = "25")]
+        TokenKey(super::TokenKey),
     }
+}
+/// The key with which a member signs and verifies tokens.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TokenKey {
+    #[prost(string, tag = "1")]
+    pub path: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub group: ::prost::alloc::string::String,
+    /// The key from SealTokenKey. If empty, a new key is generated, and replaces any other.
+    #[prost(bytes = "vec", tag = "4")]
+    pub sealed: ::prost::alloc::vec::Vec<u8>,
 }
 /// The two files with which a member serves the HTTP gateway. An existing key is kept.
 #[allow(clippy::all)]
@@ -1690,6 +1709,23 @@ pub struct SealCaResponse {
     /// A tar archive of the CA, encrypted with age.
     #[prost(bytes = "bytes", tag = "1")]
     pub sealed: ::prost::bytes::Bytes,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SealTokenKeyRequest {
+    #[prost(string, tag = "1")]
+    pub owner: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub path: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub recipient: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SealTokenKeyResponse {
+    /// The key file, encrypted with age.
+    #[prost(bytes = "vec", tag = "1")]
+    pub sealed: ::prost::alloc::vec::Vec<u8>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2347,6 +2383,9 @@ pub struct StageSnapshotResponse {
     /// The snapshot's storage version, which etcdutl reports since 3.6.
     #[prost(string, tag = "2")]
     pub storage_version: ::prost::alloc::string::String,
+    /// Whether authentication is enabled in the snapshot. False if that cannot be determined.
+    #[prost(bool, tag = "25")]
+    pub has_authentication: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

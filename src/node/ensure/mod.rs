@@ -14,6 +14,7 @@ mod ownership;
 mod port;
 mod revocations;
 mod timer_helper;
+mod token_key;
 
 use crate::{
     failure::Failed,
@@ -33,6 +34,7 @@ pub(crate) use file::{DesiredFile, Sharing};
 pub(crate) use label::Written;
 pub(crate) use link::{create as create_link, track as track_link, version as binary_version};
 pub(crate) use timer_helper::{CURRENT, version as timer_helper_version};
+pub(crate) use token_key::seal as seal_token_key;
 
 pub(crate) fn ensure(
     root: &Root,
@@ -48,6 +50,7 @@ pub(crate) fn ensure(
     }
     let expanded = request.items.iter().map(|item| match &item.item {
         Some(Desired::Revocations(list)) => revocations::expand(root, list),
+        Some(Desired::TokenKey(key)) => token_key::expand(key),
         _ => gateway::expand(root, item),
     });
     let expanded = expanded.collect::<Result<Vec<_>, _>>()?;
@@ -105,6 +108,7 @@ pub(crate) fn label(item: &Item) -> &str {
         Some(Desired::Absent(absent)) => &absent.path,
         Some(Desired::Owned(owned)) => &owned.path,
         Some(Desired::GatewayTrust(trust)) => &trust.anchors_path,
+        Some(Desired::TokenKey(key)) => &key.path,
         Some(Desired::Revocations(_)) => "revocation list",
         Some(Desired::TimerHelper(_)) => CURRENT,
         Some(Desired::Reload(_)) => "systemd",
@@ -166,6 +170,7 @@ fn track(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<(
             Desired::TimerHelper(_)
             | Desired::Reload(_)
             | Desired::GatewayTrust(_)
+            | Desired::TokenKey(_)
             | Desired::Revocations(_),
         ) => Ok(()),
         None => Err(Failed::invalid(owner, "the request contains an empty item")),
@@ -191,9 +196,13 @@ fn apply(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<O
         Some(Desired::TimerHelper(_)) => timer_helper::point(root),
         Some(Desired::Absent(desired)) => absent::remove(root, ledger, owner, &desired.path),
         Some(Desired::Owned(desired)) => ownership::chown(root, desired),
-        Some(Desired::Reload(_) | Desired::GatewayTrust(_) | Desired::Revocations(_)) | None => {
-            Ok(Outcome::NotNeeded)
-        }
+        Some(
+            Desired::Reload(_)
+            | Desired::GatewayTrust(_)
+            | Desired::TokenKey(_)
+            | Desired::Revocations(_),
+        )
+        | None => Ok(Outcome::NotNeeded),
     }
 }
 

@@ -5,4 +5,5 @@ pub(crate) mod maintenance;
 pub(crate) mod membership;
 pub(crate) mod rbac;
 pub(crate) mod restore;
+mod snapshot_auth;
 pub(crate) mod v2_store;

@@ -9,7 +9,7 @@ use super::membership::connect;
 use crate::{
     failure::Failed,
     files::root::Root,
-    observe::{authenticates_as_root, has_authentication},
+    observe::{authenticates_as_root, has_authentication, has_token_key},
     proto::{
         ChangeRbacRequest, EtcdPermission, EtcdQuery, EtcdRole, EtcdUser, ReadRbacRequest,
         ReadRbacResponse, change_rbac_request::Action, etcd_permission::Access,
@@ -67,6 +67,12 @@ pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(
         Action::Enable => {
             check_root(root, &query)?;
             enable(client).await
+        }
+        Action::Disable if has_token_key(root, &query) => {
+            let message = "members may admit clients without a certificate, so anyone could then read and write all keys";
+            return Err(Failed::invalid("enabled", message).hint(
+                "First apply the etcd_cluster without password_only_clients, while all of its hosts are reachable.",
+            ));
         }
         Action::Disable => client.auth_disable().await.map(drop),
         Action::CreateRole => except(EXISTS, client.role_add(role).await),

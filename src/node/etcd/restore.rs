@@ -14,6 +14,7 @@ use std::{
 use formats::backup::revision_flags;
 use store::Checked;
 
+use super::snapshot_auth;
 use crate::{
     backup, disk_space,
     failure::Failed,
@@ -87,6 +88,7 @@ pub(crate) fn stage(
     Ok(StageSnapshotResponse {
         outcome: Outcome::Added.into(),
         storage_version,
+        has_authentication: snapshot_auth::is_enabled(&place),
     })
 }
 

@@ -144,6 +144,14 @@ pub mod node_server {
             tonic::Response<::messages::PlaceCaResponse>,
             tonic::Status,
         >;
+        /// Encrypts a cluster's token key to a key from OfferKey. The target installs it as a TokenKey item.
+        async fn seal_token_key(
+            &self,
+            request: tonic::Request<::messages::SealTokenKeyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::SealTokenKeyResponse>,
+            tonic::Status,
+        >;
         /// Adds a consumer to the CA's register without signing anything.
         async fn enter_consumer(
             &self,
@@ -1147,6 +1155,51 @@ pub mod node_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = PlaceCaSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/SealTokenKey" => {
+                    #[allow(non_camel_case_types)]
+                    struct SealTokenKeySvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<::messages::SealTokenKeyRequest>
+                    for SealTokenKeySvc<T> {
+                        type Response = ::messages::SealTokenKeyResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::SealTokenKeyRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::seal_token_key(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SealTokenKeySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

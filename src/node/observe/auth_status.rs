@@ -1,33 +1,41 @@
 //! etcd's `AuthStatus` call, which `etcd-client` lacks.
 
-use std::time::Duration;
-
-use etcd_client::{Error, TlsOptions};
 use tonic::{
-    Request, Response, client::Grpc, codegen::http::uri::PathAndQuery, transport::Endpoint,
+    Request, Response, Status, client::Grpc, codegen::http::uri::PathAndQuery,
+    metadata::AsciiMetadataValue, transport::Channel,
 };
 use tonic_prost::ProstCodec;
 
+/// The metadata key of a token (`TokenFieldNameGRPC`).
+pub(super) const TOKEN: &str = "token";
+
 /// The message of this name in etcd's `rpc.proto`, without the fields that are not needed.
 #[derive(Clone, PartialEq, prost::Message)]
-struct AuthStatusResponse {
+pub(super) struct AuthStatusResponse {
     #[prost(bool, tag = "2")]
-    enabled: bool,
+    pub(super) enabled: bool,
+    /// Increases with each change to users and roles.
+    #[prost(uint64, tag = "3")]
+    pub(super) revision: u64,
 }
 
-/// Whether authentication is enabled. The answer needs quorum.
-pub(super) async fn is_enabled(
-    endpoint: &str,
-    tls: TlsOptions,
-    limit: Duration,
-) -> Result<bool, Error> {
-    let endpoint = Endpoint::from_shared(endpoint.to_owned())?.tls_config(tls)?;
-    let endpoint = endpoint.connect_timeout(limit).timeout(limit);
-    let mut client = Grpc::new(endpoint.connect().await?);
-    client.ready().await?;
+/// The answer needs quorum.
+pub(super) async fn read(
+    channel: Channel,
+    token: Option<String>,
+) -> Result<AuthStatusResponse, Status> {
+    let mut request = Request::new(());
+    if let Some(token) = token {
+        let mut token = AsciiMetadataValue::try_from(token)
+            .map_err(|_| Status::internal("the token is not ASCII"))?;
+        token.set_sensitive(true);
+        request.metadata_mut().insert(TOKEN, token);
+    }
+    let mut client = Grpc::new(channel);
+    let ready = client.ready().await;
+    ready.map_err(|error| Status::unavailable(error.to_string()))?;
     let path = PathAndQuery::from_static("/etcdserverpb.Auth/AuthStatus");
     let codec = ProstCodec::<(), AuthStatusResponse>::default();
-    let response: Response<AuthStatusResponse> =
-        client.unary(Request::new(()), path, codec).await?;
-    Ok(response.into_inner().enabled)
+    let response: Response<AuthStatusResponse> = client.unary(request, path, codec).await?;
+    Ok(response.into_inner())
 }

@@ -10,9 +10,9 @@ use etcd_client::{
 };
 use formats::role::ROOT_USER;
 use serde::Deserialize;
+use tonic::transport::{Channel, Endpoint};
 
-use super::auth_status;
-use super::unresponsive;
+use super::{auth_status, token::Signer, unresponsive};
 use crate::{
     failure::{Failed, chain},
     files::{bounded, root::Root},
@@ -30,6 +30,9 @@ const HASH_TIMEOUT_MS: u32 = 25_000;
 /// A key that is never written. A linearizable read of it still requires quorum.
 const PROBE_KEY: &str = "etcd-node/health";
 
+/// Part of etcd's message for a request that has neither a token nor a certificate.
+const NO_USER: &str = "user name is empty";
+
 pub(crate) struct Client(pub(crate) etcd_client::Client);
 
 #[derive(Deserialize)]
@@ -43,8 +46,12 @@ struct Version {
 }
 
 impl Client {
+    /// Connects with the identity of the query's certificate, or with tokens if the member ignores certificates.
     pub(crate) async fn connect(root: &Root, query: &EtcdQuery) -> Result<Self, Failed> {
         let query = &with_current_endpoint(root, query).await;
+        if let Some(signer) = Signer::load(root, query) {
+            return Box::pin(Self::connect_with(root, query, signer)).await;
+        }
         let mut options = ConnectOptions::new()
             .with_connect_timeout(limit(query))
             .with_timeout(limit(query));
@@ -56,6 +63,49 @@ impl Client {
             .map(Self)
             .map_err(|error| failed(query, &error))
     }
+
+    async fn connect_with(root: &Root, query: &EtcdQuery, signer: Signer) -> Result<Self, Failed> {
+        let channel = open(root, query).await?;
+        let channel = if needs_token(query, &channel).await? {
+            signer.wrap(channel)
+        } else {
+            etcd_client::Channel::Tonic(channel)
+        };
+        Self::over(query, channel).await
+    }
+
+    async fn over(query: &EtcdQuery, channel: etcd_client::Channel) -> Result<Self, Failed> {
+        etcd_client::Client::from_channel(channel, None)
+            .await
+            .map(Self)
+            .map_err(|error| failed(query, &error))
+    }
+}
+
+async fn open(root: &Root, query: &EtcdQuery) -> Result<Channel, Failed> {
+    let unconnected = |error: tonic::transport::Error| failed(query, &error.into());
+    let tls = tls(root, query)?;
+    let endpoint = Endpoint::from_shared(query.endpoint.clone())
+        .and_then(|endpoint| endpoint.tls_config(tls))
+        .map_err(unconnected)?;
+    let endpoint = endpoint.connect_timeout(limit(query)).timeout(limit(query));
+    Box::pin(endpoint.connect()).await.map_err(unconnected)
+}
+
+/// Whether the member requires a user and ignores the certificate. Members differ during a rolling change, and one that
+/// uses certificates rejects the helper's tokens. Learners and members without quorum also answer this request.
+async fn needs_token(query: &EtcdQuery, channel: &Channel) -> Result<bool, Failed> {
+    let channel = etcd_client::Channel::Tonic(channel.clone());
+    let mut client = Client::over(query, channel).await?.0;
+    let options = GetOptions::new().with_serializable().with_count_only();
+    let Err(error) = client.get(PROBE_KEY, Some(options)).await else {
+        return Ok(false);
+    };
+    let failure = failed(query, &error);
+    if failure.0.kind() == Kind::NotYet {
+        return Err(failure);
+    }
+    Ok(text(&error).contains(NO_USER))
 }
 
 fn read(root: &Root, path: &str) -> Result<Vec<u8>, Failed> {
@@ -89,10 +139,16 @@ pub(crate) fn authenticates_as_root(root: &Root, query: &EtcdQuery) -> bool {
 }
 
 pub(crate) async fn has_authentication(root: &Root, query: &EtcdQuery) -> Result<bool, Failed> {
-    let is_enabled = auth_status::is_enabled(&query.endpoint, tls(root, query)?, limit(query));
-    Box::pin(is_enabled)
-        .await
-        .map_err(|error| failed(query, &error))
+    let channel = open(root, query).await?;
+    let denied = |status: tonic::Status| failed(query, &status.into());
+    let mut token = None;
+    if let Some(signer) = Signer::load(root, query)
+        && Box::pin(needs_token(query, &channel)).await?
+    {
+        token = Some(signer.token().map_err(denied)?);
+    }
+    let status = Box::pin(auth_status::read(channel, token)).await;
+    Ok(status.map_err(denied)?.enabled)
 }
 
 /// Returns the query with the endpoint that the member currently listens on. After a port change,
@@ -199,7 +255,7 @@ fn is_denied(error: &etcd_client::Error) -> bool {
     let text = text(error);
     [
         "permission denied",
-        "user name is empty",
+        NO_USER,
         "invalid auth token",
         "user name not found",
         "user not found",
@@ -310,6 +366,10 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     match read {
         Ok(_) => fact.linearizable = true,
         Err(error) if is_denied(&error) => fact.linearizable = true,
+        // Users or roles changed while a token was in flight, which etcd also checks after consensus.
+        Err(error) if text(&error).contains("revision of auth store is old") => {
+            fact.linearizable = true;
+        }
         // etcd 3.5 rejects all reads during a CORRUPT alarm, but only after consensus.
         Err(error) if text(&error).contains("corrupt cluster") => fact.linearizable = true,
         Err(error) => fact.linearizable_error = text(&error),
@@ -322,7 +382,9 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
         fact.data_hash = data_hash(root, query).await.unwrap_or_default();
     }
     if fact.linearizable && authenticates_as_root(root, query) {
-        fact.is_authentication_off = matches!(has_authentication(root, query).await, Ok(false));
+        let is_enabled = has_authentication(root, query).await.ok();
+        fact.is_authentication_off = is_enabled == Some(false);
+        fact.is_authentication_on = is_enabled == Some(true);
     }
     if fact.revision > 1 && fact.alarms.iter().any(|alarm| alarm.kind == "NOSPACE") {
         // etcd rejects a read of a compacted revision.

@@ -12,6 +12,7 @@ mod processes;
 mod resolve;
 mod served_certificate;
 mod space;
+mod token;
 mod unresponsive;
 
 use tokio::task::{self, JoinError};
@@ -33,6 +34,7 @@ pub(crate) use etcd::{
     Client, authenticates_as_root, fact as member, failed as etcd_failed, has_authentication,
     member as etcd_member,
 };
+pub(crate) use token::has_token_key;
 
 /// Collects all requested facts concurrently.
 pub(crate) async fn observe(

@@ -18,7 +18,7 @@ use crate::{
     remove,
     state::journal,
     system::unit,
-    takeover,
+    takeover, transit,
 };
 
 #[tonic::async_trait]
@@ -190,7 +190,7 @@ impl Node for Service {
     }
 
     async fn offer_key(&self, _: Request<wire::OfferKeyRequest>) -> Answer<wire::OfferKeyResponse> {
-        let recipient = ca::offer();
+        let recipient = transit::offer();
         Ok(Response::new(wire::OfferKeyResponse { recipient }))
     }
 
@@ -199,6 +199,17 @@ impl Node for Service {
         let request = request.into_inner();
         let call = call.of(&request.ca_directory, &request.recipient);
         self.change(call, move |root, _| ca::seal(root, &request))
+            .await
+    }
+
+    async fn seal_token_key(
+        &self,
+        request: Request<wire::SealTokenKeyRequest>,
+    ) -> Answer<wire::SealTokenKeyResponse> {
+        let call = Call::new("SealTokenKey", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.owner, &request.recipient);
+        self.change(call, move |root, _| ensure::seal_token_key(root, &request))
             .await
     }
 

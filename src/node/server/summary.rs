@@ -9,8 +9,8 @@ use crate::{
         EnterConsumerResponse, ForgetConsumerResponse, InitialiseCaResponse,
         InstallCertificateResponse, InstallResponse, MemberResponse, Outcome, PlaceCaResponse,
         RemoveResponse, RenewCertificateResponse, RestoreDataResponse, RunBackupScheduleResponse,
-        SealCaResponse, SetDataAsideResponse, SignResponse, StageSnapshotResponse,
-        TakeOverResponse, WriteJournalResponse,
+        SealCaResponse, SealTokenKeyResponse, SetDataAsideResponse, SignResponse,
+        StageSnapshotResponse, TakeOverResponse, WriteJournalResponse,
     },
 };
 
@@ -56,6 +56,12 @@ by_outcome!(
 impl Summary for SealCaResponse {
     fn summary(&self) -> Option<String> {
         Some("sealed".to_owned())
+    }
+}
+
+impl Summary for SealTokenKeyResponse {
+    fn summary(&self) -> Option<String> {
+        Some("sealed the token key".to_owned())
     }
 }
 

@@ -71,6 +71,12 @@ pub fn certificate_stem(cluster: &Name, key: &NodeKey, role: &str) -> String {
     format!("{TLS}/{}-{role}", member(cluster, key))
 }
 
+/// The key with which a member signs and verifies tokens.
+pub fn token_key(cluster: &Name, key: &NodeKey) -> String {
+    let suffix = formats::member::TOKEN_KEY_SUFFIX;
+    format!("{TLS}/{}{suffix}", member(cluster, key))
+}
+
 /// Stem of the renewal timer and service of a role.
 pub fn renewal(cluster: &Name, role: &str) -> String {
     format!("step-renew-{cluster}-{role}")

@@ -2,7 +2,10 @@
 
 use formats::{member, role::ROOT_USER};
 
-use super::{desired::is_default_user, step::Step};
+use super::{
+    desired::{Desired, is_default_user},
+    step::Step,
+};
 use crate::{
     etcd_backup_schedule::Member,
     name::NodeKey,
@@ -19,6 +22,32 @@ pub fn check_administrator(admin_user: Option<&str>, problems: &mut Problems) {
             "The provider, backups and timers do not authenticate as the etcd user root, so authentication could lock them \
              out.\nHint: Set admin_user = \"root\" in the etcd_cluster, which restarts no member. If take_over is set, finish \
              the takeover and remove it.",
+        );
+    }
+}
+
+/// The checks for a cluster with `password_only_clients`. `is_new` is whether this plan is the first to see that setting.
+pub fn check_password_only(what: &str, desired: &Desired, is_new: bool, problems: &mut Problems) {
+    if !desired.rules.is_enabled {
+        return problems.error(
+            &["enabled"],
+            format!("{what}: authentication cannot be disabled"),
+            "The cluster has password_only_clients, so anyone who can reach its client port could read and write all \
+             keys.\nHint: Keep authentication enabled, or remove password_only_clients from the etcd_cluster.",
+        );
+    }
+    let users = desired.rules.users.keys();
+    let locked_out = users.filter(|user| !desired.password_versions.contains_key(*user));
+    let lines: Vec<String> = locked_out.map(|user| format!("  - {user}")).collect();
+    if is_new && !lines.is_empty() {
+        problems.warning(
+            &[],
+            format!("{what}: users without a password cannot log in"),
+            format!(
+                "The cluster has password_only_clients, so certificates no longer identify these users:\n{}\nHint: Give \
+                 them a password, or remove them.",
+                lines.join("\n")
+            ),
         );
     }
 }
@@ -107,6 +136,10 @@ fn fault(member: &Member, host: &HostFacts) -> Option<String> {
         .files
         .get(file)
         .and_then(|file| file.content.as_deref());
+    if text.is_some_and(member::is_password_only) {
+        // Such a cluster is open to anyone until authentication is enabled, and its hosts sign tokens for root.
+        return None;
+    }
     let options = member::parse(text.unwrap_or_default());
     let option = options.get("client-transport-security.client-cert-auth");
     // Without this option, etcd ignores common names (`AuthInfoFromCtx`).

@@ -9,7 +9,9 @@ mod plan;
 mod rules;
 mod step;
 
-pub use checks::{check_administrator, check_announced, check_member, needs_all_members};
+pub use checks::{
+    check_administrator, check_announced, check_member, check_password_only, needs_all_members,
+};
 pub use desired::{Config, Desired, PermissionConfig, UserConfig, Versions};
 pub use losses::warn;
 pub use plan::{drift, plan};

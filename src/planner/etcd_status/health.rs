@@ -17,7 +17,7 @@ pub enum Health {
     Warning,
     /// The health could not be observed.
     Unknown,
-    /// Unavailable, or about to become unavailable.
+    /// Unavailable, about to become unavailable, or unprotected.
     Critical,
 }
 

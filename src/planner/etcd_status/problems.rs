@@ -7,8 +7,8 @@ use super::{
 
 use crate::{
     etcd_cluster::{
-        Desired, DriftKind, Unavailable, alarm_source, called_member, drift_entries, raised,
-        unavailable, unknown_members, warn_of_kept_certificates, why_not_healthy,
+        Desired, DriftKind, Unavailable, alarm_source, called_member, drift_entries, is_open,
+        raised, unavailable, unknown_members, warn_of_kept_certificates, why_not_healthy,
     },
     observation::observed::Observed,
     problem::Problems,
@@ -21,6 +21,11 @@ pub(super) fn find(desired: &Desired, observed: &Observed, database_bytes: u64) 
     let mut problems = nodes(desired, observed);
     problems.extend(unavailability(desired, observed));
     problems.extend(alarms(desired, observed));
+    if is_open(desired, observed) {
+        let sentence = "authentication is disabled and clients need no certificate, so anyone can read and write all \
+                        keys; apply the cluster's etcd_rbac";
+        problems.push(Problem::new(Health::Critical, Cause::Resource, sentence));
+    }
 
     let mut warnings = desired.unresolved_names(observed, None);
     for member in unknown_members(desired, observed) {

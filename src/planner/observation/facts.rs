@@ -430,6 +430,9 @@ pub struct EtcdFact {
     /// Whether etcd confirmed that authentication is disabled. It is asked only with `admin_user`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_authentication_off: bool,
+    /// Whether etcd confirmed that authentication is enabled.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_authentication_on: bool,
 }
 
 /// One entry of the member list.

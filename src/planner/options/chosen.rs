@@ -185,7 +185,7 @@ impl Options {
     }
 
     /// An option's literal in the configuration file; empty if etcd's own default applies.
-    pub(super) fn get(&self, name: &str) -> &str {
+    pub(crate) fn get(&self, name: &str) -> &str {
         let default = || find(name).and_then(|option| option.default);
         let chosen = self.0.get(name).map(String::as_str);
         chosen.or_else(default).unwrap_or_default()

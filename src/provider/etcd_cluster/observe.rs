@@ -388,6 +388,7 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
     // Even without the gateway, because an interrupted apply may have enabled it.
     let gateway = GatewayFiles::paths(desired, key);
     queries.extend([gateway.anchors, gateway.identity].map(plain));
+    queries.push(plain(names::token_key(&desired.name, key)));
     if desired.checks_revocation {
         let name = &desired.name;
         queries.extend([revocation::crl_path(name), revocation::copy_path(name)].map(plain));

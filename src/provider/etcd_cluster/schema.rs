@@ -57,9 +57,14 @@ fn client_certificate() -> Type {
 pub(crate) fn cluster_argument() -> Type {
     let mut ty = cluster();
     if let Type::Object(handle) = &mut ty {
-        handle.optional = ["admin_user", "certificate_revocation", "http_gateway"]
-            .map(str::to_owned)
-            .to_vec();
+        handle.optional = [
+            "admin_user",
+            "certificate_revocation",
+            "http_gateway",
+            "password_only_clients",
+        ]
+        .map(str::to_owned)
+        .to_vec();
     }
     ty
 }
@@ -73,6 +78,7 @@ fn cluster() -> Type {
         ("admin_user", Type::String),
         ("certificate_revocation", Type::Bool),
         ("http_gateway", Type::Bool),
+        ("password_only_clients", Type::Bool),
         ("client_port", Type::Number),
         ("peer_port", Type::Number),
         ("members", Type::map(member())),
@@ -245,6 +251,13 @@ fn arguments() -> Vec<Attribute> {
             "Whether members also serve etcd's API as JSON over HTTPS on `client_port`, which \
              Patroni and APISIX need. Members then reject client certificates that have `sans`. \
              Changing it triggers a rolling restart. Default: `false`.",
+        ),
+        Attribute::optional(
+            "password_only_clients",
+            Type::Bool,
+            "Whether clients [log in with only a password](../guides/password-only-clients.md), over TLS. Members then ignore \
+             client certificates, so clients that are identified by one, such as kube-apiserver, lose access. \
+             Authentication must already be enabled. Changing it triggers a rolling restart. Default: `false`.",
         ),
         Attribute::optional(
             "defragmentation_hour",
@@ -451,6 +464,10 @@ fn computed() -> Vec<Attribute> {
             (
                 "http_gateway",
                 "`true` if the HTTP gateway is enabled, otherwise null.",
+            ),
+            (
+                "password_only_clients",
+                "`true` if clients need no certificate, otherwise null.",
             ),
             ("client_port", "Port on which the members serve clients."),
             ("peer_port", "Port on which the members serve their peers."),

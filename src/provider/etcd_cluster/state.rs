@@ -83,6 +83,7 @@ pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
         ),
         ("certificate_revocation", flag(desired.checks_revocation)),
         ("http_gateway", flag(desired.has_gateway)),
+        ("password_only_clients", flag(desired.is_password_only)),
         ("client_port", Value::integer(desired.client_port)),
         ("peer_port", Value::integer(desired.peer_port)),
         ("members", members.clone()),

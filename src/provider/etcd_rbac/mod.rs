@@ -10,7 +10,10 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use planner::{
-    etcd_rbac::{Desired, Rules, check_administrator, check_announced, drift, plan, warn},
+    etcd_rbac::{
+        Desired, Rules, check_administrator, check_announced, check_password_only, drift, plan,
+        warn,
+    },
     problem::Problems,
 };
 use tf_plugin::{
@@ -104,6 +107,20 @@ impl Resource for EtcdRbac {
         }
         let baseline = Baseline::of(&change);
         let desired = config::read(&change.config, &mut problems);
+        let is_password_only = |values: &Value| {
+            values.get("cluster").get("password_only_clients").as_bool() == Some(true)
+        };
+        if let Some(desired) = desired
+            .as_ref()
+            .filter(|_| is_password_only(&change.config))
+        {
+            check_password_only(
+                &what,
+                desired,
+                !is_password_only(&change.prior),
+                &mut problems,
+            );
+        }
         let mut steps = Vec::new();
         match &desired {
             Some(_) if problems.has_errors() => {}

@@ -263,6 +263,7 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
         linearizable: fact.linearizable,
         denied: fact.denied,
         is_authentication_off: fact.is_authentication_off,
+        is_authentication_on: fact.is_authentication_on,
     }
 }
 

@@ -23,6 +23,7 @@ resource "etcd_cluster" "this" {
   metrics_port              = var.metrics_port
   metrics_address           = var.metrics_address
   http_gateway              = var.http_gateway
+  password_only_clients     = var.password_only_clients
   certificate_revocation    = var.certificate_revocation
   verify_client_name        = var.verify_client_name
   defragmentation_hour      = var.defragmentation_hour

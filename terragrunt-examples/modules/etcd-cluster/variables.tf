@@ -73,6 +73,12 @@ variable "http_gateway" {
   default     = null
 }
 
+variable "password_only_clients" {
+  description = "Whether clients log in with only a password, which requires authentication. If null, they need a certificate."
+  type        = bool
+  default     = null
+}
+
 variable "certificate_revocation" {
   description = "Whether members reject revoked client certificates. If null, they do not."
   type        = bool

@@ -97,10 +97,10 @@ pub(super) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallR
             };
             host.write(&trust.anchors_path, roots) | host.write(&trust.identity_path, identity)
         }
-        Item::Revocations(_) => {
+        Item::Revocations(_) | Item::TokenKey(_) => {
             return failed(
                 Kind::InvalidRequest,
-                "the model has no revocation lists".to_owned(),
+                "the model has no revocation lists or token keys".to_owned(),
             );
         }
         Item::Reload(_) => false,

@@ -434,6 +434,13 @@ impl Node for Helper {
         self.unexpected("RetireCa")
     }
 
+    async fn seal_token_key(
+        &self,
+        _: Request<wire::SealTokenKeyRequest>,
+    ) -> Answer<wire::SealTokenKeyResponse> {
+        self.unexpected("SealTokenKey")
+    }
+
     async fn place_ca(&self, _: Request<wire::PlaceCaRequest>) -> Answer<wire::PlaceCaResponse> {
         self.unexpected("PlaceCa")
     }
@@ -765,6 +772,7 @@ impl Node for Helper {
             };
             Ok(wire::StageSnapshotResponse {
                 storage_version: String::new(),
+                has_authentication: false,
                 outcome: outcome(host.write(&path, kept)),
             })
         })
@@ -788,6 +796,7 @@ impl Node for Helper {
         self.on_member(move |world, key| {
             Ok(wire::StageSnapshotResponse {
                 storage_version: String::new(),
+                has_authentication: false,
                 outcome: outcome(world.stage_snapshot(key, &path, &snapshot)),
             })
         })

@@ -32,7 +32,7 @@ pub(crate) use previous::{fact as previous_fact, retire as retire_previous};
 pub(crate) use response::Signed;
 pub(crate) use sign::{is_standby, sign};
 pub(crate) use signing_key::test_signing;
-pub(crate) use transfer::{offer, pack, parts, place, seal, test_archive};
+pub(crate) use transfer::{pack, parts, place, seal, test_archive};
 
 /// The root certificate. Like the paths below, it is relative to the CA's directory.
 pub(crate) const ROOT: &str = "certs/root_ca.crt";

@@ -9,11 +9,9 @@ use std::{
     io::Read as _,
     os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
-    sync::LazyLock,
 };
 
 use formats::ca::Part;
-use store::Transient;
 
 use super::{
     INTERMEDIATE, PREVIOUS, PROVISIONER_KEY, ROOT,
@@ -31,6 +29,7 @@ use crate::{
         Outcome, PlaceCaRequest, PlaceCaResponse, SealCaRequest, SealCaResponse, failure::Kind,
     },
     secret::Secret,
+    transit,
 };
 
 /// The files of each part of a CA's key material. A password is hashed together with its key,
@@ -55,14 +54,6 @@ const PARTS: [(Part, &[&str]); 5] = [
 
 /// Larger than all of a CA's files together, so that no reallocation leaves a copy in memory.
 const BUFFER_BYTES: usize = 1 << 20;
-
-/// Lives only as long as this process, which serves one provider run.
-static OFFERED: LazyLock<Transient> = LazyLock::new(Transient::generate);
-
-/// The recipient that another host encrypts a CA to.
-pub(crate) fn offer() -> String {
-    OFFERED.recipient()
-}
 
 /// SHA-256 (hex) of each part that exists.
 pub(crate) fn parts(place: &Path) -> HashMap<String, String> {
@@ -115,9 +106,7 @@ pub(crate) fn seal(root: &Root, request: &SealCaRequest) -> Result<SealCaRespons
         let message = format!("the CA in {} cannot sign: {why}", request.ca_directory);
         Failed::new(Kind::CaUnavailable, &request.ca_directory, message)
     })?;
-    let packed = pack(&place)?;
-    let sealed = store::seal(packed.expose(), std::slice::from_ref(&request.recipient));
-    let sealed = sealed.map_err(|error| Failed::invalid("recipient", error.to_string()))?;
+    let sealed = transit::seal(&pack(&place)?, &request.recipient)?;
     Ok(SealCaResponse {
         sealed: sealed.into(),
     })
@@ -131,15 +120,8 @@ pub(crate) fn place(
     operator: &str,
 ) -> Result<PlaceCaResponse, Failed> {
     let directory = &request.ca_directory;
-    let opened = OFFERED.open(&request.sealed).map_err(|error| {
-        // The key was offered by an earlier helper process, whose connection has dropped.
-        Failed::new(
-            Kind::NotYet,
-            directory,
-            format!("the CA's keys cannot be decrypted: {error}"),
-        )
-    })?;
-    let files = unpack(directory, &Secret::new(opened))?;
+    let opened = transit::open(&request.sealed, directory, "the CA's keys")?;
+    let files = unpack(directory, &opened)?;
     check(directory, &files, &request.root_fingerprint)?;
     let place = root.checked_path(directory)?;
     let _lock = initialise::lock(root, directory, operator)?;
@@ -331,7 +313,7 @@ mod tests {
     fn copy_ca(from: &TestHost, to: &TestHost, root_fingerprint: &str) -> Result<Outcome, Failed> {
         let request = SealCaRequest {
             ca_directory: PLACE.to_owned(),
-            recipient: offer(),
+            recipient: transit::offer(),
         };
         let sealed = seal(from.root(), &request)?.sealed;
         let key = from.read(&format!("{PLACE}/secrets/intermediate_ca_key"));

@@ -11,6 +11,7 @@ mod member;
 mod revocation;
 pub(crate) mod space;
 mod tmpfiles;
+mod token_key;
 
 use std::collections::BTreeMap;
 
@@ -205,6 +206,12 @@ fn findings(
     let desired = &*as_it_runs(state.desired, &state.observed, key);
     host::prepared(desired, key, host, &mut found);
     found.extend(revocation::lists(desired, &state.observed, host));
+    found.extend(token_key::finding(
+        state.desired,
+        &desired.user,
+        &state.observed,
+        key,
+    ));
     found.extend(tmpfiles::rule(desired, host));
     host::binaries(desired, host, &mut found);
     certificates::certificates(desired, key, host, &mut found);

@@ -6,6 +6,7 @@ use crate::{etcd_cluster::change::Desired, problem::Problems};
 pub(crate) fn warn(before: Option<&Desired>, desired: &Desired, problems: &mut Problems) {
     let name = &desired.name;
     let had_gateway = before.map(|before| before.has_gateway);
+    let had_constraints = before.is_some_and(|before| before.constrains_names());
     let mut warn = |summary: String, detail: &str| {
         problems.warning(&["http_gateway"], summary, detail);
     };
@@ -15,7 +16,7 @@ pub(crate) fn warn(before: Option<&Desired>, desired: &Desired, problems: &mut P
             "Clients that use JSON over HTTP, such as Patroni and APISIX, can no longer connect. gRPC clients are not \
              affected.",
         ),
-        (Some(false), true) => warn(
+        (Some(_), true) if desired.constrains_names() && !had_constraints => warn(
             format!("Cluster {name} will reject client certificates with additional names"),
             "With the HTTP gateway, members accept a certificate only if the cluster's client name is its only subject \
              alternative name. That holds for all certificates from this provider, unless `sans` is set.\nHint: Remove \
@@ -25,11 +26,11 @@ pub(crate) fn warn(before: Option<&Desired>, desired: &Desired, problems: &mut P
     }
     // An imported CA has signed other certificates too, and its `issuer` looks like that of a generated CA.
     let trusts_the_same = |before: &Desired| {
-        before.has_gateway
+        before.constrains_names()
             && before.issuer.fingerprint == desired.issuer.fingerprint
             && (before.trusted_roots.is_set() || !desired.trusted_roots.is_set())
     };
-    if desired.has_gateway && !before.is_some_and(trusts_the_same) {
+    if desired.constrains_names() && !before.is_some_and(trusts_the_same) {
         warn(
             format!("Cluster {name} will accept certificates without subject alternative names"),
             "The HTTP gateway isolates clusters with name constraints, which do not apply to a certificate without DNS \

@@ -13,6 +13,7 @@ pub(crate) mod loopback;
 pub(crate) mod lost_ledger;
 pub(crate) mod membership;
 pub(crate) mod migration;
+pub(crate) mod password_only;
 pub(crate) mod readdress;
 pub(crate) mod remains;
 mod revocation;
@@ -83,6 +84,7 @@ const CHECKS: &[Check<View>] = &[
     }),
     row(PLANS, |view, problems| {
         gateway::warn(view.before.as_ref(), &view.desired, problems);
+        password_only::announce(view.before.as_ref(), &view.desired, problems);
         client_names::warn(view.before.as_ref(), &view.desired, problems);
     }),
     row(PLANS, |view, problems| {
@@ -290,6 +292,23 @@ const CHECKS: &[Check<View>] = &[
         &[Stage::PlanCreation, Stage::PlanChange, Stage::Change],
         |view, problems| {
             check_roots(&view.desired, &view.observed, problems);
+        },
+    ),
+    // Authentication may have been disabled since the plan.
+    row(
+        &[
+            Stage::PlanCreation,
+            Stage::Creation,
+            Stage::PlanChange,
+            Stage::Change,
+        ],
+        |view, problems| {
+            password_only::check(
+                view.before.as_ref(),
+                &view.desired,
+                &view.observed,
+                problems,
+            );
         },
     ),
     // The database may have grown since the plan.

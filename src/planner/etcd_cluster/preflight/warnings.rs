@@ -6,7 +6,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        preflight::loopback,
+        preflight::{loopback, password_only},
         state::{
             interrupted_join::as_added,
             membership::{called, unknown_members},
@@ -27,6 +27,7 @@ use crate::{
 /// Collects all of these warnings.
 pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let what = format!("Cluster {}", desired.name);
+    password_only::warn(desired, observed, problems);
     lost_quorum(desired, observed, &what, problems);
     alarms(desired, observed, &what, problems);
     permission::warn(desired, observed, problems);

@@ -9,7 +9,9 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        render::{certificate::admitted, defragmentation, gateway::GatewayFiles, revocation},
+        render::{
+            certificate::admitted, defragmentation, gateway::GatewayFiles, revocation, token_key,
+        },
         spec::{
             ClientNames,
             disks::Disks,
@@ -225,7 +227,8 @@ fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
         || desired.adoption.keeps_gateway
         || desired.migration.serves_old_clients())
     .then(|| (GATEWAY, "true".to_owned()));
-    let options: Vec<_> = options.into_iter().chain(gateway).collect();
+    let options = options.into_iter().chain(gateway);
+    let options: Vec<_> = options.chain(token_key::option(desired, key)).collect();
     desired.options.in_file(&desired.version, &options)
 }
 
@@ -239,11 +242,15 @@ fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
                 names::certificate_stem(&desired.name, key, role.as_str())
             }
         };
+        let is_anonymous = desired.is_password_only && role == Role::Server;
         let mut options = vec![
             ("cert-file", quote(&format!("{stem}.crt"))),
             ("key-file", quote(&format!("{stem}.key"))),
-            ("client-cert-auth", "true".to_owned()),
+            ("client-cert-auth", (!is_anonymous).to_string()),
         ];
+        if is_anonymous {
+            return options;
+        }
         if let Some(gateway) = GatewayFiles::in_use(desired, key).filter(|_| role == Role::Server) {
             options.extend([
                 ("trusted-ca-file", quote(&gateway.anchors)),

@@ -33,9 +33,10 @@ impl GatewayFiles {
     }
 
     /// The paths, if the member uses the files. While it still accepts the certificates of a previous tool, it checks
-    /// no names, and the gateway works without them.
+    /// no names, and the gateway works without them. So it does if clients need no certificate.
     pub(crate) fn in_use(desired: &Desired, key: &NodeKey) -> Option<Self> {
-        (desired.has_gateway && desired.trust == Trust::Issuer).then(|| Self::paths(desired, key))
+        (desired.constrains_names() && desired.trust == Trust::Issuer)
+            .then(|| Self::paths(desired, key))
     }
 }
 

@@ -177,8 +177,12 @@ pub fn ownership_transfer(desired: &Desired, key: &NodeKey) -> Vec<Item> {
             owned(format!("{stem}.crt"), CERTIFICATE_MODE),
         ]
     });
+    let token_key = desired
+        .is_password_only
+        .then(|| owned(names::token_key(&desired.name, key), KEY_MODE));
     let items = data(desired, key).into_iter().chain(pairs);
     items
+        .chain(token_key)
         .chain(written(desired, key, InitialState::Existing))
         .collect()
 }

@@ -8,3 +8,4 @@ pub(crate) mod install;
 pub(crate) mod restoration;
 pub(crate) mod revocation;
 pub(crate) mod running;
+pub(crate) mod token_key;

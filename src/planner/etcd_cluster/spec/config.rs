@@ -18,6 +18,7 @@ use crate::{
             disks::Disks,
             metrics::MetricsAddress,
             migration::{Migration, check_endpoints},
+            password_only,
             restore::Restore,
             trust::Trust,
         },
@@ -49,6 +50,8 @@ pub struct Config {
     pub metrics_address: Option<String>,
     /// Whether members serve the HTTP gateway. Defaults to false.
     pub http_gateway: Option<bool>,
+    /// Whether members admit clients without a certificate. Defaults to false.
+    pub password_only_clients: Option<bool>,
     /// Whether members reject revoked client certificates. Defaults to false.
     pub certificate_revocation: Option<bool>,
     /// Whether clients need the cluster's client name in their certificates. Defaults to true.
@@ -167,6 +170,7 @@ impl Spec {
             metrics_port,
             metrics_address,
             has_gateway: config.http_gateway == Some(true),
+            is_password_only: config.password_only_clients == Some(true),
             checks_revocation: config.certificate_revocation == Some(true),
             client_names,
             defragmentation_hour,
@@ -193,6 +197,7 @@ impl Spec {
             migration,
             record: String::new(),
         })
+        .filter(|spec| password_only::is_valid(spec, problems))
     }
 }
 

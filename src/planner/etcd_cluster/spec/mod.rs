@@ -6,6 +6,7 @@ pub(crate) mod config;
 pub(crate) mod disks;
 pub(crate) mod metrics;
 pub(crate) mod migration;
+pub(crate) mod password_only;
 pub(crate) mod restore;
 pub(crate) mod trust;
 
@@ -44,6 +45,7 @@ pub enum ClientNames {
 
 /// A cluster as configured: known, valid and complete.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct Spec {
     /// The cluster name, used in units, paths and certificates.
     pub name: Name,
@@ -63,6 +65,8 @@ pub struct Spec {
     pub metrics_address: MetricsAddress,
     /// Whether members serve the HTTP gateway on the client port.
     pub has_gateway: bool,
+    /// Whether members admit clients without a certificate, and identify them only by their login.
+    pub is_password_only: bool,
     /// Whether members reject revoked client certificates.
     pub checks_revocation: bool,
     /// Whether the client port checks the name in a certificate.
@@ -112,6 +116,11 @@ impl Spec {
     /// Whether the provider authenticates as etcd's user root. During a takeover it uses the previous tool's certificates.
     pub fn is_root(&self) -> bool {
         self.admin_user.is_some() && self.trust != Trust::Kept
+    }
+
+    /// Whether the client port checks certificates with name constraints, as the HTTP gateway requires.
+    pub(crate) fn constrains_names(&self) -> bool {
+        self.has_gateway && !self.is_password_only
     }
 
     /// The trigger of an in-place restore, if one is configured.

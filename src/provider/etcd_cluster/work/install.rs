@@ -26,6 +26,7 @@ impl ClusterWork<'_> {
         request.claims_ports = true;
         request.ports = desired.ports().into_iter().map(u32::from).collect();
         self.write_with_note(key, Note::Nothing, request).await?;
+        self.ensure_token_key(key).await?;
         Ok(Ensure::Added)
     }
 

@@ -10,6 +10,7 @@ mod rollout;
 mod roots;
 mod signing;
 mod takeover;
+mod token_key;
 mod upgrade;
 
 use std::{
@@ -97,6 +98,8 @@ struct ClusterWork<'a> {
     /// The version that all members must reach before any step runs.
     awaits: Mutex<Option<Version>>,
     root: OnceCell<String>,
+    /// The node on whose host this apply has generated the token key.
+    token_key_source: OnceCell<NodeKey>,
 }
 
 impl<'a> ClusterWork<'a> {
@@ -119,6 +122,7 @@ impl<'a> ClusterWork<'a> {
             signs_last: Mutex::default(),
             has_compacted: Mutex::default(),
             root: OnceCell::new(),
+            token_key_source: OnceCell::new(),
         };
         work.take(observed.clone());
         work

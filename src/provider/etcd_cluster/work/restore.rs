@@ -120,7 +120,9 @@ impl ClusterWork<'_> {
             source: Box::new(source),
         })?;
         // A plain file has no manifest, so the plan could not check its version.
-        let Some(refusal) = cluster::too_new(self.desired, &staged.storage_version) else {
+        let refusal = cluster::too_new(self.desired, &staged.storage_version)
+            .or_else(|| cluster::check_snapshot(self.desired, staged.has_authentication));
+        let Some(refusal) = refusal else {
             return Ok(());
         };
         self.ensure(key, vec![Item::Absent(restoration.snapshot)])

@@ -56,6 +56,7 @@ module "cluster" {
   metrics_port              = lookup(each.value, "metrics_port", null)
   metrics_address           = lookup(each.value, "metrics_address", null)
   http_gateway              = lookup(each.value, "http_gateway", null)
+  password_only_clients     = lookup(each.value, "password_only_clients", null)
   certificate_revocation    = lookup(each.value, "certificate_revocation", null)
   verify_client_name        = lookup(each.value, "verify_client_name", null)
   defragmentation_hour      = lookup(each.value, "defragmentation_hour", null)

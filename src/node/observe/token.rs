@@ -1,0 +1,114 @@
+//! Authenticates the helper to a member that does not ask for client certificates (ADR 25).
+//!
+//! Such a member verifies JSON web tokens with a key that all hosts of the cluster have, so the helper signs its own
+//! tokens for the user root. Unlike a login, that needs no quorum and no password that a restore could replace.
+
+use std::{future::poll_fn, sync::Arc};
+
+use aws_lc_rs::{
+    rand::SystemRandom,
+    signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair},
+};
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use formats::{member::token_key_beside, role::ROOT_USER};
+use tonic::{
+    Status,
+    body::Body,
+    codegen::http::{HeaderValue, Request, Response},
+    transport::Channel,
+};
+use tower::{BoxError, Service as _, util::BoxCloneSyncService};
+
+use super::auth_status;
+use crate::{
+    clock,
+    files::{bounded, root::Root},
+    proto::EtcdQuery,
+    secret::Secret,
+};
+
+/// Each request has a new token, so this only has to exceed the clock difference between two hosts.
+const LIFETIME_S: i64 = 3600;
+
+/// etcd rejects a token whose revision is below that of its users and roles, which never gets this high. It reads the
+/// number as a float.
+const ANY_REVISION: u64 = 1 << 53;
+
+/// The calls that require the exact revision (`EtcdServer.doSerialize`).
+const READS: [&str; 3] = [
+    "/etcdserverpb.KV/Range",
+    "/etcdserverpb.KV/RangeStream",
+    "/etcdserverpb.KV/Txn",
+];
+
+/// Signs tokens with a cluster's token key.
+#[derive(Clone)]
+pub(super) struct Signer(Arc<EcdsaKeyPair>);
+
+impl Signer {
+    /// `None` unless the host has a usable token key for the cluster of the query's certificate.
+    pub(super) fn load(root: &Root, query: &EtcdQuery) -> Option<Self> {
+        let place = root.checked_path(&token_key_beside(&query.key_path)?);
+        let pem = Secret::new(bounded::read(&place.ok()?).ok()?.bytes);
+        Self::parse(std::str::from_utf8(pem.expose()).ok()?)
+    }
+
+    fn parse(pem: &str) -> Option<Self> {
+        let key = rcgen::KeyPair::from_pem(pem).ok()?;
+        let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, key.serialized_der());
+        Some(Self(Arc::new(key.ok()?)))
+    }
+
+    /// A token for the calls that do not read keys.
+    pub(super) fn token(&self) -> Result<String, Status> {
+        self.sign(ANY_REVISION)
+    }
+
+    /// The claims are those of `tokenJWT.assign`.
+    fn sign(&self, revision: u64) -> Result<String, Status> {
+        let claims = serde_json::json!({
+            "username": ROOT_USER,
+            "revision": revision,
+            "exp": clock::now_ms() / 1000 + LIFETIME_S,
+        });
+        let header = URL_SAFE_NO_PAD.encode(r#"{"alg":"ES256","typ":"JWT"}"#);
+        let signed = format!("{header}.{}", URL_SAFE_NO_PAD.encode(claims.to_string()));
+        let signature = self
+            .0
+            .sign(&SystemRandom::new(), signed.as_bytes())
+            .map_err(|_| Status::internal("the token key cannot sign"))?;
+        Ok(format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature)))
+    }
+
+    /// Wraps a channel so that every request has a token.
+    pub(super) fn wrap(self, channel: Channel) -> etcd_client::Channel {
+        let service = tower::service_fn(move |request: Request<Body>| {
+            self.clone().send(channel.clone(), request)
+        });
+        etcd_client::Channel::Custom(BoxCloneSyncService::new(service))
+    }
+
+    async fn send(
+        self,
+        mut channel: Channel,
+        mut request: Request<Body>,
+    ) -> Result<Response<Body>, BoxError> {
+        let mut token = self.token()?;
+        let is_read = READS.contains(&request.uri().path());
+        if is_read {
+            let status = auth_status::read(channel.clone(), Some(token)).await?;
+            token = self.sign(status.revision)?;
+        }
+        let mut token = HeaderValue::try_from(token)?;
+        token.set_sensitive(true);
+        request.headers_mut().insert(auth_status::TOKEN, token);
+        poll_fn(|context| channel.poll_ready(context)).await?;
+        Ok(channel.call(request).await?)
+    }
+}
+
+/// Whether the cluster of the query's certificate has a token key on this host. It has one from before the first member
+/// admits clients without a certificate until after the last one has stopped doing so.
+pub(crate) fn has_token_key(root: &Root, query: &EtcdQuery) -> bool {
+    token_key_beside(&query.key_path).is_some_and(|path| root.at(&path).exists())
+}

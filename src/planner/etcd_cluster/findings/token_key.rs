@@ -1,0 +1,46 @@
+//! A token key that is missing, differs from that of the other members, or is no longer needed.
+
+use formats::member::is_password_only;
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        findings::{Finding, Remedy, drifted, requested},
+        names,
+        render::{
+            certificate::KEY_MODE,
+            token_key::{TokenKeyAction, file, source, token_key_action},
+        },
+    },
+    host::permissions::exposed,
+    name::NodeKey,
+    observation::observed::Observed,
+};
+
+/// `user` is the one that the member currently runs as. etcd reads the key only at startup, so restoring the file needs
+/// no restart.
+pub(super) fn finding(
+    desired: &Desired,
+    user: &str,
+    observed: &Observed,
+    key: &NodeKey,
+) -> Option<Finding> {
+    match token_key_action(desired, observed, key) {
+        TokenKeyAction::Keep => return None,
+        TokenKeyAction::Remove => return Some(requested(Remedy::Prepare)),
+        TokenKeyAction::CopyFrom(_) | TokenKeyAction::Generate => {}
+    }
+    let path = names::token_key(&desired.name, key);
+    let text = observed.configuration(&desired.name, key);
+    let common = source(desired, observed).map(|(_, hash)| hash);
+    let sentence = match file(desired, observed, key) {
+        None if !text.is_some_and(is_password_only) => return Some(requested(Remedy::Prepare)),
+        None => format!("{path} is missing"),
+        Some(file) if file.is_edited() => format!("{path} was edited"),
+        Some(file) if common != Some(file.sha256.as_str()) => {
+            format!("{path} differs from the key of the other members")
+        }
+        Some(file) => exposed(&path, file, KEY_MODE, user, names::GROUP)?,
+    };
+    Some(drifted(sentence, Remedy::Prepare))
+}

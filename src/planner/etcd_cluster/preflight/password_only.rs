@@ -1,0 +1,177 @@
+//! Keeps members from admitting clients without a certificate while authentication is disabled (ADR 25).
+
+use formats::member::is_password_only;
+
+use crate::{
+    etcd_cluster::{change::Desired, names, refusal::Refusal, spec::password_only::ATTRIBUTE},
+    name::NodeKey,
+    observation::observed::Observed,
+    problem::Problems,
+};
+
+/// Refuses a creation or a change that could open the client port of a cluster without authentication.
+pub(super) fn check(
+    before: Option<&Desired>,
+    desired: &Desired,
+    observed: &Observed,
+    problems: &mut Problems,
+) {
+    if let Some(before) =
+        before.filter(|before| before.is_password_only != desired.is_password_only)
+    {
+        // A failed upgrade is rolled back to the previous configuration, which no check would precede.
+        let others = [
+            ("version", before.version != desired.version),
+            ("issuer", before.issuer.name != desired.issuer.name),
+        ];
+        let hint = format!("Change {ATTRIBUTE} in an apply of its own. Nothing was changed.");
+        problems.reject_combined_changes(ATTRIBUTE, &hint, others);
+    }
+    if !desired.is_password_only {
+        return;
+    }
+    if let Some(Refusal { why, hint }) = refusal(before, desired, observed) {
+        problems.error(
+            &[ATTRIBUTE],
+            format!("{ATTRIBUTE} requires authentication"),
+            format!(
+                "Anyone who can reach the client port might be able to read and write all keys, because {why}. Nothing was \
+                 changed.\nHint: {hint}"
+            ),
+        );
+    }
+}
+
+fn refusal(before: Option<&Desired>, desired: &Desired, observed: &Observed) -> Option<Refusal> {
+    let (name, keys) = (&desired.name, || desired.nodes.keys());
+    let enable_first = |why: String| {
+        let hint = format!(
+            "Apply the cluster without {ATTRIBUTE}, together with an etcd_rbac that enables authentication. Then set \
+             {ATTRIBUTE} and apply again."
+        );
+        Some(Refusal { why, hint })
+    };
+    let is_unfinished =
+        keys().any(|key| observed.manifest(key).is_some()) && !observed.bootstrapped();
+    // The backup of a creation is checked before any member starts.
+    if (before.is_none() || is_unfinished) && desired.restore.is_none() {
+        return enable_first("a new cluster has no users".to_owned());
+    }
+    let is_switched = before.is_some_and(|before| !before.is_password_only);
+    // After a failed apply, the state does not show which members require certificates, or what was restored on them.
+    let requires_certificates = |key| {
+        let text = observed.configuration(name, key);
+        text.is_some_and(|text| !is_password_only(text))
+    };
+    if !is_switched && !keys().any(requires_certificates) {
+        return None;
+    }
+    if is_open(desired, observed) {
+        return enable_first(format!("authentication is disabled in cluster {name}"));
+    }
+    let mut members = keys().filter_map(|key| observed.member(key));
+    if !members.any(|etcd| etcd.is_authentication_on) {
+        return enable_first(format!(
+            "no member of cluster {name} confirms that authentication is enabled"
+        ));
+    }
+    // A host without the token key would not refuse to disable authentication.
+    let existed = |key: &&NodeKey| {
+        before.is_some_and(|before| is_switched && before.nodes.contains_key(*key))
+    };
+    let lost = keys()
+        .filter(existed)
+        .find(|key| observed.host(key).is_none())?;
+    Some(Refusal {
+        why: format!(
+            "{} is unreachable and cannot be checked",
+            desired.called(lost)
+        ),
+        hint: format!("Bring the host back or replace it. Then set {ATTRIBUTE}."),
+    })
+}
+
+/// Whether the cluster is configured to admit clients without a certificate, and a member reports that authentication is
+/// disabled.
+pub(crate) fn is_open(desired: &Desired, observed: &Observed) -> bool {
+    let mut members = desired.nodes.keys().filter_map(|key| observed.member(key));
+    desired.is_password_only && members.any(|etcd| etcd.is_authentication_off)
+}
+
+/// Refuses a snapshot that would open the client port. A snapshot that has authentication also has the user root, for
+/// which the helper signs its tokens.
+pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Refusal> {
+    (desired.is_password_only && !has_authentication).then(|| Refusal {
+        why: format!(
+            "authentication is disabled in the backup, so with {ATTRIBUTE} anyone who can reach the client port could read \
+             and write all keys"
+        ),
+        hint: format!(
+            "No data was replaced. Choose a backup with authentication, or remove {ATTRIBUTE} for this restore and set it \
+             again after etcd_rbac has enabled authentication."
+        ),
+    })
+}
+
+/// States what clients notice, in the plan that switches the mode.
+pub(super) fn announce(before: Option<&Desired>, desired: &Desired, problems: &mut Problems) {
+    let name = &desired.name;
+    let (summary, detail) = match (
+        before.map(|before| before.is_password_only),
+        desired.is_password_only,
+    ) {
+        (Some(false), true) => (
+            format!(
+                "Cluster {name}: clients that are identified by a certificate will lose access"
+            ),
+            "Members no longer ask for client certificates, so common names and revocations have no effect. This includes \
+             kube-apiserver, which cannot log in with a password, and etcdctl with a member's certificate. Anyone who can \
+             reach the client port can try passwords and read /metrics.\nHint: Before you apply this, give every client a \
+             user with a password in the cluster's etcd_rbac, and add one with the role root for operators.",
+        ),
+        (Some(true), false) => (
+            format!("Cluster {name}: clients without a certificate will lose access"),
+            "Members require a client certificate again, also from clients that log in with a password.\nHint: Before you \
+             apply this, give each of them an etcd_client_certificate with common_name = \"\".",
+        ),
+        _ => return,
+    };
+    problems.warning(&[ATTRIBUTE], summary, detail);
+}
+
+/// Warns at each refresh. An error would block the apply that repairs the cluster.
+pub(super) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    let name = &desired.name;
+    if is_open(desired, observed) {
+        problems.warning(
+            &[ATTRIBUTE],
+            format!("Cluster {name} is unprotected: authentication is disabled"),
+            format!(
+                "Members do not ask for client certificates, so anyone who can reach port {} can read and write all keys, \
+                 and change users and roles.\nHint: Apply the cluster's etcd_rbac now, which enables authentication again. \
+                 If there is none, remove {ATTRIBUTE} and apply. Afterwards, change every password_version, and check the \
+                 data and the member list.",
+                desired.client_port
+            ),
+        );
+    }
+    for key in desired.nodes.keys().filter(|_| desired.is_password_only) {
+        let etcd = observed.host(key).and_then(|host| host.etcd.as_ref());
+        if let Some(etcd) = etcd.filter(|etcd| !etcd.denied.is_empty()) {
+            problems.warning(
+                &[ATTRIBUTE],
+                format!("Cluster {name}: {} denies the provider access", desired.called(key)),
+                format!(
+                    "The member does not run with the key in {} ({}).\nHint: If the plan reports that file as drift, apply \
+                     it. If this warning remains, run `systemctl restart {}` on the host, for one member at a time.",
+                    names::token_key(name, key),
+                    etcd.denied,
+                    names::unit(name, key)
+                ),
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,185 @@
+use expect_test::expect;
+
+use super::*;
+use crate::{
+    etcd_cluster::{
+        fixture::{self, desired, etcd_mut, file_mut, host_mut, key, lose, observed, planned},
+        phases::plan::plan,
+        render::token_key::{TokenKeyAction, token_key_action},
+        spec::{config::Config, restore::Restore},
+        step::Step,
+    },
+    fixture::written,
+    observation::facts::FileFact,
+};
+
+const NODES: [&str; 3] = ["1", "2", "3"];
+
+fn off() -> Desired {
+    desired(3).with(|next| next.admin_user = Some("root".to_owned()))
+}
+
+fn on() -> Desired {
+    off().with(|next| next.is_password_only = true)
+}
+
+fn path(node: &str) -> String {
+    names::token_key(&on().name, &key(node))
+}
+
+fn give_key(facts: &mut Observed, node: &str, content: &str) {
+    let file = FileFact {
+        mode: 0o400,
+        user: on().user.clone(),
+        group: names::GROUP.to_owned(),
+        owner: names::owner(&on().name),
+        ..written(content)
+    };
+    host_mut(facts, node).files.insert(path(node), file);
+}
+
+/// A cluster with authentication that has converged to `desired`.
+fn running(desired: &Desired) -> Observed {
+    let mut facts = observed(desired);
+    for node in NODES {
+        etcd_mut(&mut facts, node).is_authentication_on = true;
+        if desired.is_password_only {
+            give_key(&mut facts, node, "key");
+        }
+    }
+    facts
+}
+
+fn disabled(mut facts: Observed) -> Observed {
+    for node in NODES {
+        let etcd = etcd_mut(&mut facts, node);
+        (etcd.is_authentication_on, etcd.is_authentication_off) = (false, true);
+    }
+    facts
+}
+
+fn errors(before: Option<&Desired>, desired: &Desired, facts: &Observed) -> String {
+    let mut problems = Problems::default();
+    check(before, desired, facts, &mut problems);
+    problems.0.into_iter().map(|found| found.detail).collect()
+}
+
+#[test]
+fn the_rest_of_the_configuration_must_keep_the_port_safe() {
+    let summaries = |change: &dyn Fn(&mut Config)| {
+        let mut config = fixture::config(3);
+        config.password_only_clients = Some(true);
+        config.admin_user = Some("root".to_owned());
+        change(&mut config);
+        let found = fixture::problems(&config).into_iter();
+        let found = found.filter(|found| found.is_error);
+        found.map(|found| found.summary).collect::<String>()
+    };
+    let with = |name: &str, value: &str| {
+        summaries(&|config| config.extra_options = [(name.to_owned(), value.to_owned())].into())
+    };
+    assert_eq!(
+        with("auth-token-ttl", "60") + &with("log-level", "warn"),
+        ""
+    );
+    let found = [
+        summaries(&|config| config.admin_user = None),
+        summaries(&|config| config.takes_over = true),
+        summaries(&|config| config.version = Some("3.5.21".to_owned())),
+        with("auth-token", "simple"),
+        with("enable-pprof", "true"),
+        with("log-level", "debug"),
+    ];
+    expect![[r#"
+        password_only_clients requires authentication
+        password_only_clients requires authentication
+        password_only_clients requires etcd 3.5.33 or later
+        password_only_clients cannot be set together with auth-token
+        password_only_clients cannot be set together with enable-pprof = "true"
+        password_only_clients cannot be set together with log-level = "debug""#]]
+    .assert_eq(&found.join("\n"));
+}
+
+#[test]
+fn switching_on_needs_proof_of_authentication_and_every_host() {
+    let refused = |facts: &Observed| errors(Some(&off()), &on(), facts);
+    let mut facts = running(&off());
+    assert_eq!(refused(&facts), "");
+    assert!(refused(&disabled(facts.clone())).contains("authentication is disabled"));
+    assert!(refused(&observed(&off())).contains("no member of cluster k8s confirms"));
+    let upgraded = on().with(|next| next.version.minor += 1);
+    assert!(errors(Some(&off()), &upgraded, &facts).contains("an apply of its own"));
+    lose(&mut facts, "2");
+    assert!(refused(&facts).contains("is unreachable"));
+}
+
+#[test]
+fn a_new_cluster_needs_a_backup_with_authentication() {
+    let nothing = Observed::default();
+    assert!(errors(None, &on(), &nothing).contains("a new cluster has no users"));
+    let restored = on().with(|next| next.restore = Some(Restore::default()));
+    assert_eq!(errors(None, &restored, &nothing), "");
+    assert!(check_snapshot(&restored, false).is_some());
+    assert!(check_snapshot(&restored, true).is_none());
+    assert!(check_snapshot(&off(), false).is_none());
+}
+
+#[test]
+fn the_hosts_decide_whether_a_port_would_be_opened() {
+    // An apply without the mode restored a backup without authentication, and failed before it stored the state.
+    let restored = disabled(running(&off()));
+    assert!(errors(Some(&on()), &on(), &restored).contains("authentication is disabled"));
+}
+
+#[test]
+fn disabled_authentication_is_a_warning_that_blocks_no_repair() {
+    let facts = disabled(running(&on()));
+    assert_eq!(errors(Some(&on()), &on(), &facts), "");
+    assert_eq!(errors(Some(&on()), &off(), &facts), "");
+    assert!(fixture::warned(&on(), &facts).contains("is unprotected"));
+    assert_eq!(fixture::warned(&on(), &running(&on())), "");
+    assert_eq!(fixture::warned(&off(), &disabled(running(&off()))), "");
+}
+
+#[test]
+fn all_hosts_get_the_key_before_the_first_restart() {
+    let steps = plan(&on(), &running(&off())).steps;
+    let is_preparation = |step: &Step| matches!(step, Step::PrepareHost { .. });
+    assert!(steps[..3].iter().all(is_preparation), "{steps:?}");
+    let is_restart = |step: &&Step| matches!(step, Step::RestartMember { .. });
+    assert_eq!(steps.iter().filter(is_restart).count(), 3);
+    assert_eq!(planned(&on(), &running(&on())), "");
+}
+
+#[test]
+fn the_key_is_removed_only_after_the_last_restart() {
+    let mut facts = running(&on());
+    let action = |facts: &Observed| token_key_action(&off(), facts, &key("1"));
+    for node in NODES {
+        assert_eq!(action(&facts), TokenKeyAction::Keep);
+        *host_mut(&mut facts, node) = fixture::host(&off(), &key(node));
+        give_key(&mut facts, node, "key");
+    }
+    assert_eq!(action(&facts), TokenKeyAction::Remove);
+    assert_eq!(planned(&off(), &facts).lines().count(), 3);
+    lose(&mut facts, "3");
+    assert_eq!(action(&facts), TokenKeyAction::Keep);
+}
+
+#[test]
+fn a_host_gets_the_key_that_the_other_members_run_with() {
+    let damages: [fn(&mut Observed); 3] = [
+        |facts| drop(host_mut(facts, "1").files.remove(&path("1"))),
+        |facts| file_mut(facts, "1", &path("1")).sha256.push('0'),
+        |facts| give_key(facts, "1", "another key"),
+    ];
+    for damage in damages {
+        let mut facts = running(&on());
+        damage(&mut facts);
+        assert_eq!(
+            token_key_action(&on(), &facts, &key("1")),
+            TokenKeyAction::CopyFrom(key("2"))
+        );
+        assert_eq!(planned(&on(), &facts).lines().count(), 1);
+    }
+}

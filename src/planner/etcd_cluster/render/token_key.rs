@@ -1,0 +1,89 @@
+//! The key with which members sign and verify tokens, and with which the helper authenticates to them, if clients need
+//! no certificate (ADR 25). All members must have the same one, because clients send a token to any member.
+
+use std::cmp::Reverse;
+
+use formats::member::is_password_only;
+
+use crate::{
+    etcd_cluster::{change::Desired, names, render::running::has_arrived},
+    name::NodeKey,
+    observation::{facts::FileFact, observed::Observed},
+    options::quote,
+};
+
+/// What to do with the token key on a node's host.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TokenKeyAction {
+    /// Leave the host as it is.
+    Keep,
+    /// Install the key of this node, which may be the same one.
+    CopyFrom(NodeKey),
+    /// No host has an intact key. One generates it, and the others copy it.
+    Generate,
+    /// No member uses the key any more.
+    Remove,
+}
+
+/// The `auth-token` option. The method is asymmetric because facts contain the SHA-256 of the key file, and HMAC would
+/// use that very hash as its key.
+pub(super) fn option(desired: &Desired, key: &NodeKey) -> Option<(&'static str, String)> {
+    let path = names::token_key(&desired.name, key);
+    let ttl = match desired.options.number("auth-token-ttl") {
+        0 => String::new(),
+        seconds => format!(",ttl={seconds}s"),
+    };
+    let value = quote(&format!("jwt,sign-method=ES256,priv-key={path}{ttl}"));
+    desired.is_password_only.then_some(("auth-token", value))
+}
+
+/// Decides what preparing a node's host does with the token key.
+pub fn token_key_action(desired: &Desired, observed: &Observed, key: &NodeKey) -> TokenKeyAction {
+    if desired.is_password_only {
+        let source = source(desired, observed).map(|(source, _)| source.clone());
+        return source.map_or(TokenKeyAction::Generate, TokenKeyAction::CopyFrom);
+    }
+    // Timers also connect to other members, and the helper refuses to disable authentication while it has the key.
+    let is_closed = |key: &NodeKey| {
+        let text = observed.configuration(&desired.name, key);
+        has_arrived(desired, observed, key) && text.is_some_and(|text| !is_password_only(text))
+    };
+    if file(desired, observed, key).is_some() && desired.nodes.keys().all(is_closed) {
+        TokenKeyAction::Remove
+    } else {
+        TokenKeyAction::Keep
+    }
+}
+
+/// The key file that the provider wrote on a node's host.
+pub(crate) fn file<'a>(
+    desired: &Desired,
+    observed: &'a Observed,
+    key: &NodeKey,
+) -> Option<&'a FileFact> {
+    let path = names::token_key(&desired.name, key);
+    let file = observed.host(key)?.files.get(&path);
+    file.filter(|file| file.owner == names::owner(&desired.name))
+}
+
+/// A node that has the cluster's key, and the key's hash. Hosts can disagree after an interrupted apply, and then the key
+/// that the most members run with is kept.
+pub(crate) fn source<'a>(
+    desired: &'a Desired,
+    observed: &'a Observed,
+) -> Option<(&'a NodeKey, &'a str)> {
+    let intact = |key: &'a NodeKey| {
+        let file = file(desired, observed, key).filter(|file| !file.is_edited())?;
+        Some((key, file.sha256.as_str()))
+    };
+    let holders: Vec<(&NodeKey, &str)> = desired.nodes.keys().filter_map(intact).collect();
+    let runs_with_it = |key: &NodeKey| {
+        let text = observed.configuration(&desired.name, key);
+        observed.member(key).is_some() && text.is_some_and(is_password_only)
+    };
+    holders.iter().copied().min_by_key(|(_, hash)| {
+        let same = || holders.iter().filter(|(_, other)| other == hash);
+        let running = same().filter(|(key, _)| runs_with_it(key)).count();
+        Reverse((running, same().count()))
+    })
+}
