@@ -18,6 +18,7 @@ use crate::killed::{Kill, apply_with_kills};
 
 mod converge;
 mod etcd_ansible;
+mod layouts;
 
 const GUIDE: &str = "docs/guides/take-over-an-existing-cluster.md";
 

@@ -35,6 +35,8 @@ impl Sent for proto::ObserveResponse {
         self.refused.make_printable();
         self.unresolved.make_printable();
         self.port_conflicts.make_printable();
+        self.backup_jobs.make_printable();
+        self.scheduled_owners.make_printable();
         self.firewall.make_printable();
     }
 }
@@ -139,6 +141,7 @@ impl Sent for proto::EtcdFact {
         self.storage_version.make_printable();
         self.downgrade_target.make_printable();
         self.data_hash.make_printable();
+        self.presented_name.make_printable();
     }
 }
 impl Sent for proto::EtcdMember {

@@ -286,6 +286,10 @@ pub struct EtcdQuery {
     pub configuration_path: ::prost::alloc::string::String,
     #[prost(string, tag = "9")]
     pub former_endpoint: ::prost::alloc::string::String,
+    /// A certificate and key, without the extensions .crt and .key, that are presented instead if the
+    /// certificate exists. May be empty.
+    #[prost(string, tag = "38")]
+    pub preferred_stem: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -378,6 +382,13 @@ pub struct ObserveResponse {
     pub unresolved: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(message, repeated, tag = "35")]
     pub port_conflicts: ::prost::alloc::vec::Vec<PortConflict>,
+    /// The `jobs` that appear to take backups.
+    #[prost(string, repeated, tag = "38")]
+    pub backup_jobs: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The clusters that a backup schedule on this host covers, as ledger owners. Only set with
+    /// `all_processes`.
+    #[prost(string, repeated, tag = "39")]
+    pub scheduled_owners: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Not set if no firewall was detected, or if none was requested.
     #[prost(message, optional, tag = "40")]
     pub firewall: ::core::option::Option<FirewallFact>,
@@ -806,6 +817,9 @@ pub struct EtcdFact {
     /// Whether etcd confirmed that authentication is disabled. Only asked with a certificate for the user root.
     #[prost(bool, tag = "50")]
     pub is_authentication_off: bool,
+    /// The common name of the certificate that was presented. Only set if `denied` is.
+    #[prost(string, tag = "38")]
+    pub presented_name: ::prost::alloc::string::String,
     /// Whether etcd confirmed that it is enabled. Both are false if it was not asked, or did not answer.
     #[prost(bool, tag = "51")]
     pub is_authentication_on: bool,

@@ -129,13 +129,14 @@ fn tls(root: &Root, query: &EtcdQuery) -> Result<TlsOptions, Failed> {
 
 /// Whether the query's certificate has the common name of etcd's user root.
 pub(crate) fn authenticates_as_root(root: &Root, query: &EtcdQuery) -> bool {
+    common_name(root, query) == ROOT_USER
+}
+
+fn common_name(root: &Root, query: &EtcdQuery) -> String {
     let mut fact = CertificateFact::default();
-    x509::describe(
-        &mut fact,
-        &read(root, &query.certificate_path).unwrap_or_default(),
-        None,
-    );
-    fact.common_name == ROOT_USER
+    let chain = read(root, &query.certificate_path).unwrap_or_default();
+    x509::describe(&mut fact, &chain, None);
+    fact.common_name
 }
 
 pub(crate) async fn has_authentication(root: &Root, query: &EtcdQuery) -> Result<bool, Failed> {
@@ -177,8 +178,18 @@ async fn with_current_endpoint(root: &Root, query: &EtcdQuery) -> EtcdQuery {
         endpoint: endpoint.clone(),
         configuration_path: String::new(),
         former_endpoint: String::new(),
-        ..query.clone()
+        ..with_preferred_certificate(root, query.clone())
     }
+}
+
+fn with_preferred_certificate(root: &Root, mut query: EtcdQuery) -> EtcdQuery {
+    let stem = std::mem::take(&mut query.preferred_stem);
+    let certificate_path = format!("{stem}.crt");
+    if !stem.is_empty() && root.at(&certificate_path).exists() {
+        query.certificate_path = certificate_path;
+        query.key_path = format!("{stem}.key");
+    }
+    query
 }
 
 /// The loopback client URL in a member's configuration file.
@@ -348,6 +359,7 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
         && is_denied(&error)
     {
         fact.denied = text(&error);
+        fact.presented_name = common_name(root, query);
     }
     let status = status.map_err(|error| format!("status: {}", text(&error)))?;
     fact.reachable = true;

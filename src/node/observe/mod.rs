@@ -164,6 +164,8 @@ fn local_facts(
         stopped: others.stopped,
         ca_units: others.ca_units,
         jobs: others.jobs,
+        backup_jobs: others.backup_jobs,
+        scheduled_owners: others.scheduled_owners,
         log: audit_log::last(root, request.log_lines),
         shown: served_certificate::fingerprints(&request.shown),
         space: request

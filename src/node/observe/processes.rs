@@ -8,6 +8,12 @@ use std::{
     path::Path,
 };
 
+use formats::{
+    backup::{Job, job_file},
+    member,
+    name::Name,
+};
+
 use crate::{
     failure::Failed,
     files::{bounded, root::Root},
@@ -39,15 +45,31 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Faile
     let units = unit_file::named(root, "etcd").into_iter();
     let idle = units.filter(|unit| processes.iter().all(|process| process.unit != *unit));
     let cas = unit_file::named(root, "step").into_iter();
+    let (jobs, backup_jobs) = jobs::names(root, ledger);
     Ok(ObserveResponse {
         stopped: idle.filter_map(|unit| stopped(root, unit)).collect(),
         ca_units: cas
             .filter(|unit| unit_file::command(root, unit, "step-ca").is_some())
             .collect(),
-        jobs: jobs::names(root, ledger),
+        jobs,
+        backup_jobs,
+        scheduled_owners: scheduled_owners(root, ledger),
         processes,
         ..ObserveResponse::default()
     })
+}
+
+/// The clusters that the backup schedules on this host cover.
+fn scheduled_owners(root: &Root, ledger: &Ledger) -> Vec<String> {
+    let cluster = |owner: &String| {
+        let schedule = Name::parse(owner.strip_prefix("etcd_backup_schedule/")?).ok()?;
+        let text = bounded::text(&root.at(&job_file(&schedule)))?;
+        let job: Job = serde_json::from_str(&text).ok()?;
+        job.ca_directory
+            .is_none()
+            .then(|| member::owner(&job.cluster))
+    };
+    ledger.owners.keys().filter_map(cluster).collect()
 }
 
 /// The etcd that a stopped service would start.
@@ -59,9 +81,11 @@ fn stopped(root: &Root, unit: String) -> Option<EtcdProcess> {
     let arguments = unit_file::expand(&command, &variables);
     let variables = variables.into_iter();
     let environment = variables.filter(|(name, _)| is_option(name)).collect();
+    let environment_files = unit_file::values(root, &unit, "EnvironmentFile");
     Some(EtcdProcess {
         unit,
         executable: command[0].clone(),
+        environment_files,
         configuration: configuration_file(&arguments, &environment)
             .and_then(|path| configuration(&root.at(&path)))
             .unwrap_or_default(),

@@ -29,6 +29,9 @@ const KEYWORDS: [&str; 3] = ["etcd", "step ca", "step-renew"];
 /// Jobs are stored in the state, and any user of the host can write a crontab.
 const MAX_JOBS: usize = 100;
 
+/// The number of paths in a command that are read as scripts.
+const MAX_SCRIPTS: usize = 4;
+
 const EXECUTABLE: u32 = 0o111;
 
 enum Job {
@@ -38,12 +41,49 @@ enum Job {
     Line(String, usize),
 }
 
-/// The name of each job. It never includes the whole command, which may contain a password.
-pub(crate) fn names(root: &Root, ledger: &Ledger) -> Vec<String> {
-    all(root, ledger)
-        .into_iter()
-        .map(|(name, _)| name)
-        .collect()
+/// The names of all jobs, and of those that appear to take backups. A name never includes the whole command, which may
+/// contain a password.
+pub(crate) fn names(root: &Root, ledger: &Ledger) -> (Vec<String>, Vec<String>) {
+    let jobs = all(root, ledger);
+    let backups = jobs.iter().filter(|(name, job)| is_backup(root, name, job));
+    let backups = backups.map(|(name, _)| name.clone()).collect();
+    (jobs.into_iter().map(|(name, _)| name).collect(), backups)
+}
+
+/// Whether a job's name or command mentions a backup or a snapshot, or a script that it names saves one.
+fn is_backup(root: &Root, name: &str, job: &Job) -> bool {
+    // Any user can name any path in a crontab, and merely opening a device can have effects.
+    let text = |path: &str| {
+        let path = root.at(path);
+        let found = path.symlink_metadata();
+        let is_script = found.is_ok_and(|found| found.is_file() && found.len() > 0);
+        is_script
+            .then(|| bounded::text(&path))
+            .flatten()
+            .unwrap_or_default()
+    };
+    let command = match job {
+        Job::Unit => {
+            let service = name.replace(".timer", ".service");
+            format!(
+                "{name} {}",
+                unit_file::values(root, &service, "ExecStart").join(" ")
+            )
+        }
+        Job::Script => name.to_owned(),
+        Job::Line(path, index) => text(path)
+            .lines()
+            .nth(*index)
+            .unwrap_or_default()
+            .to_owned(),
+    };
+    let words = command.split([' ', '\t', '"', '\'', ';']);
+    let mut scripts = words.filter(|word| word.starts_with('/')).take(MAX_SCRIPTS);
+    let is_named = ["backup", "snapshot"]
+        .iter()
+        .any(|word| command.contains(word));
+    !command.contains("step ca renew")
+        && (is_named || scripts.any(|path| text(path).contains("snapshot save")))
 }
 
 fn all(root: &Root, ledger: &Ledger) -> Vec<(String, Job)> {
@@ -167,7 +207,17 @@ mod tests {
     use crate::test_host::TestHost;
 
     fn listed(host: &TestHost) -> Vec<String> {
-        names(host.root(), &Ledger::load(host.root()).expect("a ledger"))
+        names(host.root(), &Ledger::load(host.root()).expect("a ledger")).0
+    }
+
+    #[test]
+    fn a_backup_is_recognized_by_its_command_or_its_script() {
+        let host = TestHost::new();
+        let table = "@daily root etcdctl defrag\n@daily root /opt/etcd-nightly\n@daily root etcdctl snapshot save x\n";
+        host.write("/etc/crontab", table);
+        host.write("/opt/etcd-nightly", "etcdctl snapshot save /srv/x\n");
+        let (jobs, backups) = names(host.root(), &Ledger::load(host.root()).expect("a ledger"));
+        assert_eq!((jobs.len(), &backups[..]), (3, &jobs[1..]));
     }
 
     #[test]

@@ -3,4 +3,5 @@
 pub mod address;
 pub mod duration;
 pub mod node;
+pub(crate) mod shell;
 pub mod suggestion;

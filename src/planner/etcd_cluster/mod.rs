@@ -82,7 +82,7 @@ pub use state::old_cluster::{OldPeer, may_have_old_members, old_peer};
 pub use state::origin::{Origin, Pair};
 pub use state::reachability::{cut_off, firewall_hint as firewall_hint_for_peers, peer_ports};
 pub use step::{Removal, Step};
-pub use takeover::options_of;
+pub use takeover::{Credentials, options_of};
 
 pub use crate::observation::observed::Observed;
 pub use crate::observation::private_state::TooNew;
@@ -93,3 +93,4 @@ pub(crate) use render::certificate::split_sans;
 pub(crate) use state::membership::{called as called_member, unknown_members};
 pub(crate) use state::status::{Unavailable, alarm_source, raised, unavailable, why_not_healthy};
 pub(crate) use takeover::warn as warn_of_kept_certificates;
+pub(crate) use takeover::{BY_JOINING, access_refusal, read_options};

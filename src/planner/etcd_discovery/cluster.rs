@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, net::IpAddr};
 use super::member::UnmanagedMember;
 use crate::{
     config::{address, node::NodeConfig},
-    etcd_cluster::Config,
+    etcd_cluster::{BY_JOINING, Config},
     name::{Name, NodeKey},
     observation::facts::{EtcdFact, MemberFact},
     options::found::configured,
@@ -135,11 +135,13 @@ impl UnmanagedCluster<'_> {
         else {
             let (running, known) = (&status.version, version::supported_lines());
             return Err(refusal(&format!(
-                "it runs etcd {running}, but this provider supports {known}. Upgrade it with the tool that deployed it"
+                "it runs etcd {running}, but this provider supports {known}. {BY_JOINING}"
             )));
         };
         let nodes = self.nodes().ok_or_else(|| {
-            refusal("its peer connections do not use TLS. Migrate its data with a snapshot")
+            refusal(&format!(
+                "its peer connections do not use TLS. {BY_JOINING}"
+            ))
         })?;
         let port = |option, default| {
             Some(host_and_port(first.url(option)?)?.1).filter(|port| *port != default)

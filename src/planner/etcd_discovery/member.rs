@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use super::tool::Tool;
 use crate::{
-    etcd_cluster::options_of,
+    config::shell,
+    etcd_cluster::{BY_JOINING, Credentials, access_refusal, read_options},
     observation::facts::{EtcdFact, Process},
 };
 
@@ -25,6 +26,8 @@ pub struct UnmanagedMember {
     pub tls: Option<[String; 3]>,
     /// All configured options, by flag name.
     pub options: BTreeMap<String, String>,
+    /// Why `options` is empty, if its configuration file cannot be read.
+    pub unreadable: Option<String>,
     /// Whether the member has a unit but is not running.
     pub is_stopped: bool,
     /// The status and member list that it reported, if it was queried.
@@ -34,7 +37,8 @@ pub struct UnmanagedMember {
 impl UnmanagedMember {
     /// Reads the options as etcd does: a configuration file overrides all flags and environment variables.
     pub fn new(process: &Process) -> Self {
-        let options = options_of(process);
+        let read = read_options(process);
+        let (unreadable, options) = (read.clone().err(), read.unwrap_or_default());
         let get = |name: &str| options.get(name).cloned();
         let urls = get("listen-client-urls").unwrap_or_else(|| "http://localhost:2379".to_owned());
         let is_local = |url: &&str| url.contains("127.0.0.1") || url.contains("localhost");
@@ -47,10 +51,11 @@ impl UnmanagedMember {
         Self {
             name: get("name").unwrap_or_else(|| "default".to_owned()),
             unit: process.unit.clone(),
-            tool: tool(process, &options),
+            tool: Tool::of(process, &options),
             data_directory: get("data-dir").unwrap_or_default(),
             endpoint: endpoint.unwrap_or_default().to_owned(),
             tls,
+            unreadable,
             is_stopped: false,
             status: None,
             options,
@@ -63,6 +68,26 @@ impl UnmanagedMember {
             !self.unit.is_empty() && !matches!(self.tool, Tool::Kubeadm | Tool::Container);
         self.url("advertise-client-urls")
             .filter(|_| is_service && !self.is_stopped)
+    }
+
+    /// The roots and client certificates with which to query the member.
+    pub fn credentials(&self) -> Credentials {
+        Credentials::of(&self.options)
+    }
+
+    /// Why the member could not be queried or cannot be adopted yet, and what to do next.
+    pub fn access_advice(&self, status: &EtcdFact) -> Vec<String> {
+        match access_refusal(&self.options, status) {
+            Some((why, hint)) => vec![format!("It cannot be taken over yet: {why}."), hint],
+            None if status.reachable => Vec::new(),
+            None => vec![
+                format!("Querying it failed: {}", status.error),
+                "If it is healthy, it accepts none of the certificates that were found beside its own. Declare an \
+                 etcd_cluster with all its hosts as nodes and take_over = true, and name a client certificate in \
+                 take_over_credentials."
+                    .to_owned(),
+            ],
+        }
     }
 
     /// The first HTTPS URL in an option.
@@ -90,80 +115,55 @@ impl UnmanagedMember {
 
     /// Lines that explain how to migrate the member to this provider, or why that is not possible.
     pub fn migration_advice(&self) -> Vec<String> {
-        match self.tool {
-            Tool::Kubeadm => vec![
-                "A static pod cannot be taken over: the kubelet would restart it from /etc/kubernetes/manifests/etcd.yaml.".to_owned(),
-                "To migrate, create a new cluster and point the API servers at it. See the guide \"Kubernetes API servers\".".to_owned(),
-            ],
-            _ if self.is_stopped => {
-                vec!["If it is still a cluster member, start it and run discovery again.".to_owned()]
-            }
-            Tool::Container => vec!["A member in a container cannot be taken over.".to_owned()],
-            _ => {
-                let method = if self.tls.is_some() {
-                    "To take it over in place, declare an etcd_cluster with all its hosts as nodes and take_over = true. \
-                     If the plan rejects that, migrate its data to a new cluster."
-                } else {
-                    "It does not use TLS, so it cannot be taken over in place. Migrate its data to a new cluster."
-                };
-                vec![
-                    method.to_owned(),
-                    "To migrate the data, stop all writers and take a snapshot as root on that host:".to_owned(),
-                    self.snapshot_command(),
-                    "Then create the new cluster with restore { from = \"./snapshot.db\" }.".to_owned(),
-                ]
-            }
+        if let Some(why) = self
+            .unreadable
+            .as_ref()
+            .filter(|_| self.tool != Tool::Container)
+        {
+            return vec![format!("It cannot be queried, because {why}.")];
         }
+        let obstacle = match self.tool {
+            Tool::Kubeadm => {
+                "It cannot be taken over in place: the kubelet would restart it from /etc/kubernetes/manifests/etcd.yaml."
+            }
+            Tool::Container => {
+                "It cannot be taken over in place: its container runtime would restart it."
+            }
+            _ if self.is_stopped => {
+                return vec![
+                    "If it is still a cluster member, start it and run discovery again.".to_owned(),
+                ];
+            }
+            _ if self.tls.is_none() || self.url("advertise-client-urls").is_none() => {
+                "It cannot be taken over in place: it does not use TLS with client certificates."
+            }
+            _ if self.unit.is_empty() => {
+                "It cannot be taken over in place: it has no systemd service of its own."
+            }
+            _ => return vec!["Its host did not answer the query. Run discovery again.".to_owned()],
+        };
+        let mut lines = vec![obstacle.to_owned(), BY_JOINING.to_owned()];
+        // The paths of a container are not those of the host.
+        if !matches!(self.tool, Tool::Kubeadm | Tool::Container) {
+            lines.extend([
+                "First take a snapshot, as root on that host:".to_owned(),
+                self.snapshot_command(),
+            ]);
+        }
+        lines
     }
 
     fn snapshot_command(&self) -> String {
         let tls = self.tls.as_ref().map(|[ca, certificate, key]| {
-            let [ca, certificate, key] = [ca, certificate, key].map(|path| shell_quote(path));
+            let [ca, certificate, key] = [ca, certificate, key].map(|path| shell::quote(path));
             format!(" --cacert {ca} --cert {certificate} --key {key}")
         });
         format!(
             "  ETCDCTL_API=3 etcdctl --endpoints {}{} snapshot save snapshot.db",
-            shell_quote(&self.endpoint),
+            shell::quote(&self.endpoint),
             tls.unwrap_or_default()
         )
     }
-}
-
-/// Quotes a value for a shell. Any user of the host can start a process with arbitrary arguments.
-fn shell_quote(text: &str) -> String {
-    let is_plain =
-        |character: char| character.is_ascii_alphanumeric() || "/._:@,=+-[]".contains(character);
-    if !text.is_empty() && text.chars().all(is_plain) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', "'\\''"))
-}
-
-fn tool(process: &Process, options: &BTreeMap<String, String>) -> Tool {
-    let has_path_under = |path: &str| options.values().any(|value| value.starts_with(path));
-    let unit = process
-        .unit
-        .strip_suffix(".service")
-        .unwrap_or(&process.unit);
-    if process.is_contained {
-        let is_kubeadm = has_path_under("/etc/kubernetes/pki/etcd");
-        return if is_kubeadm {
-            Tool::Kubeadm
-        } else {
-            Tool::Container
-        };
-    }
-    let is_member_config = |file: &String| file.ends_with(&format!("/etc/etcd/{unit}-conf.yaml"));
-    if unit.starts_with("etcd-") && process.arguments.iter().any(is_member_config) {
-        return Tool::EtcdAnsible;
-    }
-    if unit == "etcd" && has_path_under("/etc/ssl/etcd/ssl/") {
-        return Tool::Kubespray;
-    }
-    if unit == "etcd" && process.executable == "/usr/bin/etcd" {
-        return Tool::Debian;
-    }
-    Tool::Unknown
 }
 
 #[cfg(test)]
@@ -198,8 +198,8 @@ mod tests {
             &process,
             &expect![[r#"
             unmanaged etcd member cp1 on 10.0.1.21 was deployed by kubeadm
-            A static pod cannot be taken over: the kubelet would restart it from /etc/kubernetes/manifests/etcd.yaml.
-            To migrate, create a new cluster and point the API servers at it. See the guide "Kubernetes API servers"."#]],
+            It cannot be taken over in place: the kubelet would restart it from /etc/kubernetes/manifests/etcd.yaml.
+            Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it"."#]],
         );
     }
 
@@ -225,14 +225,12 @@ mod tests {
                 .into(),
             ..Process::default()
         };
-        check(
-            &process,
-            &expect![[r#"
-                unmanaged etcd member etcd1 on 10.0.1.21 (etcd.service) was deployed by Kubespray
-                To take it over in place, declare an etcd_cluster with all its hosts as nodes and take_over = true. If the plan rejects that, migrate its data to a new cluster.
-                To migrate the data, stop all writers and take a snapshot as root on that host:
-                  ETCDCTL_API=3 etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/ssl/etcd/ssl/ca.pem --cert /etc/ssl/etcd/ssl/member-node1.pem --key /etc/ssl/etcd/ssl/member-node1-key.pem snapshot save snapshot.db
-                Then create the new cluster with restore { from = "./snapshot.db" }."#]],
+        let member = UnmanagedMember::new(&process);
+        assert_eq!(member.tool, Tool::Kubespray);
+        assert_eq!(
+            member.snapshot_command(),
+            "  ETCDCTL_API=3 etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/ssl/etcd/ssl/ca.pem --cert \
+             /etc/ssl/etcd/ssl/member-node1.pem --key /etc/ssl/etcd/ssl/member-node1-key.pem snapshot save snapshot.db"
         );
     }
 
@@ -249,14 +247,21 @@ mod tests {
                 .to_owned(),
             ..Process::default()
         };
-        check(
-            &process,
-            &expect![[r#"
-                unmanaged etcd member etcd-k8s-1 on 10.0.1.21 (etcd-k8s-1.service) was deployed by etcd-ansible
-                To take it over in place, declare an etcd_cluster with all its hosts as nodes and take_over = true. If the plan rejects that, migrate its data to a new cluster.
-                To migrate the data, stop all writers and take a snapshot as root on that host:
-                  ETCDCTL_API=3 etcdctl --endpoints https://10.0.1.21:2379 --cacert /etc/etcd/ssl/client-ca.crt --cert /etc/etcd/ssl/etcd-k8s-server.crt --key /etc/etcd/ssl/etcd-k8s-server.key snapshot save snapshot.db
-                Then create the new cluster with restore { from = "./snapshot.db" }."#]],
+        let member = UnmanagedMember::new(&process);
+        assert_eq!(
+            (&*member.name, member.tool),
+            ("etcd-k8s-1", Tool::EtcdAnsible)
+        );
+        assert_eq!(member.credentials().roots, ["/etc/etcd/ssl/client-ca.crt"]);
+        let unreadable = Process {
+            configuration: String::new(),
+            ..process
+        };
+        assert_eq!(
+            UnmanagedMember::new(&unreadable).migration_advice(),
+            [
+                "It cannot be queried, because its configuration /etc/etcd/etcd-k8s-1-conf.yaml is missing, empty or a symbolic link."
+            ]
         );
     }
 
@@ -270,15 +275,16 @@ mod tests {
             &process,
             &expect![[r#"
                 unmanaged etcd member default on 10.0.1.21 was deployed by an unknown tool
-                It does not use TLS, so it cannot be taken over in place. Migrate its data to a new cluster.
-                To migrate the data, stop all writers and take a snapshot as root on that host:
-                  ETCDCTL_API=3 etcdctl --endpoints http://127.0.0.1:12379 snapshot save snapshot.db
-                Then create the new cluster with restore { from = "./snapshot.db" }."#]],
+                It cannot be taken over in place: it does not use TLS with client certificates.
+                Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
+                First take a snapshot, as root on that host:
+                  ETCDCTL_API=3 etcdctl --endpoints http://127.0.0.1:12379 snapshot save snapshot.db"#]],
         );
-        assert_eq!(shell_quote("a'; reboot"), r"'a'\''; reboot'");
+        assert_eq!(shell::quote("a'; reboot"), r"'a'\''; reboot'");
         let debian = Process {
             unit: "etcd.service".to_owned(),
             executable: "/usr/bin/etcd".to_owned(),
+            environment_files: vec!["/etc/default/etcd".to_owned()],
             ..Process::default()
         };
         assert_eq!(UnmanagedMember::new(&debian).tool, Tool::Debian);

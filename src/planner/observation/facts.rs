@@ -118,6 +118,12 @@ pub struct HostFacts {
     /// The cron jobs, timers and renewers that other tools run for etcd.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub jobs: Vec<String>,
+    /// The `jobs` that appear to take backups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub backup_jobs: Vec<String>,
+    /// Whether an `etcd_backup_schedule` backs the cluster up from this host. Only observed during a takeover.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_backup_schedule: bool,
     /// Other services that use the addresses of the member, or will at boot.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub port_conflicts: Vec<PortConflict>,
@@ -427,6 +433,9 @@ pub struct EtcdFact {
     /// Why etcd's RBAC denies membership changes to the helper's user; empty if it allows them.
     #[serde(default)]
     pub denied: String,
+    /// The common name of the certificate that the helper presented. Only observed if access is denied.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub presented_name: String,
     /// Whether etcd confirmed that authentication is disabled. It is asked only with `admin_user`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_authentication_off: bool,

@@ -57,6 +57,7 @@ fn required_for_planning() -> impl Iterator<Item = &'static str> {
         "converge",
         "retire",
         "accept_losses",
+        "take_over_credentials",
         "join_endpoints",
         "clients_moved",
         "plaintext_client_port",
@@ -172,10 +173,17 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         converge: text(values, "converge"),
         retire: texts(values, "retire"),
         accept_losses: texts(values, "accept_losses"),
+        take_over_credentials: credentials(values.get("take_over_credentials")),
         join_endpoints: (!values.get("join_endpoints").is_null())
             .then(|| texts(values, "join_endpoints")),
         clients_moved: values.get("clients_moved").as_bool(),
     }
+}
+
+/// The paths of the certificate and the key.
+fn credentials(object: &Value) -> Option<[String; 2]> {
+    object.as_map().filter(|_| object.is_wholly_known())?;
+    Some(["certificate_file", "key_file"].map(|name| text(object, name).unwrap_or_default()))
 }
 
 /// The requested restore, pinned to the backup that the plan selected, if any.

@@ -159,6 +159,12 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
             ca_path: desired.trusted_path(),
             certificate_path: format!("{stem}.crt"),
             key_path: format!("{stem}.key"),
+            // This copy exists only where the member rejects its server certificate, or another one was named.
+            preferred_stem: if desired.trust == Trust::Kept {
+                kept_stem(&desired.name, key, Role::Client)
+            } else {
+                String::new()
+            },
             ..EtcdQuery::default()
         };
     }
@@ -167,6 +173,7 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
         ca_path: desired.verification_path(),
         certificate_path: format!("{stem}.crt"),
         key_path: format!("{stem}.key"),
+        preferred_stem: String::new(),
         timeout_ms: 0,
         server_name: admitted(desired, Role::Server),
         disk: false,
@@ -433,7 +440,7 @@ fn certificate_queries(desired: &Desired, key: &NodeKey) -> Vec<CertificateQuery
         });
     }
     if desired.trust == Trust::Kept {
-        certificates.extend([Role::Peer, Role::Server].map(|role| {
+        certificates.extend(Role::ALL.map(|role| {
             let stem = kept_stem(&desired.name, key, role);
             CertificateQuery {
                 path: format!("{stem}.crt"),

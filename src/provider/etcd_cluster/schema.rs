@@ -199,6 +199,18 @@ fn arguments() -> Vec<Attribute> {
              etcd-backup.timer\"`. Removing an entry does not re-enable it.",
         ),
         Attribute::optional(
+            "take_over_credentials",
+            Type::object([("certificate_file", Type::String), ("key_file", Type::String)]),
+            "A client certificate that the members of the previous tool accept, stored at the same paths on every host. By \
+             default, the provider uses the first that works of the member's server certificate, its peer certificate and \
+             well-known client certificates beside them. The files are copied on each host, and must not be links. A change \
+             takes effect only before the members converge.",
+        )
+        .with_nested(&[
+            ("certificate_file", "Absolute path of the certificate."),
+            ("key_file", "Absolute path of its private key."),
+        ]),
+        Attribute::optional(
             "accept_losses",
             Type::list(Type::String),
             "Features of adopted members that you accept losing when the members converge. Copy \

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use host::proto::{CertificateQuery, EtcdQuery, ObserveRequest};
+use host::proto::{CertificateQuery, ObserveRequest};
 use planner::{
-    etcd_cluster::{Desired, Observed, Origin, Trust, View},
+    etcd_cluster::{Credentials, Desired, Observed, Origin, Pair, Trust, View},
     lifecycle::check::Stage,
     name::NodeKey,
     observation::facts::{EtcdFact, Fact},
@@ -15,48 +15,48 @@ use crate::{
     lifecycle::diagnostics::HostError,
     on_hosts::Target,
     remote::{
+        credentials,
         facts::{file_request, from_response, link_destination},
         hosts::Hosts,
     },
 };
 
-/// Queries each member's health and cluster ID, using its own certificate.
+/// Queries each member's health and cluster ID, with a certificate of the previous tool.
 pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut View) {
     let desired = &target.desired;
-    if stage == Stage::PlanChange {
-        return add_processes(&target.hosts, view).await;
-    }
     let is_creation = matches!(stage, Stage::PlanCreation | Stage::Creation);
-    if !is_creation || desired.trust != Trust::Kept {
+    let mut has_new_credentials = false;
+    if stage == Stage::PlanChange {
+        add_processes(&target.hosts, view).await;
+        let named = &desired.adoption.credentials;
+        has_new_credentials = named.is_some()
+            && view
+                .before
+                .as_ref()
+                .is_some_and(|before| before.adoption.credentials != *named);
+    }
+    if !(is_creation || has_new_credentials) || desired.trust != Trust::Kept {
         return;
     }
-    let queries = desired.nodes.iter().filter_map(|(key, node)| {
+    let queries = desired.nodes.keys().filter_map(|key| {
         let host = view.observed.host(key)?;
-        if view.observed.manifest(key).is_some() {
-            return None;
-        }
-        let origin = Origin::find(desired, key, host).ok()?;
-        let root = origin.roots.last()?.clone();
-        let query = EtcdQuery {
-            endpoint: desired.client_url(node),
-
-            certificate_path: origin.server.certificate,
-            key_path: origin.server.key,
-            ..EtcdQuery::default()
+        let origin = match view.observed.manifest(key) {
+            None => Origin::find(desired, key, host).ok()?,
+            Some(_) if is_creation => return None,
+            Some(_) => Origin::of_copies(desired, &view.observed, key)
+                .filter(|origin| origin.is_untouched)?,
         };
-        let answer = async move {
-            let ca_path = read_roots(&target.hosts, key, root).await?.0;
-            let request = ObserveRequest {
-                etcd: vec![EtcdQuery { ca_path, ..query }],
-                ..ObserveRequest::default()
-            };
-            target.hosts.observe(key, request).await
-        };
-        Some(async move { (key, answer.await) })
+        let credentials = Credentials::for_origin(&origin, host);
+        Some(async move {
+            (
+                key,
+                try_credentials(&target.hosts, desired, key, credentials).await,
+            )
+        })
     });
     for (key, answer) in join_all(queries).await {
         let etcd = match answer {
-            Ok(response) => from_response(response, "").etcd,
+            Ok((_, etcd)) => Some(etcd),
             Err(error) => Some(EtcdFact {
                 error: error.line(),
                 ..EtcdFact::default()
@@ -66,6 +66,17 @@ pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut Vie
             host.etcd = etcd;
         }
     }
+}
+
+/// Queries the member of a node. Returns the certificate that it accepted, if any, and its answer.
+pub(super) async fn try_credentials(
+    hosts: &Hosts,
+    desired: &Desired,
+    key: &NodeKey,
+    candidates: Credentials,
+) -> Result<(Option<Pair>, EtcdFact), HostError> {
+    let endpoint = desired.client_url(&desired.nodes[key]);
+    credentials::query(|request| hosts.observe(key, request), &endpoint, candidates).await
 }
 
 /// Timeout for listing the processes of a host.
@@ -104,12 +115,15 @@ async fn add_processes(hosts: &Hosts, view: &mut View) {
 pub(super) async fn add_originals(hosts: &Hosts, observed: &mut Observed, limit: Duration) {
     let queries = hosts.keys().filter_map(|key| {
         let origin = observed.origin(key).filter(|origin| origin.is_untouched)?;
-        let certificates = [origin.peer, origin.server].map(|pair| CertificateQuery {
+        let pairs = [origin.peer, origin.server]
+            .into_iter()
+            .chain(origin.client);
+        let certificates = pairs.map(|pair| CertificateQuery {
             path: pair.certificate,
             ..CertificateQuery::default()
         });
         let request = ObserveRequest {
-            certificates: certificates.into(),
+            certificates: certificates.collect(),
             ..ObserveRequest::default()
         };
         Some(async move {

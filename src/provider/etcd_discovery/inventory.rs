@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use futures::future::join_all;
 use host::{
     Target,
-    proto::{EtcdQuery, ObserveRequest, ObserveResponse},
+    proto::{ObserveRequest, ObserveResponse},
 };
 use planner::{
     config::node::NodeConfig,
@@ -16,7 +16,11 @@ use planner::{
 };
 
 use super::{authorities::Authorities, configuration, takeover};
-use crate::{etcd_status::HostAccess, lifecycle::recorded::Recorded, remote::facts};
+use crate::{
+    etcd_status::HostAccess,
+    lifecycle::recorded::Recorded,
+    remote::{credentials, facts},
+};
 
 /// Everything that discovery found.
 #[derive(Default)]
@@ -98,11 +102,7 @@ impl Inventory {
         for (host, member) in &self.unmanaged_members {
             comments.push(member.describe(host));
             match &member.status {
-                Some(status) if status.reachable => {}
-                Some(status) => comments.push(format!(
-                    "Querying it with its own server certificate failed: {}",
-                    status.error
-                )),
+                Some(status) => comments.extend(member.access_advice(status)),
                 None => comments.extend(member.migration_advice()),
             }
         }
@@ -203,23 +203,10 @@ fn managed_units(host: &ObserveResponse) -> BTreeSet<String> {
     created.chain(adopted).collect()
 }
 
-/// Queries a member from its own host, with the member's server certificate as the client certificate.
+/// Queries a member from its own host, with the first client certificate that it accepts.
 async fn query(access: &HostAccess, target: &Target, member: &UnmanagedMember) -> Option<EtcdFact> {
-    let endpoint = member.client_url()?.to_owned();
-    let [ca_path, certificate_path, key_path] = member.tls.clone()?;
-    let request = facts::file_request(&ca_path, false);
-    let file = access.observe(target, request).await.ok()?.files.pop()?;
-    let ca_path = facts::link_destination(&ca_path, &file).unwrap_or(ca_path);
-    let etcd = vec![EtcdQuery {
-        endpoint,
-        ca_path,
-        certificate_path,
-        key_path,
-        ..EtcdQuery::default()
-    }];
-    let request = ObserveRequest {
-        etcd,
-        ..ObserveRequest::default()
-    };
-    facts::from_response(access.observe(target, request).await.ok()?, "").etcd
+    let endpoint = member.client_url().filter(|_| member.tls.is_some())?;
+    let observe = |request| access.observe(target, request);
+    let answer = credentials::query(observe, endpoint, member.credentials()).await;
+    Some(answer.ok()?.1)
 }

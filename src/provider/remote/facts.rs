@@ -105,6 +105,8 @@ pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts
         accounts: users().map(account).collect(),
         processes: response.processes.into_iter().map(process).collect(),
         jobs: response.jobs,
+        backup_jobs: response.backup_jobs,
+        has_backup_schedule: response.scheduled_owners.iter().any(|other| other == owner),
         port_conflicts: response
             .port_conflicts
             .into_iter()
@@ -262,6 +264,7 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
             .collect(),
         linearizable: fact.linearizable,
         denied: fact.denied,
+        presented_name: fact.presented_name,
         is_authentication_off: fact.is_authentication_off,
         is_authentication_on: fact.is_authentication_on,
     }

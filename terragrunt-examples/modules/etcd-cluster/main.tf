@@ -33,6 +33,7 @@ resource "etcd_cluster" "this" {
   take_over                 = var.take_over
   converge                  = var.converge
   retire                    = var.retire
+  take_over_credentials     = var.take_over_credentials
   accept_losses             = var.accept_losses
   join_endpoints            = var.join_endpoints
   clients_moved             = var.clients_moved

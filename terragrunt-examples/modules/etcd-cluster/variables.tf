@@ -133,6 +133,12 @@ variable "retire" {
   default     = null
 }
 
+variable "take_over_credentials" {
+  description = "Paths, on every host, of a client certificate that the members of the previous tool accept."
+  type        = object({ certificate_file = string, key_file = string })
+  default     = null
+}
+
 variable "accept_losses" {
   description = "Features that clients may lose when adopted members converge, as named in the plan."
   type        = list(string)

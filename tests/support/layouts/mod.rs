@@ -82,7 +82,7 @@ impl Unmanaged {
             .ok_or("an etcd of that version")?
             .ensure(&Home::open()?)?;
         let url = |host: &Host| format!("{}://{}:2379", layout.scheme, host.address());
-        let endpoints = Vec::from_iter(site.hosts().iter().map(url)).join(",");
+        let endpoints = site.hosts().iter().map(url).collect::<Vec<_>>().join(",");
         let cluster = Self { site, endpoints };
         let directory = |host: &Host| host.root_directory().join(&DIRECTORY[1..]);
         let hosts = cluster.site.hosts();
@@ -107,8 +107,11 @@ impl Unmanaged {
     pub fn run(&self, number: usize, script: &str) -> Result<String, Box<dyn Error>> {
         let hosts = self.site.hosts();
         let (host, prelude) = (&hosts[number - 1], include_str!("prelude.sh"));
-        let addresses =
-            Vec::from_iter(hosts.iter().map(|host| host.address().to_string())).join(" ");
+        let addresses = hosts
+            .iter()
+            .map(|host| host.address().to_string())
+            .collect::<Vec<_>>()
+            .join(" ");
         let script = format!(
             "umask 022; cd {DIRECTORY}; NUMBER={number} ADDRESS={} ADDRESSES='{addresses}'\n{prelude}\n{script}",
             host.address()
@@ -169,7 +172,8 @@ impl Unmanaged {
         let write = || {
             let numbers = (0..u32::MAX).take_while(|_| is_running.load(Ordering::Relaxed));
             let keys = numbers.map(|number| format!("written/{number}"));
-            Vec::from_iter(keys.filter(|key| self.etcdctl(&format!("put {key} x")).is_ok()))
+            keys.filter(|key| self.etcdctl(&format!("put {key} x")).is_ok())
+                .collect::<Vec<_>>()
         };
         let (result, written) = thread::scope(|scope| {
             let (running, writer) = (Running(&is_running), scope.spawn(write));
@@ -180,7 +184,10 @@ impl Unmanaged {
         result?;
         let stored = self.etcdctl("get written/ --prefix --keys-only")?;
         let stored: BTreeSet<&str> = stored.lines().collect();
-        let lost = Vec::from_iter(written.iter().filter(|key| !stored.contains(key.as_str())));
+        let lost = written
+            .iter()
+            .filter(|key| !stored.contains(key.as_str()))
+            .collect::<Vec<_>>();
         assert!(
             !written.is_empty() && lost.is_empty(),
             "{} writes; lost: {lost:?}",

@@ -192,6 +192,12 @@ const CHECKS: &[Check<View>] = &[
     row(CREATIONS, |view, problems| {
         takeover::check(&view.desired, &view.observed, problems);
     }),
+    row(PLANS, |view, problems| {
+        takeover::warn_of_last_backup(&view.desired, &view.observed, problems);
+        if let Some(before) = &view.before {
+            takeover::check_new_credentials(before, &view.desired, &view.observed, problems);
+        }
+    }),
     row(CHANGES, |view, problems| {
         if let Some(before) = &view.before {
             takeover::check_change(before, &view.desired, &view.observed, problems);

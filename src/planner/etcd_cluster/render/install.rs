@@ -92,11 +92,12 @@ pub fn kept_copies(
         (kept(Role::Peer), &origin.peer),
         (kept(Role::Server), &origin.server),
     ];
+    pairs.extend(origin.client.iter().map(|pair| (kept(Role::Client), pair)));
     if origin.is_untouched {
         // Backups use the client certificate of the node, and the member accepts none of the cluster's CA yet.
         pairs.push((
             names::certificate_stem(&desired.name, key, Role::Client.as_str()),
-            &origin.server,
+            origin.presented(),
         ));
     }
     let copies = pairs.into_iter().flat_map(|(stem, pair)| {

@@ -11,6 +11,8 @@ pub struct Adoption {
     pub retired: Vec<(NodeKey, String)>,
     /// Features that clients may lose when members converge, as the plan names them.
     pub accepted_losses: Vec<String>,
+    /// The paths of the certificate and the key in `take_over_credentials`.
+    pub credentials: Option<[String; 2]>,
     /// Members keep etcd's default, an enabled gRPC gateway, because the configuration does not set the option.
     ///
     /// This alone never causes a restart: members that 0.2.1 converged run without the gateway until their configuration
@@ -60,6 +62,35 @@ impl Adoption {
             retired,
             ..Self::default()
         }
+    }
+
+    /// Reads `take_over_credentials`.
+    pub(crate) fn read_credentials(
+        paths: Option<&[String; 2]>,
+        takes_over: bool,
+        problems: &mut Problems,
+    ) -> Option<[String; 2]> {
+        const ATTRIBUTE: &str = "take_over_credentials";
+        let paths = paths?;
+        for (name, path) in ["certificate_file", "key_file"].into_iter().zip(paths) {
+            let is_plain =
+                |part: &str| !["", ".", ".."].contains(&part) && !part.contains(char::is_control);
+            if !path
+                .strip_prefix('/')
+                .is_some_and(|rest| rest.split('/').all(is_plain))
+            {
+                // The value is not shown, because it may be the key itself.
+                let detail = format!(
+                    "{name} must be the absolute path of a file on every host, not the file's content."
+                );
+                problems.error(&[ATTRIBUTE], "Invalid path", detail);
+            }
+        }
+        if !takes_over {
+            let summary = format!("{ATTRIBUTE} has no effect without take_over");
+            problems.warning(&[ATTRIBUTE], summary, "Remove the attribute.");
+        }
+        Some(paths.clone())
     }
 
     /// Whether a job on a node's host should be disabled.

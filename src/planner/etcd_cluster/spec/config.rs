@@ -97,6 +97,8 @@ pub struct Config {
     pub retire: Vec<String>,
     /// Features that clients may lose when members converge.
     pub accept_losses: Vec<String>,
+    /// The paths of a certificate and a key that the previous tool's members accept.
+    pub take_over_credentials: Option<[String; 2]>,
     /// The client URLs of the members of a running cluster to join.
     pub join_endpoints: Option<Vec<String>>,
     /// Confirms that the old members may be removed.
@@ -501,6 +503,11 @@ fn read_adoption(config: &Config, problems: &mut Problems) -> Adoption {
     }
     Adoption {
         accepted_losses: config.accept_losses.clone(),
+        credentials: Adoption::read_credentials(
+            config.take_over_credentials.as_ref(),
+            config.takes_over,
+            problems,
+        ),
         keeps_gateway: config.takes_over && !sets_gateway,
         ..Adoption::read(
             config.converge.as_deref(),

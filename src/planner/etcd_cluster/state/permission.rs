@@ -3,10 +3,13 @@
 //! etcd takes the user from the common name of the client certificate (`AuthInfoFromTLS`). Changing members and moving
 //! the leader require the `root` role (`IsAdminPermitted`).
 
+use std::collections::BTreeSet;
+
 use formats::role::{Role, common_name};
 
 use crate::{
-    etcd_cluster::change::Desired,
+    config::shell,
+    etcd_cluster::{change::Desired, spec::trust::Trust},
     observation::{facts::Fact, observed::Observed},
     problem::Problems,
 };
@@ -22,31 +25,77 @@ pub(crate) fn denied(desired: &Desired, observed: &Observed) -> Option<[String; 
         return None;
     }
     let members = observed.hosts.values().filter_map(Fact::known);
-    let mut members = members.filter_map(|host| host.etcd.as_ref());
-    let denied = &members.find(|etcd| !etcd.denied.is_empty())?.denied;
-    let user = common_name(&desired.name, Role::Client);
-    let grant = format!("`etcdctl user grant-role {user} root`");
-    Some(if denied.contains("not found") {
-        [
-            format!(
-                "authentication is enabled, and etcd has no user {user}, which the provider authenticates as"
-            ),
-            format!("run `etcdctl user add {user} --no-password`, then {grant}"),
-        ]
+    let members = members.filter_map(|host| host.etcd.as_ref());
+    let denied = members
+        .filter(|etcd| !etcd.denied.is_empty())
+        .collect::<Vec<_>>();
+    let own = common_name(&desired.name, Role::Client);
+    let users: BTreeSet<&str> = if desired.trust == Trust::Kept {
+        // The previous tool's certificates often have another name on each host.
+        denied
+            .iter()
+            .map(|etcd| etcd.presented_name.as_str())
+            .collect()
     } else {
-        [
-            format!(
-                "authentication is enabled, and the etcd user {user}, which the provider authenticates as, lacks the \
-                 root role ({denied})"
-            ),
-            format!("run {grant}"),
-        ]
-    })
+        [own.as_str()].into()
+    };
+    Some(explain(
+        &users.into_iter().collect::<Vec<_>>(),
+        &denied.first()?.denied,
+    ))
+}
+
+/// Why etcd answers `denied` to certificates with these common names, and the commands that grant them access.
+pub(crate) fn explain(users: &[&str], denied: &str) -> [String; 2] {
+    if users.contains(&"") || denied.contains("user name is empty") {
+        return [
+            "authentication is enabled, and etcd derives no user from the certificate that the provider presents".to_owned(),
+            "set client-cert-auth to true on every member, and name a certificate with the common name of a root user in \
+             take_over_credentials"
+                .to_owned(),
+        ];
+    }
+    let is_missing = denied.contains("not found");
+    let users = users
+        .iter()
+        .map(|user| shell::quote(user))
+        .collect::<Vec<_>>();
+    let commands = users.iter().map(|user| {
+        let grant = format!("`etcdctl user grant-role {user} root`");
+        if is_missing {
+            format!("`etcdctl user add {user} --no-password`, then {grant}")
+        } else {
+            grant
+        }
+    });
+    let names = users.join(" or ");
+    let why = if is_missing {
+        format!(
+            "authentication is enabled, and etcd has no user {names}, which the provider authenticates as"
+        )
+    } else {
+        format!(
+            "authentication is enabled, and the etcd user {names}, which the provider authenticates as, lacks the root role \
+             ({denied})"
+        )
+    };
+    [
+        why,
+        format!("run {}", commands.collect::<Vec<_>>().join("; ")),
+    ]
 }
 
 /// Warns in advance that a failed member could not be replaced.
 pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     if let Some([why, commands]) = denied(desired, observed) {
+        let later = if desired.trust == Trust::Kept {
+            let own = common_name(&desired.name, Role::Client);
+            format!(
+                " After converging, backups and timers authenticate as {own}, which needs the role too."
+            )
+        } else {
+            String::new()
+        };
         problems.warning(
             &[],
             format!(
@@ -55,7 +104,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
             ),
             format!(
                 "{}. Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot \
-                 can be taken.\nHint: As an etcd user with the root role, {commands}. {GRANT_CAVEAT}",
+                 can be taken.\nHint: As an etcd user with the root role, {commands}.{later} {GRANT_CAVEAT}",
                 why.replacen('a', "A", 1)
             ),
         );
@@ -96,6 +145,26 @@ mod tests {
             Cluster k8s: the provider lacks permission to change members
             Authentication is enabled, and the etcd user k8s.client.etcd.internal, which the provider authenticates as, lacks the root role (etcdserver: permission denied). Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot can be taken.
             Hint: As an etcd user with the root role, run `etcdctl user grant-role k8s.client.etcd.internal root`. The grant makes every client whose certificate has that common name an etcd root user, which can read and write all keys and run `auth disable`. To avoid this, set admin_user = "root" instead, which takes effect unless take_over is set."#]].assert_eq(&reported("etcdserver: permission denied"));
+    }
+
+    #[test]
+    fn a_takeover_names_the_users_in_the_previous_certificates() {
+        let mut facts = observed(&desired(3));
+        deny(&mut facts, "etcdserver: user name not found");
+        for (node, name) in [("1", "member-1"), ("2", "etcd server"), ("3", "member-1")] {
+            name.clone_into(&mut etcd_mut(&mut facts, node).presented_name);
+        }
+        let kept = desired(3).with(|next| next.trust = Trust::Kept);
+        let mut problems = Problems::default();
+        warn(&kept, &facts, &mut problems);
+        let detail = &problems.0[0].detail;
+        for part in [
+            "etcd has no user 'etcd server' or member-1, which",
+            "`etcdctl user grant-role 'etcd server' root`; `etcdctl user add member-1 --no-password`",
+            "backups and timers authenticate as k8s.client.etcd.internal",
+        ] {
+            assert!(detail.contains(part), "{detail}");
+        }
     }
 
     #[test]

@@ -20,8 +20,9 @@ use crate::{
         },
         step::Step,
         takeover::{
+            credentials::{self, access_refusal, options_of_origin},
             dependents,
-            find::BY_SNAPSHOT,
+            find::BY_JOINING,
             losses::{self, Losses},
             report::report,
             unconverged,
@@ -179,7 +180,7 @@ fn check_side_effects(desired: &Desired, observed: &Observed, problems: &mut Pro
 /// Detects a certificate or key of the previous tool at a path that this provider writes.
 fn path_conflict(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<(String, String)> {
     let own = Role::ALL.map(|role| names::certificate_stem(&desired.name, key, role.as_str()));
-    let kept = [Role::Peer, Role::Server].map(|role| trust::stem(&desired.name, key, role));
+    let kept = Role::ALL.map(|role| trust::stem(&desired.name, key, role));
     let path = own.iter().chain(&kept).find_map(|stem| {
         let fact = host
             .certificates
@@ -260,16 +261,16 @@ pub(crate) fn why_unsuitable(
 
 /// The reason why a member cannot be taken over in its current state, and a hint.
 fn obstacle(desired: &Desired, host: &HostFacts, origin: &Origin) -> Option<(String, String)> {
+    let queried = options_of_origin(origin, host).zip(host.etcd.as_ref());
+    if let Some(refusal) = queried.and_then(|(options, etcd)| access_refusal(&options, etcd)) {
+        return Some(refusal);
+    }
     let Some(etcd) = host.etcd.as_ref().filter(|etcd| etcd.reachable) else {
         let why = host
             .etcd
             .as_ref()
             .map_or("the member was not queried", |etcd| &etcd.error);
-        let hint = format!(
-            "Check that the member is healthy and accepts its own server certificate {} as a \
-             client certificate.",
-            origin.server.certificate
-        );
+        let hint = credentials::hint(origin);
         return Some((format!("{} does not respond: {why}", origin.unit), hint));
     };
     if !etcd.linearizable {
@@ -302,9 +303,10 @@ fn version_mismatch(desired: &Desired, etcd: &EtcdFact) -> Option<(String, Strin
             etcd.version,
             version::supported_lines()
         );
-        let hint = "Upgrade all members to 3.5 with the previous tool, one minor version at a time. \
-             Alternatively, migrate the data: etcd 3.5 can restore a snapshot of 3.4.";
-        return Some((why, hint.to_owned()));
+        let hint = format!(
+            "{BY_JOINING} That works from 3.4. Otherwise upgrade all members to 3.5 with the previous tool."
+        );
+        return Some((why, hint));
     };
     let (now, target) = (
         (runs.minor, runs.patch),
@@ -346,9 +348,10 @@ fn check_all_members_listed(desired: &Desired, observed: &Observed, problems: &m
         problems.error(
             &["nodes"],
             "A cluster of two members cannot be taken over",
-            "The cluster would lose quorum while either member restarts. Nothing was \
-             changed.\nHint: Add a third member with the previous tool, or remove one with \
-             `etcdctl member remove`.",
+            format!(
+                "The cluster would lose quorum while either member restarts. Nothing was changed.\nHint: {BY_JOINING} \
+                 Alternatively, add a third member with the previous tool."
+            ),
         );
     }
     for (key, node) in &desired.nodes {
@@ -358,7 +361,10 @@ fn check_all_members_listed(desired: &Desired, observed: &Observed, problems: &m
                 "is a learner",
                 "Promote it with `etcdctl member promote`, or remove it.",
             ),
-            Standing::Absent => ("is a member of another cluster", BY_SNAPSHOT),
+            Standing::Absent => (
+                "is a member of another cluster",
+                "Remove its node, and declare that cluster separately.",
+            ),
         };
         problems.error(
             &["nodes", key.as_str()],
@@ -382,7 +388,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
     }
     let of_node = |key| {
         let host = observed.host(key)?;
-        let ends = [Role::Peer, Role::Server].into_iter().filter_map(|role| {
+        let ends = Role::ALL.into_iter().filter_map(|role| {
             let path = format!("{}.crt", trust::stem(&desired.name, key, role));
             let fact = host.certificates.get(&path).filter(|fact| fact.present)?;
             Some((fact.not_after_ms - host.now_ms) / DAY_MS)

@@ -15,8 +15,8 @@ use crate::{
 };
 
 /// The hint for clusters that cannot be taken over in place.
-pub(super) const BY_SNAPSHOT: &str = "Migrate the data instead: create a new cluster without take_over, on other ports or hosts, \
-     and restore a snapshot of this one into it. See the guide \"Take over an existing cluster\".";
+pub(crate) const BY_JOINING: &str = "Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and \
+     without take_over. See the guide \"Migrate a cluster by joining it\".";
 
 const PEER_URLS: &str = "initial-advertise-peer-urls";
 
@@ -64,7 +64,7 @@ impl Origin {
             |url: &str| urls(options, "advertise-client-urls").any(|other| other == url);
         if !advertises(&url) {
             if advertises(&url.replace("https:", "http:")) {
-                return refuse("the member serves its clients without TLS", BY_SNAPSHOT);
+                return refuse("the member serves its clients without TLS", BY_JOINING);
             }
             let others: Vec<&str> = urls(options, "advertise-client-urls").collect();
             return refuse(
@@ -103,7 +103,7 @@ impl Origin {
             return refuse(
                 "the member connects to its peers with a separate certificate (peer-client-cert-file), but a converged \
                  member has one peer certificate",
-                BY_SNAPSHOT,
+                BY_JOINING,
             );
         }
         let Some(data) = options.get("data-dir").filter(|path| path.starts_with('/')) else {
@@ -120,6 +120,7 @@ impl Origin {
             data: plain(data),
             peer,
             server,
+            client: desired.adoption.credentials.clone().map(Pair::from),
             roots,
             is_untouched: true,
         })
@@ -146,11 +147,11 @@ fn not_found(url: &str, processes: &[Process]) -> Refusal {
     if others.contains(&plain_url) || (others == [DEFAULT_PEER_URL] && unreadable.is_none()) {
         let why =
             "the member uses peer connections without TLS, which this provider does not support";
-        return refusal(why.to_owned(), BY_SNAPSHOT);
+        return refusal(why.to_owned(), BY_JOINING);
     }
     if let Some((process, why)) = unreadable {
         let hint = if process.is_contained {
-            BY_SNAPSHOT
+            BY_JOINING
         } else {
             "Make it a regular file with the options that the member runs with, and plan again."
         };
@@ -178,7 +179,7 @@ fn check_process(process: &Process, options: &Values) -> Result<(), Refusal> {
         } else {
             "the member runs in a container, which its runtime would restart"
         };
-        return refuse(by, BY_SNAPSHOT);
+        return refuse(by, BY_JOINING);
     }
     if !process.unit.ends_with(".service") {
         return refuse(
@@ -190,7 +191,7 @@ fn check_process(process: &Process, options: &Values) -> Result<(), Refusal> {
     if options.contains_key("wal-dir") {
         return refuse(
             "the member keeps its write-ahead log outside its data directory (wal-dir)",
-            BY_SNAPSHOT,
+            BY_JOINING,
         );
     }
     Ok(())

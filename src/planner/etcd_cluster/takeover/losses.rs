@@ -46,6 +46,16 @@ pub(super) fn find(
                 .to_owned(),
         );
     }
+    if before
+        .get("client-cert-file")
+        .is_some_and(|path| Some(path) != before.get("cert-file"))
+    {
+        losses.insert(
+            "client-cert-file".to_owned(),
+            "the gRPC gateway, unless the server certificate is also valid for clients: it replaces the gateway's own (client-cert-file)"
+                .to_owned(),
+        );
+    }
     for (option, successor) in LISTENERS {
         let kept: Vec<&str> = urls(&after, successor).collect();
         for url in urls(&before, option).filter(|url| !url.is_empty()) {

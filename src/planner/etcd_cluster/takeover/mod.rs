@@ -6,18 +6,25 @@
 //! records its progress, so an interrupted run can resume.
 
 mod check;
+mod credentials;
 mod dependents;
 mod find;
 mod losses;
 mod options;
 mod report;
+mod retirement;
 mod unconverged;
 mod upkeep;
 
 pub(crate) use check::warn;
 pub(crate) use check::{announce, check, check_change, refuse, why_unsuitable};
+pub use credentials::Credentials;
+pub(crate) use credentials::{access_refusal, check_new_credentials};
+pub(crate) use find::BY_JOINING;
 pub use options::options_of;
+pub(crate) use options::read_options;
 pub(crate) use report::report;
+pub(crate) use retirement::warn_of_last_backup;
 pub(crate) use upkeep::{stale_copies, upkeep};
 
 #[cfg(test)]

@@ -250,7 +250,7 @@ fn refuses_unsupported_members_with_a_hint() {
         &expect![[r#"
             The etcd member on 10.0.1.11 cannot be taken over
             For node "1", the member runs in a container, which its runtime would restart. Nothing was changed.
-            Hint: Migrate the data instead: create a new cluster without take_over, on other ports or hosts, and restore a snapshot of this one into it. See the guide "Take over an existing cluster".
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
         "#]],
     );
     refused(
@@ -267,7 +267,7 @@ fn refuses_unsupported_members_with_a_hint() {
         &expect![[r#"
             The etcd member on 10.0.1.11 cannot be taken over
             For node "1", the member uses peer connections without TLS, which this provider does not support. Nothing was changed.
-            Hint: Migrate the data instead: create a new cluster without take_over, on other ports or hosts, and restore a snapshot of this one into it. See the guide "Take over an existing cluster".
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
         "#]],
     );
     replaced(
@@ -303,7 +303,7 @@ fn refuses_unsupported_members_with_a_hint() {
         &expect![[r#"
             The etcd member on 10.0.1.11 cannot be taken over
             For node "1", the member serves its clients without TLS. Nothing was changed.
-            Hint: Migrate the data instead: create a new cluster without take_over, on other ports or hosts, and restore a snapshot of this one into it. See the guide "Take over an existing cluster".
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
         "#]],
     );
     replaced(
@@ -312,7 +312,7 @@ fn refuses_unsupported_members_with_a_hint() {
         &expect![[r#"
             The etcd member on 10.0.1.11 cannot be taken over
             For node "1", the member connects to its peers with a separate certificate (peer-client-cert-file), but a converged member has one peer certificate. Nothing was changed.
-            Hint: Migrate the data instead: create a new cluster without take_over, on other ports or hosts, and restore a snapshot of this one into it. See the guide "Take over an existing cluster".
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
         "#]],
     );
     // A package as it is installed.
@@ -321,7 +321,7 @@ fn refuses_unsupported_members_with_a_hint() {
         &expect![[r#"
             The etcd member on 10.0.1.11 cannot be taken over
             For node "1", the member uses peer connections without TLS, which this provider does not support. Nothing was changed.
-            Hint: Migrate the data instead: create a new cluster without take_over, on other ports or hosts, and restore a snapshot of this one into it. See the guide "Take over an existing cluster".
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
         "#]],
     );
     replaced(
@@ -330,7 +330,7 @@ fn refuses_unsupported_members_with_a_hint() {
         &expect![[r#"
             The etcd member on 10.0.1.11 cannot be taken over
             For node "1", the member keeps its write-ahead log outside its data directory (wal-dir). Nothing was changed.
-            Hint: Migrate the data instead: create a new cluster without take_over, on other ports or hosts, and restore a snapshot of this one into it. See the guide "Take over an existing cluster".
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
         "#]],
     );
     let runs = |version: &'static str| {
@@ -343,7 +343,7 @@ fn refuses_unsupported_members_with_a_hint() {
         &expect![[r#"
             The etcd member on 10.0.1.11 cannot be taken over
             For node "1", the member runs etcd 3.4.30, but this provider supports only 3.5, 3.6 and 3.7. Nothing was changed.
-            Hint: Upgrade all members to 3.5 with the previous tool, one minor version at a time. Alternatively, migrate the data: etcd 3.5 can restore a snapshot of 3.4.
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it". That works from 3.4. Otherwise upgrade all members to 3.5 with the previous tool.
         "#]],
     );
     refused(

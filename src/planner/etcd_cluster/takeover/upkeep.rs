@@ -8,7 +8,7 @@ use crate::{
         change::Desired,
         names,
         spec::trust::{self, Trust},
-        state::origin::Origin,
+        state::origin::{Origin, Pair},
         step::Step,
     },
     name::NodeKey,
@@ -54,7 +54,13 @@ impl Origin {
             return observed.is_adopted().then(running)?;
         };
         match manifest.origin {
-            Some(noted) if noted.is_untouched => running().or(Some(noted)),
+            Some(noted) if noted.is_untouched => {
+                let named = desired.adoption.credentials.clone().map(Pair::from);
+                Some(Self {
+                    client: named.or_else(|| noted.client.clone()),
+                    ..running().unwrap_or(noted)
+                })
+            }
             noted => noted.or(manifest.former_origin),
         }
     }
@@ -94,7 +100,8 @@ pub(crate) fn stale_copies(desired: &Desired, observed: &Observed, key: &NodeKey
     ];
     for (stem, pair) in copies
         .into_iter()
-        .chain(origin.is_untouched.then_some((client, &origin.server)))
+        .chain(origin.client.iter().map(|pair| (kept(Role::Client), pair)))
+        .chain(origin.is_untouched.then_some((client, origin.presented())))
     {
         let Some(copy) = host.certificates.get(&format!("{stem}.crt")) else {
             continue;

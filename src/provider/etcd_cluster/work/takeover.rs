@@ -2,14 +2,15 @@
 
 use host::proto::{CopiedFile, RetireJobRequest, TakeOverRequest};
 use planner::{
-    etcd_cluster::{self as cluster, InitialState, Note, Origin, names},
+    etcd_cluster::{self as cluster, Credentials, InitialState, Note, Origin, Pair, names},
     host::item::Item,
     name::NodeKey,
+    observation::facts::HostFacts,
 };
 
 use super::{ClusterWork, held};
 use crate::{
-    etcd_cluster::takeover::read_roots,
+    etcd_cluster::takeover::{read_roots, try_credentials},
     lifecycle::{diagnostics::HostError, executor::Ensure},
     remote::requests::ensured,
 };
@@ -20,7 +21,11 @@ impl ClusterWork<'_> {
     pub(super) async fn keep_certificates(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let host = held(&self.last).host(key).cloned().unwrap_or_default();
         let known = Origin::of_copies(self.desired, &held(&self.last), key);
-        let origin = known.map_or_else(|| Origin::find(self.desired, key, &host), Ok)?;
+        let mut origin = known.map_or_else(|| Origin::find(self.desired, key, &host), Ok)?;
+        let noted = held(&self.last).origin(key).map(|noted| noted.client);
+        if origin.is_untouched && noted.as_ref() != Some(&origin.client) {
+            origin.client = self.accepted_client(key, &origin, &host).await?;
+        }
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         self.ensure(key, cluster::before_takeover(self.desired))
             .await?;
@@ -38,6 +43,25 @@ impl ClusterWork<'_> {
         };
         self.write_with_note(key, note, request).await?;
         Ok(Ensure::Updated)
+    }
+
+    /// The certificate that the member accepts from the provider. `None` stands for its server certificate.
+    async fn accepted_client(
+        &self,
+        key: &NodeKey,
+        origin: &Origin,
+        host: &HostFacts,
+    ) -> Result<Option<Pair>, HostError> {
+        let candidates = Credentials::for_origin(origin, host);
+        match try_credentials(self.hosts, self.desired, key, candidates).await? {
+            (Some(pair), _) => {
+                Ok((origin.client.is_some() || pair != origin.server).then_some(pair))
+            }
+            (None, etcd) => Err(HostError::Refused {
+                why: format!("{} does not respond: {}", origin.unit, etcd.error),
+                hint: "check that the member is healthy, and apply again.".to_owned(),
+            }),
+        }
     }
 
     pub(super) async fn adopt(&self, key: &NodeKey) -> Result<Ensure, HostError> {

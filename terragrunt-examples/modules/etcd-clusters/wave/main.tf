@@ -66,6 +66,7 @@ module "cluster" {
   take_over                 = lookup(each.value, "take_over", null)
   converge                  = lookup(each.value, "converge", null)
   retire                    = lookup(each.value, "retire", null)
+  take_over_credentials     = lookup(each.value, "take_over_credentials", null)
   accept_losses             = lookup(each.value, "accept_losses", null)
   join_endpoints            = lookup(each.value, "join_endpoints", null)
   clients_moved             = lookup(each.value, "clients_moved", null)

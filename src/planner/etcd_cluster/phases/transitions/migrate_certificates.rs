@@ -78,7 +78,7 @@ pub(crate) fn stages_to_issuer(desired: &Desired, observed: &Observed) -> Vec<De
 
 /// Points the links to the CA's root, and removes the files that a host no longer needs after the migration.
 fn clean_up(desired: &Desired, key: &NodeKey) -> Vec<Item> {
-    let pairs = [Role::Peer, Role::Server].into_iter().flat_map(|role| {
+    let pairs = Role::ALL.into_iter().flat_map(|role| {
         let stem = trust::stem(&desired.name, key, role);
         [format!("{stem}.crt"), format!("{stem}.key")]
     });

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use crate::{observation::facts::Process, options::found::canonical};
 
 /// Values by flag name, in the form that a flag has. An option that is not set is absent.
-pub(super) type Values = BTreeMap<String, String>;
+pub(crate) type Values = BTreeMap<String, String>;
 
 const CONFIG_FILE: &str = "config-file";
 
@@ -20,7 +20,7 @@ pub fn options_of(process: &Process) -> BTreeMap<String, String> {
 ///
 /// # Errors
 /// A clause that explains why the configuration file cannot be read.
-pub(super) fn read_options(process: &Process) -> Result<Values, String> {
+pub(crate) fn read_options(process: &Process) -> Result<Values, String> {
     let mut options = variables(process);
     options.extend(flags(&process.arguments));
     let path = options.remove(CONFIG_FILE).filter(|path| !path.is_empty());

@@ -31,8 +31,8 @@ const TLS_KEYS: [&str; 7] = [
 enum Node {
     /// Empty for null.
     Scalar(String),
-    List(Vec<Node>),
-    Map(BTreeMap<String, Node>),
+    List(Vec<Self>),
+    Map(BTreeMap<String, Self>),
 }
 
 /// The options in a file, by flag name.
@@ -81,7 +81,7 @@ impl Node {
     fn text(&self) -> String {
         match self {
             Self::Scalar(text) => text.clone(),
-            Self::List(items) => Vec::from_iter(items.iter().map(Self::text)).join(","),
+            Self::List(items) => items.iter().map(Self::text).collect::<Vec<_>>().join(","),
             Self::Map(_) => String::new(),
         }
     }
