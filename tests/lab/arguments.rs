@@ -33,7 +33,7 @@ pub(crate) enum Action {
         /// Number of runs of each benchmark.
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
         runs: u8,
-        /// Benchmarks to run. The page is written only if all of them run.
+        /// Benchmarks to run. The page is written only if none is named.
         #[arg(value_enum)]
         parts: Vec<Part>,
     },

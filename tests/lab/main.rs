@@ -63,9 +63,10 @@ fn run(action: Action) -> Outcome {
         Action::Demo { destroy: true } => done(demo::destroy(&home)),
         Action::Demo { destroy: false } => show_demo(&home),
         Action::Bench { runs, parts } => {
-            let all = bench::Part::value_variants();
+            let mut all = bench::Part::value_variants().to_vec();
+            all.retain(|part| *part != bench::Part::Sizes);
             let is_whole = parts.is_empty();
-            let parts = if is_whole { all } else { &parts };
+            let parts = if is_whole { &all } else { &parts };
             let text = bench::run(&home, runs.into(), parts)?.markdown();
             say!("{text}");
             if is_whole {

@@ -19,9 +19,6 @@ use crate::provider::Provider;
 const MEMBERS: usize = 3;
 /// The helper, run from the command line.
 const HELPER: &str = "/opt/etcd-node/current/etcd-node";
-/// Writes 2000 values of 1 MB to the cluster.
-const FILL: &str = "head -c 1000000 /dev/urandom > /root/value
-seq 2000 | xargs -P 4 -I{} sh -c 'etcdctl put large/{} < /root/value > /dev/null'";
 /// The baseline: the manual procedure, without the provider and without encryption.
 const SAVE: &str = "etcdctl snapshot save /root/plain.db > /dev/null 2>&1
 sha256sum /root/plain.db > /root/plain.sum
@@ -47,17 +44,10 @@ pub(super) fn measure(
     let network = lab.network().expect("hosts of a lab have a network");
     let bucket = Bucket::start_at(network.gateway(Family::V4))?;
     let (hosts, others) = lab.hosts().split_at(MEMBERS);
-    let [identity, recipient] = key(home)?;
+    let key = key(home)?;
     let place = |name: &str, hosts: &[Host]| {
         let mut variables = place::variables(hosts, archives);
-        variables["bucket"] = json!({
-            "name": bucket.name(),
-            "endpoint": bucket.endpoint(),
-            "access_key_id": bucket::KEY,
-            "secret_access_key": bucket::SECRET,
-            "identity": identity,
-            "recipient": recipient,
-        });
+        variables["bucket"] = variable(&bucket, &key);
         let directory = lab.directory().join(name);
         place::Place::new(home, provider, directory, "clusters.tf", &variables)
     };
@@ -65,13 +55,7 @@ pub(super) fn measure(
     cluster.apply("a cluster with backups", &[])?;
     let shell = |host: &Host, commands: &str| shell(host, &bucket, commands);
     let host = &hosts[1];
-    let take = || {
-        timed(|| {
-            Ok(host
-                .root_text(&[HELPER, "backup", "first", "--now"])
-                .map(drop)?)
-        })
-    };
+    let take = || take(host);
 
     let small = take()?;
     let what = "Backup of a small cluster, until the store has confirmed it";
@@ -81,9 +65,10 @@ pub(super) fn measure(
     let what = "A CA and 3 members on new hosts, with the data of that backup";
     figures.seconds(what, "15 s", seconds, None);
 
-    shell(host, FILL)?;
+    shell(host, &fill(0, 2))?;
     let plain = timed(|| shell(host, SAVE).map(drop))?;
-    let (large, peak) = memory::watched(&helper(host)?, take);
+    let helper = helper(host)?;
+    let (large, peak) = memory::watched(&helper, take);
     let baseline = ("etcdctl, sha256sum and curl, not encrypted", plain);
     let what = "Backup of 2 GB, encrypted";
     figures.seconds(what, "1.25 times the baseline", large?, Some(baseline));
@@ -113,14 +98,48 @@ pub(super) fn measure(
             fetched.try_for_each(|fetched| fetched.join().expect("a shell does not panic"))
         })
     })?;
-    let seconds = cluster.apply("a restore", &["-var=restore=in place"])?;
+    let restore = || cluster.apply("a restore", &["-var=restore=in place"]);
+    let (seconds, peak) = memory::watched(&helper, restore);
     let baseline = (
         "curl and etcdutl on the 3 hosts at once, with no member started",
         plain,
     );
     let what = "Restore of 2 GB in place";
-    figures.seconds(what, "", seconds, Some(baseline));
+    figures.seconds(what, "1.3 times the baseline", seconds?, Some(baseline));
+    let what = "Resident memory of a helper in that restore";
+    figures.add((what, "MiB", peak), "64 MiB", None);
     Ok(lab.down()?)
+}
+
+/// The variable `bucket` of `clusters.tf`.
+pub(super) fn variable(bucket: &Bucket, [identity, recipient]: &[String; 2]) -> serde_json::Value {
+    json!({
+        "name": bucket.name(),
+        "endpoint": bucket.endpoint(),
+        "access_key_id": bucket::KEY,
+        "secret_access_key": bucket::SECRET,
+        "identity": identity,
+        "recipient": recipient,
+    })
+}
+
+/// The commands that grow a cluster from one size in GB to another, with values of 1 MB.
+pub(super) fn fill(from: u32, to: u32) -> String {
+    format!(
+        "head -c 1000000 /dev/urandom > /root/value
+seq {} {} | xargs -P 4 -I% sh -c 'etcdctl --command-timeout=60s put large/% < /root/value > /dev/null'",
+        from * 1000 + 1,
+        to * 1000
+    )
+}
+
+/// Times a backup, in seconds.
+pub(super) fn take(host: &Host) -> Result<f64, Error> {
+    timed(|| {
+        Ok(host
+            .root_text(&[HELPER, "backup", "first", "--now"])
+            .map(drop)?)
+    })
 }
 
 /// A new age identity and its recipient.
@@ -143,13 +162,13 @@ fn times(text: &str) -> Vec<f64> {
 }
 
 /// The path of the helper on a host.
-fn helper(host: &Host) -> Result<PathBuf, Error> {
+pub(super) fn helper(host: &Host) -> Result<PathBuf, Error> {
     let path = host.root_text(&["readlink", "-f", HELPER])?;
     Ok(PathBuf::from(path))
 }
 
 /// Runs commands on a host, with the clients of etcd and S3 set up.
-fn shell(host: &Host, bucket: &Bucket, commands: &str) -> Result<String, Error> {
+pub(super) fn shell(host: &Host, bucket: &Bucket, commands: &str) -> Result<String, Error> {
     let text = format!(
         "set -e\nexport PATH=$PATH:/opt/bin:$(echo /opt/etcd/3*) URL={}/{}\n\
          export CURL=\"curl --fail --silent --user {}:{} --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD\"\n\

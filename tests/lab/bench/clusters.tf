@@ -35,6 +35,8 @@ variable "desired" {
     ca_nodes       = optional(list(string), ["1"])
     active_node    = optional(string, "1")
     ca_recipient   = optional(string)
+
+    quota_backend_bytes = optional(number, 4294967296)
   })
   default = {}
 }
@@ -82,7 +84,7 @@ resource "etcd_cluster" "first" {
   name                = "first"
   issuer              = etcd_step_ca.main.issuer
   nodes               = local.nodes
-  quota_backend_bytes = 4294967296
+  quota_backend_bytes = var.desired.quota_backend_bytes
   version             = var.desired.version
   snapshot_count      = var.desired.snapshot_count
   renew_trigger       = var.desired.renew_trigger

@@ -13,6 +13,7 @@ mod fleet;
 mod image;
 mod memory;
 mod place;
+mod sizes;
 
 use std::io;
 use std::path::PathBuf;
@@ -88,6 +89,8 @@ pub enum Part {
     Fleet,
     /// Backups and restores, on dedicated clusters.
     Backups,
+    /// Backups and restores of one member with 2 and 8 GB. Needs 35 GB of disk, and runs only if it is named.
+    Sizes,
     /// Talos images.
     Images,
 }
@@ -117,6 +120,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
         }
         if parts.contains(&Part::Backups) {
             backup::measure(home, &provider, &archives, &mut figures)?;
+        }
+        if parts.contains(&Part::Sizes) {
+            sizes::measure(home, &provider, &archives, &mut figures)?;
         }
         if parts.contains(&Part::Images) {
             image::measure(home, &provider, &mut figures)?;

@@ -1,0 +1,95 @@
+//! Benchmarks how backups and restores grow with the database, on a single member.
+
+use std::fs;
+use std::path::Path;
+
+use super::{Error, Figures, backup, memory, place, timed};
+use crate::bridge::Family;
+use crate::bucket::Bucket;
+use crate::home::Home;
+use crate::provider::Provider;
+
+/// The baseline of a backup. One request can upload at most 5 GiB, so it uses two.
+const SAVE: &str = "etcdctl snapshot save /root/plain.db > /dev/null 2>&1
+sha256sum /root/plain.db > /root/plain.sum
+size=$(stat -c %s /root/plain.db); half=$((size / 2))
+put() { $CURL -H Transfer-Encoding: -H Content-Length:$2 --upload-file - $URL/plain.$1; }
+head -c $half /root/plain.db | put 1 $half
+tail -c +$((half + 1)) /root/plain.db | put 2 $((size - half))
+rm /root/plain.db";
+/// The baseline of a restore.
+const FETCH: &str = "$CURL $URL/plain.1 $URL/plain.2 > /root/plain.db
+etcdutl snapshot restore /root/plain.db --data-dir /root/restored > /dev/null 2>&1
+rm -r /root/plain.db /root/restored";
+/// Deletes the objects of the baseline.
+const DISCARD: &str = "$CURL --request DELETE $URL/plain.1 $URL/plain.2";
+
+/// Each size in GB, with the names of its figures: the backup, its memory, the restore, its memory.
+const SIZES: [(u32, [&str; 4]); 2] = [
+    (
+        2,
+        [
+            "Backup of one member with 2 GB",
+            "Resident memory of the helper in that backup of 2 GB",
+            "Restore of one member with 2 GB",
+            "Resident memory of the helper in that restore of 2 GB",
+        ],
+    ),
+    (
+        8,
+        [
+            "Backup of one member with 8 GB",
+            "Resident memory of the helper in that backup of 8 GB",
+            "Restore of one member with 8 GB",
+            "Resident memory of the helper in that restore of 8 GB",
+        ],
+    ),
+];
+
+/// Runs the benchmark on a dedicated host. At its peak, the disk holds four copies of the database.
+pub(super) fn measure(
+    home: &Home,
+    provider: &Provider,
+    archives: &Path,
+    figures: &mut Figures,
+) -> Result<(), Error> {
+    let lab = place::lab(home, 1)?;
+    let network = lab.network().expect("hosts of a lab have a network");
+    let bucket = Bucket::start_at(network.gateway(Family::V4))?;
+    let mut variables = place::variables(lab.hosts(), archives);
+    variables["bucket"] = backup::variable(&bucket, &backup::key(home)?);
+    // Frequent Raft snapshots let etcd delete its WAL, which is another copy of all values.
+    variables["desired"] =
+        serde_json::json!({ "quota_backend_bytes": 10_u64 << 30, "snapshot_count": 500 });
+    let directory = lab.directory().join("clusters");
+    let cluster = place::Place::new(home, provider, directory, "clusters.tf", &variables)?;
+    let host = &lab.hosts()[0];
+    let shell = |commands: &str| backup::shell(host, &bucket, commands).map(drop);
+    let mut filled = 0;
+    for (gigabytes, [saved, saving, restored, restoring]) in SIZES {
+        // A restore removes the schedule.
+        cluster.apply("a cluster with backups", &[])?;
+        let helper = backup::helper(host)?;
+        let path = bucket.path("first");
+        fs::remove_dir_all(&path).map_err(|source| Error::File { path, source })?;
+        shell(&backup::fill(filled, gigabytes))?;
+        filled = gigabytes;
+
+        let saved_by_hand = timed(|| shell(SAVE))?;
+        let restored_by_hand = timed(|| shell(FETCH))?;
+        shell(DISCARD)?;
+
+        let (seconds, peak) = memory::watched(&helper, || backup::take(host));
+        let baseline = ("etcdctl, sha256sum and curl, not encrypted", saved_by_hand);
+        figures.seconds(saved, "1.25 times the baseline", seconds?, Some(baseline));
+        figures.add((saving, "MiB", peak), "64 MiB", None);
+
+        let trigger = format!("-var=restore={gigabytes} GB");
+        let (seconds, peak) = memory::watched(&helper, || cluster.apply("a restore", &[&trigger]));
+        let baseline = ("curl and etcdutl, with no member started", restored_by_hand);
+        figures.seconds(restored, "1.3 times the baseline", seconds?, Some(baseline));
+        figures.add((restoring, "MiB", peak), "64 MiB", None);
+        shell("rm -rf /var/lib/etcd/deleted/*")?;
+    }
+    Ok(lab.down()?)
+}
