@@ -82,3 +82,11 @@ groups:
         annotations:
           summary: 'The last successful restore test of {{ $labels.cluster }} was {{ $value | humanizeDuration }} ago'
           description: 'Run terraform-provider-etcd doctor {{ $labels.cluster }}'
+      - alert: EtcdRecoveryPointIsOld
+        expr: 'time() - max by (cluster, schedule) (etcd_backup_recovery_point_timestamp_seconds) > 3 * max by (cluster, schedule) (etcd_backup_recovery_point_interval_seconds)'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The newest recovery point of {{ $labels.cluster }} is {{ $value | humanizeDuration }} old'
+          description: 'Run terraform-provider-etcd doctor {{ $labels.cluster }}'

@@ -35,9 +35,10 @@ use crate::{
     launch::Launched,
     pipe::Ending,
     proto::{
-        Failure, InstallHeader, InstallRequest, InstallResponse, StageHeader, StageSnapshotRequest,
+        Failure, InstallHeader, InstallRequest, InstallResponse, ReplayDeltasRequest,
+        ReplayDeltasResponse, ReplayHeader, StageHeader, StageSnapshotRequest,
         StageSnapshotResponse, failure::Kind, install_request::Part, node_client::NodeClient,
-        stage_snapshot_request,
+        replay_deltas_request, stage_snapshot_request,
     },
     session::Session,
     text,
@@ -274,6 +275,23 @@ impl Node {
             feed,
         )
         .await
+    }
+
+    /// Streams deltas to the host, which applies them to a staged snapshot.
+    pub async fn replay_deltas(
+        &self,
+        header: ReplayHeader,
+        deltas: impl AsyncRead + Send + Unpin,
+    ) -> Result<ReplayDeltasResponse, NodeError> {
+        use replay_deltas_request::Part;
+        let message = |part| ReplayDeltasRequest { part: Some(part) };
+        let (sender, receiver) = tokio::sync::mpsc::channel(4);
+        let feed = feed(sender, message(Part::Header(header)), deltas, |chunk| {
+            message(Part::Chunk(chunk.to_vec()))
+        });
+        let mut client = self.client();
+        let call = client.replay_deltas(ReceiverStream::new(receiver));
+        self.send("ReplayDeltas", call, feed).await
     }
 
     /// Waits for the response to a call whose request is still being streamed.

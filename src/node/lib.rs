@@ -43,7 +43,7 @@ pub mod proto {
     include!("gen/node.rs");
 }
 
-pub use backup::{rehearse, run as backup};
+pub use backup::{rehearse, run as backup, save_delta};
 pub use etcd::defragment::run as defragment;
 pub use files::record::VERSION_LINE;
 pub use pki::ca::issue;

@@ -15,6 +15,8 @@ etcd-node, the helper of terraform-provider-etcd on this host
                            sign the CSR on standard input, and print a one-hour client certificate
   etcd-node backup NAME [--now]
                            run a backup schedule; with --now, even if another host was elected
+  etcd-node delta NAME [--now]
+                           save the changes since a schedule's last delta; with --now, without waiting for other hosts
   etcd-node defragment CONFIGURATION
                            defragment a member's database, if it is needed and all members are healthy
   etcd-node rehearse NAME  test the schedule's newest backup by restoring it into a temporary member
@@ -29,6 +31,10 @@ const USAGE_ERROR: u8 = 64;
 enum Command<'a> {
     Status,
     Backup {
+        name: &'a str,
+        is_forced: bool,
+    },
+    Delta {
         name: &'a str,
         is_forced: bool,
     },
@@ -64,6 +70,10 @@ fn parse<'a>(args: &[&'a str]) -> Result<Command<'a>, String> {
         ["backup", name, "--now"] => Ok(Command::Backup {
             name,
             is_forced: true,
+        }),
+        ["delta", name, options @ ..] if matches!(options, [] | ["--now"]) => Ok(Command::Delta {
+            name,
+            is_forced: !options.is_empty(),
         }),
         ["issue", "--cluster", cluster, "--ca", ca] => Ok(Command::Issue { cluster, ca }),
         ["rehearse", name] => Ok(Command::Rehearse(name)),
@@ -142,6 +152,7 @@ async fn run(command: Command<'_>) -> Result<String, String> {
             .map(|()| String::new())
             .map_err(|error| error.to_string()),
         Command::Backup { name, is_forced } => Box::pin(node::backup(name, is_forced)).await,
+        Command::Delta { name, is_forced } => Box::pin(node::save_delta(name, is_forced)).await,
         Command::Issue { cluster, ca } => node::issue(cluster, ca),
         Command::Rehearse(name) => Box::pin(node::rehearse(name)).await,
         Command::Defragment(configuration) => Box::pin(node::defragment(configuration)).await,

@@ -97,6 +97,21 @@ pub fn listings(listings: &[BackupListing], is_detailed: bool, now: Timestamp) -
         if let older @ 1.. = listing.count.saturating_sub(listing.backups.len() as u64) {
             let _ = writeln!(text, "and {older} older (see --limit)");
         }
+        if !listing.recovery_windows.is_empty() {
+            let rows = listing.recovery_windows.iter().map(|window| {
+                let revisions = format!("{} to {}", window.from_revision, window.to_revision);
+                [
+                    window.from_time.to_string(),
+                    window.to_time.to_string(),
+                    revisions,
+                ]
+            });
+            let _ = write!(
+                text,
+                "\n{}",
+                table(["RECOVERABLE FROM", "TO", "REVISIONS"], rows)
+            );
+        }
     }
     let errors = listings
         .iter()
@@ -146,6 +161,12 @@ mod tests {
                 size_bytes: 2 << 20,
                 passed_restore_test: Some(true),
             }],
+            recovery_windows: vec![planner::etcd_status::RecoveryWindow {
+                from_time: Timestamp(1_797_845_401_000),
+                to_time: Timestamp(1_797_845_641_000),
+                from_revision: 12,
+                to_revision: 480,
+            }],
             ..BackupListing::default()
         };
         let failed = BackupListing {
@@ -165,6 +186,9 @@ mod tests {
             TAKEN                 SIZE   RESTORE TEST  PATH
             2026-12-21T09:30:00Z  2 MiB  passed        2026/12/20261221T093000Z-0123456789abcdef-k8s.db.age
             and 2 older (see --limit)
+
+            RECOVERABLE FROM      TO                    REVISIONS
+            2026-12-21T09:30:01Z  2026-12-21T09:34:01Z  12 to 480
 
             error: k8s: 10.0.1.10 is unreachable
         "]]

@@ -37,6 +37,7 @@ pub(crate) fn healthy(name: &str) -> Cluster {
             schedule: "k8s".to_owned(),
             verified_at: Some(Timestamp(NOW.0 - 25 * MINUTE_MS)),
             location: "s3://acme-backups/k8s/".to_owned(),
+            recovery_point: None,
         }],
         members: (1..=3).map(member).collect(),
         ..Cluster::default()

@@ -134,6 +134,9 @@ fn details(cluster: &Cluster, now: Timestamp) -> Markup {
                         } @else {
                             "none yet"
                         }
+                        @if let Some(point) = backup.recovery_point {
+                            ". Recovery point: " (ago(point.at.0, now.0)) " (revision " (point.revision) ")"
+                        }
                     }
                 }
                 @if cluster.backups.is_empty() {

@@ -63,6 +63,10 @@ pub fn cluster(cluster: &Cluster, now: Timestamp, style: Style) -> String {
             .map_or_else(|| "none yet".to_owned(), |at| ago(at.0, now.0));
         let value = format!("{age} (schedule {}, {})", backup.schedule, backup.location);
         fields.push(field("Last backup", value));
+        if let Some(point) = backup.recovery_point {
+            let value = format!("{} (revision {})", ago(point.at.0, now.0), point.revision);
+            fields.push(field("Recovery point", value));
+        }
     }
     if cluster.backups.is_empty() {
         fields.push(field("Last backup", "none (no backup schedule)".to_owned()));

@@ -3,7 +3,11 @@
 use async_trait::async_trait;
 use futures::future::join_all;
 use planner::{
-    backup::{BackupName, Manifest, Rehearsed, complete, etcd_ansible, folder, rehearsed},
+    backup::{
+        BackupName, Manifest, Rehearsed, complete,
+        delta::{self, Catalog, Window},
+        etcd_ansible, folder, rehearsed,
+    },
     name::Name,
     timestamp::rfc3339,
 };
@@ -46,6 +50,42 @@ fn newest() -> Type {
         ("revision_at_least", Type::Number),
         ("etcd_version", Type::String),
         ("sha256", Type::String),
+    ])
+}
+
+fn recovery_windows() -> Attribute {
+    let window = Type::object([
+        ("cluster_id", Type::String),
+        ("from_time", Type::String),
+        ("to_time", Type::String),
+        ("from_revision", Type::Number),
+        ("to_revision", Type::Number),
+    ]);
+    Attribute::computed(
+        "recovery_windows",
+        Type::list(window),
+        "The spans in which every revision can be [restored](../guides/point-in-time-recovery.md), newest \
+         first. The space between two of them is a gap. `null` if the credentials may not list the deltas.",
+    )
+    .with_nested(&[
+        ("cluster_id", "The `id` of the cluster that was backed up."),
+        ("from_time", "The first recovery point, in RFC 3339 format."),
+        ("to_time", "The last recovery point, in RFC 3339 format."),
+        ("from_revision", "The lowest revision that can be restored."),
+        ("to_revision", "The highest revision that can be restored."),
+    ])
+}
+
+fn window_value(window: &Window) -> Value {
+    Value::object([
+        ("cluster_id", Value::string(host::shown(&window.cluster_id))),
+        (
+            "from_time",
+            Value::string(rfc3339(window.first.at_s * 1000)),
+        ),
+        ("to_time", Value::string(rfc3339(window.last.at_s * 1000))),
+        ("from_revision", Value::integer(window.first_revision)),
+        ("to_revision", Value::integer(window.last.to)),
     ])
 }
 
@@ -131,6 +171,7 @@ impl DataSource for EtcdBackups {
                              trailer.",
                         ),
                     ]),
+                    recovery_windows(),
                 ],
                 blocks: vec![bucket::place()],
             },
@@ -140,7 +181,8 @@ impl DataSource for EtcdBackups {
     async fn read(&self, config: Value) -> (Value, Diagnostics) {
         let mut state = config.clone();
         match find(&config).await {
-            Ok((backups, newest)) => {
+            Ok((backups, newest, windows)) => {
+                state.set("recovery_windows", windows);
                 state.set("backups", Value::List(backups));
                 state.set("newest", newest);
                 (state, Diagnostics::new())
@@ -150,7 +192,7 @@ impl DataSource for EtcdBackups {
     }
 }
 
-async fn find(config: &Value) -> Result<(Vec<Value>, Value), Diagnostic> {
+async fn find(config: &Value) -> Result<(Vec<Value>, Value, Value), Diagnostic> {
     let failed = |error: store::Error| {
         let detail = format!("{} {}", sentence(&error.to_string()), error.hint());
         Diagnostic::error("Cannot list the backups", detail.trim())
@@ -170,6 +212,15 @@ async fn find(config: &Value) -> Result<(Vec<Value>, Value), Diagnostic> {
     let folder = folder(&settings.prefix, &name);
     let files = bucket.list(&folder).await.map_err(failed)?;
     let completed = complete(&files);
+    let windows = match bucket.list(&delta::folder(&settings.prefix, &name)).await {
+        // A policy that was written for snapshots may cover only their folder.
+        Err(error) if error.kind == store::Kind::Denied => Value::Null,
+        deltas => {
+            let snapshots = completed.iter().map(|(name, _)| name.clone()).collect();
+            let windows = Catalog::read(&deltas.map_err(failed)?).windows(&snapshots);
+            Value::List(windows.iter().rev().map(window_value).collect())
+        }
+    };
     let rehearsed = rehearsed(&files);
     let described = completed
         .iter()
@@ -228,6 +279,7 @@ async fn find(config: &Value) -> Result<(Vec<Value>, Value), Diagnostic> {
     Ok((
         backups.into_iter().map(|(_, backup)| backup).collect(),
         newest,
+        windows,
     ))
 }
 

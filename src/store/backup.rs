@@ -85,7 +85,8 @@ pub async fn back_up(
         schedule: schedule.to_owned(),
     };
     let name = places.free_name(name).await?;
-    let (recipients, sealed) = recipients(encryption, credentials, &draft, &name).await?;
+    let (recipients, sealed) =
+        recipients(encryption, credentials, &draft, &name.snapshot()).await?;
     let (parts, received) = mpsc::channel(1);
     let encryptor = Sealer::new(&recipients, part_size(draft.size), parts)?;
     let upload = |bucket: &Bucket| bucket.upload(format!("{}{}", places.folder, name.snapshot()));
@@ -148,11 +149,11 @@ pub async fn back_up(
 }
 
 /// The recipients to encrypt to, and the manifest's record of the encryption.
-async fn recipients(
+pub(crate) async fn recipients(
     encryption: &Encryption,
     credentials: Option<&Credentials>,
     draft: &Manifest,
-    name: &BackupName,
+    object: &str,
 ) -> Result<(Vec<String>, Sealed), Error> {
     let settings = match encryption {
         Encryption::Recipients(recipients) => {
@@ -171,7 +172,7 @@ async fn recipients(
     let context = [
         ("cluster", draft.cluster.clone()),
         ("cluster_id", draft.cluster_id.clone()),
-        ("object", name.snapshot()),
+        ("object", object.to_owned()),
     ];
     let context = context.map(|(name, value)| (name.to_owned(), value)).into();
     let (identity, recipient) = new_identity();

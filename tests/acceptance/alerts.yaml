@@ -19,6 +19,8 @@ tests:
       - {series: 'etcd_backup_failures{job="etcd", cluster="k8s", schedule="daily"}', values: 1+0x30}
       - {series: 'etcd_backup_rehearsal_timestamp_seconds{job="etcd", cluster="k8s", schedule="daily"}', values: -86400+0x30}
       - {series: 'etcd_backup_rehearsal_interval_seconds{job="etcd", cluster="k8s", schedule="daily"}', values: 86400+0x30}
+      - {series: 'etcd_backup_recovery_point_timestamp_seconds{job="etcd", cluster="k8s", schedule="daily"}', values: 0+60x30}
+      - {series: 'etcd_backup_recovery_point_interval_seconds{job="etcd", cluster="k8s", schedule="daily"}', values: 60+0x30}
     promql_expr_test:
       - expr: group by (alertname) (ALERTS{alertstate="firing", cluster="k8s"})
         eval_time: 30m
@@ -42,6 +44,8 @@ tests:
       - {series: 'etcd_backup_failures{job="etcd", cluster="k8s", schedule="daily"}', values: 2+0x30}
       - {series: 'etcd_backup_rehearsal_timestamp_seconds{job="etcd", cluster="k8s", schedule="daily"}', values: -180000+0x30}
       - {series: 'etcd_backup_rehearsal_interval_seconds{job="etcd", cluster="k8s", schedule="daily"}', values: 86400+0x30}
+      - {series: 'etcd_backup_recovery_point_timestamp_seconds{job="etcd", cluster="k8s", schedule="daily"}', values: 600+0x30}
+      - {series: 'etcd_backup_recovery_point_interval_seconds{job="etcd", cluster="k8s", schedule="daily"}', values: 60+0x30}
     promql_expr_test:
       - expr: group by (alertname) (ALERTS{alertstate="firing", cluster="k8s"})
         eval_time: 30m
@@ -56,3 +60,4 @@ tests:
           - {labels: '{alertname="EtcdBackupIsOld"}', value: 1}
           - {labels: '{alertname="EtcdBackupFails"}', value: 1}
           - {labels: '{alertname="EtcdBackupIsNotRehearsed"}', value: 1}
+          - {labels: '{alertname="EtcdRecoveryPointIsOld"}', value: 1}

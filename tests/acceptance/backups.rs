@@ -4,6 +4,8 @@
 mod etcd_ansible;
 mod passphrase;
 
+pub(crate) mod point_in_time;
+
 use std::{
     error::Error,
     fs,
@@ -117,7 +119,14 @@ impl Age {
 
 /// The code in a section of the guide, with this test's bucket, recipient and cluster substituted.
 pub(crate) fn guide(heading: &str, bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Error>> {
-    let text = code(GUIDE, heading, "terraform")?.concat();
+    Ok(filled(
+        &code(GUIDE, heading, "terraform")?.concat(),
+        bucket,
+        age,
+    ))
+}
+
+fn filled(text: &str, bucket: &Bucket, age: &Age) -> String {
     let ours = format!(
         "endpoint = \"{}\"\n    prefix = \"etcd\"\n    access_key_id = \"{}\"\n    secret_access_key = \"{}\"",
         bucket.endpoint(),
@@ -132,7 +141,7 @@ pub(crate) fn guide(heading: &str, bucket: &Bucket, age: &Age) -> Result<String,
         .replace(recipient, &age.recipient)
         .replace("acme-etcd", bucket.name());
     let text = text.replace("region = \"eu-central-1\"", &ours);
-    Ok(text.replace("k8s", "demo"))
+    text.replace("k8s", "demo")
 }
 
 pub(crate) fn schedule(bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Error>> {

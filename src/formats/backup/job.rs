@@ -58,6 +58,9 @@ pub struct Job {
     /// Days between restore tests on this host; `None` disables them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rehearsal_days: Option<u32>,
+    /// If set, deltas are saved between the snapshots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deltas: Option<Deltas>,
 }
 
 impl Job {
@@ -72,10 +75,10 @@ impl Job {
     }
 
     /// The oldest format that describes this job. A helper ignores fields that it does not know, and
-    /// one without tiers would delete the backups that they keep.
+    /// one without tiers or deltas would delete the backups that they keep.
     pub fn required_format(&self) -> u32 {
         let has_passphrase = matches!(self.encryption, Encryption::Passphrase(_));
-        if has_passphrase || !self.retention.tiers.is_empty() {
+        if has_passphrase || !self.retention.tiers.is_empty() || self.deltas.is_some() {
             2
         } else {
             1
@@ -98,6 +101,15 @@ impl Job {
         };
         sha256(&text.expect("plain data serializes to JSON"))
     }
+}
+
+/// The settings of point-in-time recovery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Deltas {
+    /// Seconds between two deltas. It divides an hour.
+    pub interval_s: u32,
+    /// For how long recovery points are kept.
+    pub days: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

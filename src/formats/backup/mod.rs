@@ -19,7 +19,7 @@ pub use compression::Compression;
 pub use destination::{Destination, Keys, S3Config};
 pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secrets_file};
 pub use job::{
-    Credentials, Encryption, FORMAT as JOB_FORMAT, Job, Kms, Member, ProtectedKey, Proxy,
+    Credentials, Deltas, Encryption, FORMAT as JOB_FORMAT, Job, Kms, Member, ProtectedKey, Proxy,
     Retention, S3, Secrets, Tls,
 };
 pub use key::{BackupKey, ObservedKey};

@@ -1098,6 +1098,34 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "StageSnapshot"));
             self.inner.client_streaming(req, path, codec).await
         }
+        /// Applies deltas to a staged snapshot, and verifies the result. The first message is the header;
+        /// the rest are chunks of the decrypted deltas, in order. A failure removes the snapshot.
+        pub async fn replay_deltas(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<
+                Message = ::messages::ReplayDeltasRequest,
+            >,
+        ) -> std::result::Result<
+            tonic::Response<::messages::ReplayDeltasResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/ReplayDeltas",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "ReplayDeltas"));
+            self.inner.client_streaming(req, path, codec).await
+        }
         /// Creates a member's data directory from a staged snapshot. The member must have no data, and its
         /// unit must be stopped.
         pub async fn restore_data(

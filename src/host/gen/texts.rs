@@ -441,6 +441,11 @@ impl Sent for proto::RunBackupScheduleResponse {
 impl Sent for proto::ListBackupsResponse {
     fn make_printable(&mut self) {
         self.latest.make_printable();
+        self.recovery_windows.make_printable();
+    }
+}
+impl Sent for proto::RecoveryWindow {
+    fn make_printable(&mut self) {
     }
 }
 impl Sent for proto::StoredBackup {
@@ -480,6 +485,24 @@ impl Sent for proto::StageHeader {
 impl Sent for proto::StageSnapshotResponse {
     fn make_printable(&mut self) {
         self.storage_version.make_printable();
+    }
+}
+impl Sent for proto::replay_deltas_request::Part {
+    fn make_printable(&mut self) {
+        match self {
+            Self::Header(value) => value.make_printable(),
+            Self::Chunk(value) => value.make_printable(),
+        }
+    }
+}
+impl Sent for proto::ReplayHeader {
+    fn make_printable(&mut self) {
+        self.staged.make_printable();
+    }
+}
+impl Sent for proto::ReplayDeltasResponse {
+    fn make_printable(&mut self) {
+        self.sha256.make_printable();
     }
 }
 impl Sent for proto::RestoreDataResponse {

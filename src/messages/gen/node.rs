@@ -2299,6 +2299,22 @@ pub struct ListBackupsResponse {
     /// Newest first.
     #[prost(message, repeated, tag = "3")]
     pub latest: ::prost::alloc::vec::Vec<StoredBackup>,
+    /// Newest first, and at most as many as backups. Empty unless the schedule saves deltas.
+    #[prost(message, repeated, tag = "4")]
+    pub recovery_windows: ::prost::alloc::vec::Vec<RecoveryWindow>,
+}
+/// A span in which every revision can be restored.
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RecoveryWindow {
+    #[prost(int64, tag = "1")]
+    pub from_s: i64,
+    #[prost(int64, tag = "2")]
+    pub to_s: i64,
+    #[prost(int64, tag = "3")]
+    pub from_revision: i64,
+    #[prost(int64, tag = "4")]
+    pub to_revision: i64,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2400,6 +2416,42 @@ pub struct StageSnapshotResponse {
     /// Whether authentication is enabled in the snapshot. False if that cannot be determined.
     #[prost(bool, tag = "25")]
     pub has_authentication: bool,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReplayDeltasRequest {
+    #[prost(oneof = "replay_deltas_request::Part", tags = "1, 2")]
+    pub part: ::core::option::Option<replay_deltas_request::Part>,
+}
+/// Nested message and enum types in `ReplayDeltasRequest`.
+pub mod replay_deltas_request {
+    #[allow(clippy::all)]
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Part {
+        #[prost(message, tag = "1")]
+        Header(super::ReplayHeader),
+        #[prost(bytes, tag = "2")]
+        Chunk(::prost::alloc::vec::Vec<u8>),
+    }
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReplayHeader {
+    /// The snapshot that StageSnapshot stored.
+    #[prost(message, optional, tag = "1")]
+    pub staged: ::core::option::Option<StageHeader>,
+    /// The last revision to apply.
+    #[prost(int64, tag = "2")]
+    pub revision: i64,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReplayDeltasResponse {
+    /// Size and SHA-256 in hex of the resulting database, which are the same on all hosts.
+    #[prost(uint64, tag = "1")]
+    pub size: u64,
+    #[prost(string, tag = "2")]
+    pub sha256: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

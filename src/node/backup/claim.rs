@@ -191,6 +191,7 @@ mod tests {
             ca_directory: None,
             secrets_version: None,
             rehearsal_days: None,
+            deltas: None,
         }
     }
 

@@ -3,7 +3,11 @@
 use std::fs;
 
 use formats::{
-    backup::{Encryption, JOB_FORMAT, Job, Secrets, record_file},
+    backup::{
+        Encryption, JOB_FORMAT, Job, Secrets,
+        delta::{PROGRESS_FORMAT, Progress, progress_file},
+        record_file,
+    },
     name::Name,
 };
 
@@ -49,6 +53,16 @@ pub(super) fn load(root: &Root, name: &Name) -> Result<(Job, Secrets), Failed> {
 pub(super) fn load_record(root: &Root, name: &Name) -> formats::backup::Record {
     let read = record::read(&root.at(&record_file(name)), formats::backup::RECORD_FORMAT);
     read.ok().flatten().unwrap_or_default()
+}
+
+/// Loads the newest recovery point that this host knows.
+pub(super) fn load_progress(root: &Root, name: &Name) -> Progress {
+    let read = record::read(&root.at(&progress_file(name)), PROGRESS_FORMAT);
+    read.ok().flatten().unwrap_or_default()
+}
+
+pub(super) fn save_progress(root: &Root, name: &Name, progress: &Progress) -> Result<(), Failed> {
+    record::write(&root.at(&progress_file(name)), progress)
 }
 
 /// Whether no run has succeeded on this host with the current destinations, keys and credentials.

@@ -2,8 +2,9 @@
 
 use std::fmt::Write as _;
 
-use formats::backup::{Job, Record, metrics_file};
+use formats::backup::{Job, Record, delta::Progress, metrics_file};
 
+use super::job::load_progress;
 use crate::{
     failure::Failed,
     files::{atomic, record::root_ids, root::Root},
@@ -15,7 +16,7 @@ struct Gauge {
     value: i64,
 }
 
-fn gauges(job: &Job, record: &Record) -> Vec<Gauge> {
+fn gauges(job: &Job, record: &Record, progress: &Progress) -> Vec<Gauge> {
     let gauge = |name, help, value| Gauge { name, help, value };
     let mut gauges = vec![
         gauge(
@@ -43,13 +44,32 @@ fn gauges(job: &Job, record: &Record) -> Vec<Gauge> {
             ),
         ]);
     }
+    if let Some(deltas) = job.deltas {
+        gauges.extend([
+            gauge(
+                "etcd_backup_recovery_point_interval_seconds",
+                "Interval between deltas.",
+                deltas.interval_s.into(),
+            ),
+            gauge(
+                "etcd_backup_recovery_point_revision",
+                "Revision of the newest recovery point known to this host.",
+                progress.revision,
+            ),
+            gauge(
+                "etcd_backup_recovery_point_timestamp_seconds",
+                "Time of the newest recovery point known to this host.",
+                progress.at_ms / 1000,
+            ),
+        ]);
+    }
     gauges
 }
 
 /// Renders the Prometheus text format. Validated names need no escaping in labels.
-fn text(job: &Job, record: &Record) -> String {
+fn text(job: &Job, record: &Record, progress: &Progress) -> String {
     let mut text = String::new();
-    for Gauge { name, help, value } in gauges(job, record) {
+    for Gauge { name, help, value } in gauges(job, record, progress) {
         let _ = writeln!(
             text,
             "# HELP {name} {help}\n# TYPE {name} gauge\n{name}{{cluster=\"{}\",schedule=\"{}\"}} {value}",
@@ -66,5 +86,6 @@ pub(super) fn write(root: &Root, job: &Job, record: &Record) -> Result<(), Faile
         let created = std::fs::create_dir_all(directory);
         created.map_err(|error| Failed::io("creating", directory, &error))?;
     }
-    atomic::write(&path, text(job, record).as_bytes(), root_ids(), 0o644)
+    let text = text(job, record, &load_progress(root, &job.name));
+    atomic::write(&path, text.as_bytes(), root_ids(), 0o644)
 }

@@ -2,7 +2,9 @@
 
 mod attempt;
 mod ca;
+mod chain;
 mod claim;
+mod deltas;
 mod destination;
 mod job;
 mod limits;
@@ -17,6 +19,7 @@ mod snapshot;
 mod source;
 mod uninstall;
 
+pub use deltas::run as save_delta;
 pub(crate) use on_demand::{list, run_now};
 pub(crate) use run::once;
 pub use run::{rehearse, run};

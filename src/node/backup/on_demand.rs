@@ -1,12 +1,13 @@
 //! Takes and lists the backups of an installed schedule for the CLI.
 
 use formats::{
-    backup::{Rehearsed, complete, folder, rehearsed},
+    backup::{BackupName, Job, Rehearsed, Secrets, complete, delta::Catalog, folder, rehearsed},
     name::Name,
 };
 use tokio::runtime::Handle;
 
 use super::{
+    chain,
     destination::{directory, open, store_failure},
     job,
     run::run,
@@ -16,8 +17,8 @@ use crate::{
     failure::Failed,
     files::root::Root,
     proto::{
-        ListBackupsRequest, ListBackupsResponse, RunBackupScheduleResponse, StoredBackup,
-        failure::Kind,
+        ListBackupsRequest, ListBackupsResponse, RecoveryWindow, RunBackupScheduleResponse,
+        StoredBackup, failure::Kind,
     },
 };
 
@@ -70,6 +71,13 @@ pub(crate) async fn list(
     let files = files.map_err(store_failure)?;
     let (mut backups, tests) = (complete(&files), rehearsed(&files));
     backups.retain(|(name, _)| name.cluster_id == job.cluster_id);
+    let mut recovery_windows = Vec::new();
+    if request.in_bucket && job.deltas.is_some() {
+        recovery_windows = Box::pin(windows(&job, &secrets, &backups))
+            .await
+            .map_err(store_failure)?;
+        recovery_windows.truncate(request.limit as usize);
+    }
     let latest = backups.iter().take(request.limit as usize);
     let latest = latest.map(|(name, size)| StoredBackup {
         path: name.snapshot(),
@@ -82,5 +90,26 @@ pub(crate) async fn list(
         count: backups.len() as u64,
         total_bytes: backups.iter().map(|(_, size)| size).sum(),
         latest: latest.collect(),
+        recovery_windows,
     })
+}
+
+/// The cluster's recovery windows, newest first.
+async fn windows(
+    job: &Job,
+    secrets: &Secrets,
+    backups: &[(BackupName, u64)],
+) -> Result<Vec<RecoveryWindow>, store::Error> {
+    let Some(bucket) = open(job, secrets.writing.as_ref()).await? else {
+        return Ok(Vec::new());
+    };
+    let catalog = Catalog::read(&bucket.list(&chain::cluster_folder(job)).await?);
+    let windows = catalog.windows(&backups.iter().map(|(name, _)| name.clone()).collect());
+    let windows = windows.iter().rev().map(|window| RecoveryWindow {
+        from_s: window.first.at_s,
+        to_s: window.last.at_s,
+        from_revision: window.first_revision,
+        to_revision: window.last.to,
+    });
+    Ok(windows.collect())
 }

@@ -1,10 +1,16 @@
 //! Deletes expired backups. A failure does not affect the new backup, so it is returned as a
 //! warning.
 
-use formats::backup::{Job, Listed, Owner, Secrets, expired, folder};
+use std::collections::BTreeSet;
+
+use formats::backup::{
+    BackupName, Job, Listed, Secrets, complete,
+    delta::{self, expiry},
+    expired, folder,
+};
 use store::{Bucket, Deleted, Error};
 
-use super::{destination, report};
+use super::{chain, destination, report};
 use crate::{clock, files::root::Root};
 
 /// Prunes the bucket if this host is responsible for it, regardless of which host took the backup.
@@ -14,14 +20,68 @@ pub(super) async fn bucket(root: &Root, job: &Job, secrets: &Secrets) -> Option<
     let credentials = secrets.deleting.as_ref().or(secrets.writing.as_ref());
     let deleted = async {
         let bucket = Bucket::open(s3, credentials).await?;
-        let select = |files: &[Listed]| expired_paths(job, files);
-        if job.retention.deletes_versions {
-            bucket.delete_selected_versions(&folder, select).await
-        } else {
-            bucket.delete_selected(&folder, select).await
-        }
+        let (needed, deltas) = deltas(&bucket, job, &folder).await?;
+        let select = |files: &[Listed]| {
+            let mut paths = expired_paths(job, files);
+            paths.retain(|path| !needed.contains(path));
+            paths
+        };
+        let mut deleted = delete(&bucket, job, &folder, select).await?;
+        deleted.count += deltas;
+        Ok::<_, Error>(deleted)
     };
-    log_result(root, job, deleted.await)
+    log_result(root, job, Box::pin(deleted).await)
+}
+
+async fn delete(
+    bucket: &Bucket,
+    job: &Job,
+    folder: &str,
+    select: impl Fn(&[Listed]) -> Vec<String>,
+) -> Result<Deleted, Error> {
+    if job.retention.deletes_versions {
+        bucket.delete_selected_versions(folder, select).await
+    } else {
+        bucket.delete_selected(folder, select).await
+    }
+}
+
+/// Deletes expired deltas. Returns the files in `folder`, that of the snapshots, which the others need,
+/// and the number of deleted files.
+async fn deltas(
+    bucket: &Bucket,
+    job: &Job,
+    folder: &str,
+) -> Result<(BTreeSet<String>, usize), Error> {
+    let Some(settings) = job.deltas else {
+        return Ok((BTreeSet::new(), 0));
+    };
+    let snapshots = complete(&bucket.list(folder).await?).into_iter();
+    let snapshots: BTreeSet<BackupName> = snapshots.map(|(name, _)| name).collect();
+    let oldest_s = clock::now_ms() / 1000 - i64::from(settings.days) * 86_400;
+    let owner = chain::owner(job);
+    let found = expiry(
+        &chain::files(bucket, job).await?,
+        owner,
+        &snapshots,
+        oldest_s,
+    );
+    let series = delta::series(owner);
+    let select = |files: &[Listed]| {
+        let expired = expiry(&chain::in_series(job, files), owner, &snapshots, oldest_s).expired;
+        let names = expired.iter().filter_map(|path| path.strip_prefix(&series));
+        names.map(str::to_owned).collect::<Vec<_>>()
+    };
+    let deleted = delete(bucket, job, &chain::folder(job), select).await?;
+    let files = |name: &BackupName| {
+        [
+            name.snapshot(),
+            name.manifest(),
+            name.rehearsed(),
+            name.unrestored(),
+        ]
+    };
+    Ok((found.needed.iter().flat_map(files).collect(), deleted.count))
 }
 
 /// Prunes the local directory. Blocks.
@@ -38,11 +98,12 @@ pub(super) fn directory(root: &Root, job: &Job) -> Option<String> {
 }
 
 fn expired_paths(job: &Job, files: &[Listed]) -> Vec<String> {
-    let owner = Owner {
-        cluster_id: &job.cluster_id,
-        schedule: job.name.as_str(),
-    };
-    expired(files, owner, clock::now_ms() / 1000, &job.retention)
+    expired(
+        files,
+        chain::owner(job),
+        clock::now_ms() / 1000,
+        &job.retention,
+    )
 }
 
 fn log_result(root: &Root, job: &Job, deleted: Result<Deleted, Error>) -> Option<String> {

@@ -1,5 +1,7 @@
 //! Restore tests (rehearsals): restores the newest backup into a temporary member.
 
+mod deltas;
+
 use std::{
     fs,
     io::{self, Read, Write as _},
@@ -12,8 +14,8 @@ use std::{
 
 use formats::{
     backup::{
-        BackupName, Encryption, Job, Manifest, REVISION_BUMP, Sealed, Secrets, complete, folder,
-        revision_flags,
+        BackupName, Encryption, Job, Manifest, REVISION_BUMP, Sealed, Secrets, complete,
+        delta::Recovery, folder, revision_flags,
     },
     name::Name,
     timestamp::rfc3339,
@@ -104,28 +106,41 @@ pub(super) async fn rehearse(root: &Root, job: &Job, secrets: &Secrets) -> Resul
         job,
         secrets,
         (&bucket, &folder, &name),
-        binaries,
+        binaries.as_deref(),
+        None,
     ))
     .await;
     // The credentials for reading may lack write access.
     if let Ok(Some(bucket)) = open(job, secrets.writing.as_ref()).await {
         write_marker(&bucket, &folder, &name, job, &found).await;
     }
-    Ok(Outcome::Restored(format!(
-        "restore test of {} passed: {}",
-        name.snapshot(),
-        found?
-    )))
+    let mut text = format!("restore test of {} passed: {}", name.snapshot(), found?);
+    if job.deltas.is_some()
+        && let Some(recovery) = Box::pin(deltas::choose(root, &bucket, job, &folder)).await?
+    {
+        let backup = (&bucket, folder.as_str(), &recovery.snapshot);
+        let replayed = restore(
+            root,
+            job,
+            secrets,
+            backup,
+            binaries.as_deref(),
+            Some(&recovery),
+        );
+        text = format!("{text}; {}", Box::pin(replayed).await?);
+    }
+    Ok(Outcome::Restored(text))
 }
 
 /// Restores one backup with the etcd binaries in `binaries`, or a CA backup if that is `None`.
-/// Returns a summary.
+/// With a `recovery`, its deltas are applied first. Returns a summary.
 async fn restore(
     root: &Root,
     job: &Job,
     secrets: &Secrets,
     (bucket, folder, name): (&Bucket, &str, &BackupName),
-    binaries: Option<String>,
+    binaries: Option<&str>,
+    recovery: Option<&Recovery>,
 ) -> Result<String, Failed> {
     let path = format!("{folder}{}", name.manifest());
     let manifest = bucket
@@ -152,9 +167,12 @@ async fn restore(
         let identity = identity(job, secrets, &manifest).await?;
         let path = format!("{folder}{}", name.snapshot());
         test.fetch(bucket, &path, identity).await?;
-        match &binaries {
-            Some(binaries) => test.run(binaries).await,
-            None => test.sign().await,
+        match (binaries, recovery) {
+            (Some(binaries), Some(recovery)) => {
+                Box::pin(test.replay(bucket, secrets, binaries, recovery)).await
+            }
+            (Some(binaries), None) => test.run(binaries).await,
+            (None, _) => test.sign().await,
         }
     };
     let result = timeout(limit, Box::pin(result)).await.unwrap_or_else(|_| {

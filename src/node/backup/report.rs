@@ -8,13 +8,13 @@ use std::{
 };
 
 use formats::{
-    backup::{Job, RECORD_FORMAT, Record, Secrets, log_file},
+    backup::{Job, RECORD_FORMAT, Record, Secrets, delta::Progress, log_file},
     name::Name,
     timestamp::rfc3339,
 };
 
 use super::{attempt::Done, job, metrics};
-use crate::{clock, files::root::Root};
+use crate::{clock, failure::Failed, files::root::Root};
 
 /// The size at which the log is rotated. One old log is kept.
 const MAX_LOG_BYTES: u64 = 1 << 20;
@@ -94,6 +94,12 @@ pub(super) fn postponed(root: &Root, job: &Job) {
         ..job::load_record(root, &job.name)
     };
     write(root, job, record);
+}
+
+/// Records the result of an attempt to save a delta.
+pub(super) fn progress(root: &Root, job: &Job, progress: &Progress) -> Result<(), Failed> {
+    job::save_progress(root, &job.name, progress)?;
+    metrics::write(root, job, &job::load_record(root, &job.name))
 }
 
 fn write(root: &Root, job: &Job, record: Record) {

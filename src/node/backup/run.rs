@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use super::{
     attempt::{BASE, Done},
-    ca,
+    ca, chain,
     claim::{self, Turn},
     destination::{directory, open, store_failure},
     job, prune,
@@ -138,7 +138,7 @@ async fn rehearse_now(root: &Root, job: &Job, secrets: &Secrets) -> Result<Strin
     summary
 }
 
-fn with_hint(failed: &Failed) -> String {
+pub(super) fn with_hint(failed: &Failed) -> String {
     format!("{failed}. {}", failed.0.hint).trim().to_owned()
 }
 
@@ -258,6 +258,14 @@ async fn attempt(
         claim::release(bucket, claim).await;
     }
     let written = taken?;
+    if let (Some(_), Some(bucket)) = (job.deltas, &bucket)
+        && let Err(failed) = Box::pin(chain::join(root, job, bucket, &source, &written.name)).await
+    {
+        warnings.push(format!(
+            "Deltas cannot be applied to the latest backup: {}",
+            with_hint(&failed)
+        ));
+    }
     let place = match &bucket {
         Some(bucket) => format!("s3://{}/{folder}{}", bucket.name(), written.name.snapshot()),
         None => local_path(root, job, &written.name),

@@ -3,7 +3,7 @@
 use std::fs;
 
 use formats::{
-    backup::{log_file, metrics_file, record_file},
+    backup::{delta::progress_file, log_file, metrics_file, record_file},
     name::Name,
 };
 
@@ -20,6 +20,7 @@ pub(crate) fn forget(root: &Root, owner: &str) -> Result<(), Failed> {
     let log = log_file(&name);
     for path in [
         record_file(&name),
+        progress_file(&name),
         metrics_file(&name),
         format!("{log}.1"),
         log,

@@ -4,6 +4,7 @@ pub(crate) mod defragment;
 pub(crate) mod maintenance;
 pub(crate) mod membership;
 pub(crate) mod rbac;
+pub(crate) mod replay;
 pub(crate) mod restore;
 mod snapshot_auth;
 pub(crate) mod v2_store;

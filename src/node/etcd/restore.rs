@@ -94,7 +94,7 @@ pub(crate) fn stage(
 
 /// Has etcdutl read the whole snapshot, because the checksum also matches a database that was
 /// already corrupt when it was saved. Returns the storage version.
-fn storage_version(etcdutl: &str, ids: Ids, snapshot: &Path) -> Result<String, Failed> {
+pub(super) fn storage_version(etcdutl: &str, ids: Ids, snapshot: &Path) -> Result<String, Failed> {
     if etcdutl.is_empty() {
         return Ok(String::new());
     }
@@ -183,10 +183,14 @@ fn check(root: &Root, header: &StageHeader, content: Checked) -> Result<(), Fail
             "the snapshot's checksum does not match its manifest".to_owned(),
         ));
     }
-    // Check the space while the members are still running. etcdutl writes a copy of the database
-    // and one WAL segment.
+    check_space(root, header, content.size)
+}
+
+/// Checks the space while the members are still running. etcdutl writes a copy of the database and
+/// one WAL segment.
+pub(super) fn check_space(root: &Root, header: &StageHeader, size: u64) -> Result<(), Failed> {
     let (needed, free) = (
-        content.size + WAL_BYTES,
+        size + WAL_BYTES,
         disk_space::free_bytes(&root.at(&header.data_path)),
     );
     if free < needed {

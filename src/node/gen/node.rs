@@ -351,6 +351,15 @@ pub mod node_server {
             tonic::Response<::messages::StageSnapshotResponse>,
             tonic::Status,
         >;
+        /// Applies deltas to a staged snapshot, and verifies the result. The first message is the header;
+        /// the rest are chunks of the decrypted deltas, in order. A failure removes the snapshot.
+        async fn replay_deltas(
+            &self,
+            request: tonic::Request<tonic::Streaming<::messages::ReplayDeltasRequest>>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::ReplayDeltasResponse>,
+            tonic::Status,
+        >;
         /// Creates a member's data directory from a staged snapshot. The member must have no data, and its
         /// unit must be stopped.
         async fn restore_data(
@@ -2273,6 +2282,54 @@ pub mod node_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = StageSnapshotSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/ReplayDeltas" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReplayDeltasSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::ClientStreamingService<
+                        ::messages::ReplayDeltasRequest,
+                    > for ReplayDeltasSvc<T> {
+                        type Response = ::messages::ReplayDeltasResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<
+                                tonic::Streaming<::messages::ReplayDeltasRequest>,
+                            >,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::replay_deltas(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReplayDeltasSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

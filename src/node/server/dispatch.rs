@@ -572,6 +572,35 @@ impl Node for Service {
         answer
     }
 
+    async fn replay_deltas(
+        &self,
+        request: Request<Streaming<wire::ReplayDeltasRequest>>,
+    ) -> Answer<wire::ReplayDeltasResponse> {
+        use wire::replay_deltas_request::Part;
+        let call = Call::new("ReplayDeltas", &request);
+        let mut stream = request.into_inner();
+        let Some(Part::Header(header)) = stream.message().await?.and_then(|first| first.part)
+        else {
+            return Err(
+                Failed::invalid("ReplayDeltas", "the stream does not start with a header").into(),
+            );
+        };
+        let staged = header.staged.clone().unwrap_or_default();
+        let call = call.of(&staged.owner, &staged.path);
+        let (sender, chunks) = install::channel();
+        let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
+            Some(Part::Chunk(chunk)) => Some(chunk.into()),
+            _ => None,
+        }));
+        let answer = self
+            .change(call, move |root, _| {
+                crate::etcd::replay::replay(root, header, chunks)
+            })
+            .await;
+        pump.abort();
+        answer
+    }
+
     async fn restore_data(
         &self,
         request: Request<wire::RestoreDataRequest>,

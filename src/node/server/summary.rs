@@ -8,9 +8,9 @@ use crate::{
         ControlUnitResponse, CreateCertificateRequestResponse, EnsureResponse,
         EnterConsumerResponse, ForgetConsumerResponse, InitialiseCaResponse,
         InstallCertificateResponse, InstallResponse, MemberResponse, Outcome, PlaceCaResponse,
-        RemoveResponse, RenewCertificateResponse, RestoreDataResponse, RunBackupScheduleResponse,
-        SealCaResponse, SealTokenKeyResponse, SetDataAsideResponse, SignResponse,
-        StageSnapshotResponse, TakeOverResponse, WriteJournalResponse,
+        RemoveResponse, RenewCertificateResponse, ReplayDeltasResponse, RestoreDataResponse,
+        RunBackupScheduleResponse, SealCaResponse, SealTokenKeyResponse, SetDataAsideResponse,
+        SignResponse, StageSnapshotResponse, TakeOverResponse, WriteJournalResponse,
     },
 };
 
@@ -52,6 +52,12 @@ by_outcome!(
     PlaceCaResponse,
     TakeOverResponse,
 );
+
+impl Summary for ReplayDeltasResponse {
+    fn summary(&self) -> Option<String> {
+        Some("replayed".to_owned())
+    }
+}
 
 impl Summary for SealCaResponse {
     fn summary(&self) -> Option<String> {

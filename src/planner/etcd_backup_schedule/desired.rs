@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::{
+    point_in_time::{self, PointInTimeConfig, Schedule},
     retention::{self, RetentionConfig},
     schedule,
 };
 use crate::{
     backup::{
-        Compression, Destination, Encryption, FINAL_NAME, Keys, Retention, S3, S3Config,
+        Compression, Deltas, Destination, Encryption, FINAL_NAME, Keys, Retention, S3, S3Config,
         SNAPSHOT_NAME, Tls,
     },
     config::node::{self, Node, NodeConfig},
@@ -96,6 +97,7 @@ pub struct Config {
     pub rehearser: Option<String>,
     /// When restore tests run: an interval or a calendar expression.
     pub rehearsal_schedule: Option<String>,
+    pub point_in_time: Option<PointInTimeConfig>,
     /// The version of the write-only attributes; `None` if there are none.
     pub secrets_version: Option<i64>,
 }
@@ -125,6 +127,8 @@ pub struct Desired {
     pub cleaner: Option<NodeKey>,
     /// The node that runs restore tests, and their calendar expression.
     pub rehearsal: Option<(NodeKey, String)>,
+    /// Set if deltas are saved between the snapshots.
+    pub deltas: Option<Deltas>,
     /// The version of the write-only attributes; `None` if there are none.
     pub secrets_version: Option<i64>,
     /// The arguments that are stored on the hosts for an import. Opaque to the planner.
@@ -184,6 +188,14 @@ impl Desired {
             found
         });
         let rehearsal = read_rehearsal(config, &cluster, problems);
+        let deltas = config.point_in_time.as_ref().and_then(|block| {
+            let schedule = Schedule {
+                has_bucket: config.s3.is_some(),
+                is_of_ca: cluster.ca_directory.is_some(),
+                days: retention.map(|retention| retention.days),
+            };
+            point_in_time::read(block, schedule, problems)
+        });
         if problems.has_errors() {
             return None;
         }
@@ -207,6 +219,7 @@ impl Desired {
             retention: retention?,
             cleaner,
             rehearsal,
+            deltas,
             secrets_version: config.secrets_version,
             record: String::new(),
         })

@@ -7,7 +7,11 @@ use super::{
     step::{Manifest, Step},
 };
 use crate::{
-    backup::{RECORD_FORMAT, Record, record_file, secrets_file},
+    backup::{
+        RECORD_FORMAT, Record,
+        delta::{PROGRESS_FORMAT, Progress, progress_file},
+        record_file, secrets_file,
+    },
     lifecycle::finding::{self, Cause, Finding},
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
@@ -77,6 +81,10 @@ pub(super) fn findings(
             step: Step::TakeBackup { node: node() },
         });
     }
+    found.extend(delta(desired, observed, key, host).map(|cause| Finding {
+        cause,
+        step: Step::SaveDelta { node: node() },
+    }));
     if host
         .journal
         .as_ref()
@@ -190,4 +198,46 @@ pub fn newest(desired: &Desired, observed: &Observed) -> Option<i64> {
     let here =
         records.filter(|record| record.verified_ms > 0 && record.object.starts_with(&location));
     here.map(|record| record.verified_ms).max()
+}
+
+/// The host's record of its deltas, if it has saved or found one with the current settings.
+fn progress(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Progress> {
+    let text = host
+        .files
+        .get(&progress_file(&desired.name))?
+        .content
+        .as_ref()?;
+    let progress: Progress = serde_json::from_str(text).ok()?;
+    let is_current = progress.fingerprint == job(desired, key)?.fingerprint();
+    (progress.format <= PROGRESS_FORMAT && is_current).then_some(progress)
+}
+
+/// The newest recovery point that any host knows, if the schedule saves deltas.
+pub fn recovery_point(desired: &Desired, observed: &Observed) -> Option<Progress> {
+    let keys = desired.nodes.keys().filter(|_| desired.deltas.is_some());
+    let known = keys.filter_map(|key| progress(desired, key, observed.host(key)?));
+    known.max_by_key(|progress| progress.at_ms)
+}
+
+/// Why this host must save a delta now: it is the first node, and has not saved one with the current
+/// settings, or no host has saved one recently.
+fn delta(desired: &Desired, observed: &Observed, key: &NodeKey, host: &HostFacts) -> Option<Cause> {
+    let is_first = desired.nodes.keys().next() == Some(key);
+    let deltas = desired.deltas.filter(|_| desired.is_enabled && is_first)?;
+    let Some(own) = progress(desired, key, host) else {
+        return Some(Cause::Pending);
+    };
+    let newest_ms = recovery_point(desired, observed)?.at_ms;
+    let limit_ms = (i64::from(deltas.interval_s) * MISSED + SLACK_S) * 1000;
+    (host.now_ms.saturating_sub(newest_ms) > limit_ms).then(|| {
+        let sentence = format!(
+            "there has been no recovery point since {}",
+            rfc3339(newest_ms)
+        );
+        Cause::Drift(if own.error.is_empty() {
+            sentence
+        } else {
+            format!("{sentence}: {}", own.error)
+        })
+    })
 }

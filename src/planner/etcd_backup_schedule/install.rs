@@ -3,13 +3,14 @@
 use super::{
     calendar::Calendar,
     desired::{Cluster, Desired},
+    point_in_time,
     schedule::interval_bound_days,
     time_zone,
 };
 use crate::{
     backup::{
         Compression, DIRECTORIES, Encryption, Job, Member, Retention, SNAPSHOT_NAME, Tiers,
-        job_file, record_file, secrets_file,
+        delta::progress_file, job_file, record_file, secrets_file,
     },
     etcd_cluster::{names::HOME, server_name},
     host::{
@@ -39,6 +40,11 @@ const REHEARSAL: Task = Task {
     command: "rehearse",
     description: "Rehearse a restore of",
 };
+const DELTA: Task = Task {
+    noun: "delta",
+    command: "delta",
+    description: "Save the recent changes of",
+};
 
 impl Task {
     /// Name of its service and timer, without the suffix.
@@ -66,10 +72,16 @@ pub fn service(schedule: &Name) -> String {
     format!("{}.service", BACKUP.unit(schedule))
 }
 
+/// The unit that saves a delta.
+pub fn delta_service(schedule: &Name) -> String {
+    format!("{}.service", DELTA.unit(schedule))
+}
+
 /// The timers on the host of a node.
 pub fn timers(desired: &Desired, key: &NodeKey) -> Vec<String> {
     let kinds = std::iter::once(BACKUP).chain(rehearsal(desired, key).map(|_| REHEARSAL));
     kinds
+        .chain(desired.deltas.map(|_| DELTA))
         .map(|kind| format!("{}.timer", kind.unit(&desired.name)))
         .collect()
 }
@@ -86,6 +98,7 @@ pub(super) fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
         secrets_file: desired.secrets_version.map(|_| secrets_file(&desired.name)),
         secrets_version: desired.secrets_version,
         rehearsal_days: rehearsal_days(desired, key),
+        deltas: desired.deltas,
         ..once(
             &desired.cluster,
             key,
@@ -167,6 +180,7 @@ pub fn once(
         secrets_version: None,
         ca_directory: cluster.ca_directory.clone(),
         rehearsal_days: None,
+        deltas: None,
     }))
 }
 
@@ -175,6 +189,9 @@ pub(super) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
     let mut files = BACKUP.files(desired, key, &desired.calendar).to_vec();
     if let Some(calendar) = rehearsal(desired, key) {
         files.extend(REHEARSAL.files(desired, key, calendar));
+    }
+    if let Some(deltas) = desired.deltas {
+        files.extend(DELTA.files(desired, key, &point_in_time::calendar(deltas)));
     }
     files.extend(job(desired, key).map(|job| {
         let text = serde_json::to_string_pretty(&job).expect("a job serializes to JSON");
@@ -188,11 +205,17 @@ pub(super) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
 
 /// Paths of the units that an earlier configuration may have left.
 fn unwanted(desired: &Desired, key: &NodeKey) -> Vec<String> {
-    if rehearsal(desired, key).is_some() {
-        return Vec::new();
-    }
-    let stem = unit_path(&REHEARSAL.unit(&desired.name));
-    vec![format!("{stem}.timer"), format!("{stem}.service")]
+    let tasks = [
+        rehearsal(desired, key).is_none().then_some(REHEARSAL),
+        desired.deltas.is_none().then_some(DELTA),
+    ];
+    let stems = tasks
+        .into_iter()
+        .flatten()
+        .map(|task| unit_path(&task.unit(&desired.name)));
+    stems
+        .flat_map(|stem| [format!("{stem}.timer"), format!("{stem}.service")])
+        .collect()
 }
 
 /// The service runs as root in order to read the key of the cluster's user. It can write only to
@@ -286,6 +309,7 @@ pub fn observed_paths(desired: &Desired, key: &NodeKey) -> Vec<String> {
         .collect();
     paths.extend(DIRECTORIES.map(|(path, _)| path.to_owned()));
     paths.extend([record_file(&desired.name), secrets_file(&desired.name)]);
+    paths.extend(desired.deltas.map(|_| progress_file(&desired.name)));
     if let Some(directory) = &desired.directory {
         paths.extend(parents(directory).map(str::to_owned));
         paths.push(directory.clone());

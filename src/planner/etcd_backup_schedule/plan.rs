@@ -33,6 +33,11 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     let mut steps = vec![timers];
     if desired.is_enabled {
         steps.push(format!("take the first backup to {}", desired.location()));
+        steps.extend(
+            desired
+                .deltas
+                .map(|_| "save the first recovery point".to_owned()),
+        );
     }
     steps
 }
@@ -95,6 +100,55 @@ mod tests {
     #[test]
     fn nothing_is_left_to_do_after_an_apply() {
         check(|_| {}, |_| {}, &expect!["ready"]);
+    }
+
+    #[test]
+    fn an_old_recovery_point_is_drift_unless_another_host_has_a_newer_one() {
+        use crate::backup::{
+            Deltas,
+            delta::{Progress, progress_file},
+        };
+        let deltas = Some(Deltas {
+            interval_s: 60,
+            days: 7,
+        });
+        let configured = Desired {
+            deltas,
+            ..desired()
+        };
+        let lines = |ages_min: &[i64]| {
+            let mut hosts = applied(&configured);
+            for (host, age_min) in hosts.values_mut().zip(ages_min) {
+                host.now_ms = 1_797_845_400_000;
+                let progress = Progress {
+                    fingerprint: record(&configured, host).expect("a record").fingerprint,
+                    at_ms: host.now_ms - age_min * 60_000,
+                    error: "access denied".to_owned(),
+                    ..Progress::default()
+                };
+                let mut file = host.files[&record_file(&configured.name)].clone();
+                file.content = serde_json::to_string(&progress).ok();
+                host.files.insert(progress_file(&configured.name), file);
+            }
+            let observed = observe(hosts);
+            let mut lines = drift(&configured, &observed);
+            lines.extend(
+                plan(&configured, &observed)
+                    .0
+                    .iter()
+                    .map(ToString::to_string),
+            );
+            lines
+        };
+        assert_eq!(lines(&[]), ["save a recovery point on node 1"]);
+        assert_eq!(lines(&[30, 1]), [""; 0]);
+        assert_eq!(
+            lines(&[30, 20]),
+            [
+                "node 1 (10.0.1.11): there has been no recovery point since 2026-12-21T09:10:00Z: access denied",
+                "save a recovery point on node 1"
+            ]
+        );
     }
 
     #[test]

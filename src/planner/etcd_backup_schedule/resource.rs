@@ -8,7 +8,7 @@ use super::{
     plan::{announce_creation, drift, plan, status},
 };
 use crate::{
-    backup::record_file,
+    backup::{delta::progress_file, record_file},
     config::node::Node,
     host::rendered_file::sha256,
     lifecycle::{
@@ -95,6 +95,7 @@ impl OnHosts for Desired {
             for host in hosts.values_mut() {
                 if let crate::observation::facts::Fact::Known(host) = host {
                     host.files.remove(&path);
+                    host.files.remove(&progress_file(&self.name));
                 }
             }
             hosts

@@ -15,6 +15,8 @@ pub enum Step {
     /// Takes a backup now, which verifies the keys, the credentials and the connection to the
     /// store.
     TakeBackup { node: NodeKey },
+    /// Saves a delta now, which verifies that the chain can be read and written.
+    SaveDelta { node: NodeKey },
     /// Marks the creation as complete by deleting its journal entry.
     ClaimCreation { node: NodeKey },
 }
@@ -23,9 +25,10 @@ impl Step {
     /// The node that the step runs on.
     pub fn node(&self) -> &NodeKey {
         match self {
-            Self::Install { node } | Self::TakeBackup { node } | Self::ClaimCreation { node } => {
-                node
-            }
+            Self::Install { node }
+            | Self::TakeBackup { node }
+            | Self::SaveDelta { node }
+            | Self::ClaimCreation { node } => node,
         }
     }
 }
@@ -40,6 +43,7 @@ impl fmt::Display for Step {
                 )
             }
             Self::TakeBackup { node } => write!(formatter, "take a backup on node {node}"),
+            Self::SaveDelta { node } => write!(formatter, "save a recovery point on node {node}"),
             Self::ClaimCreation { node } => {
                 write!(formatter, "mark the creation as complete on node {node}")
             }

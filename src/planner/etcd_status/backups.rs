@@ -34,6 +34,8 @@ pub struct BackupListing {
     pub total_bytes: u64,
     /// The latest of them, newest first.
     pub backups: Vec<StoredBackup>,
+    /// Newest first. The space between two of them is a gap.
+    pub recovery_windows: Vec<RecoveryWindow>,
     /// Why they could not be listed.
     pub error: Option<String>,
 }
@@ -50,4 +52,14 @@ pub struct StoredBackup {
     pub size_bytes: u64,
     /// `None` if it was not tested.
     pub passed_restore_test: Option<bool>,
+}
+
+/// A span in which every revision can be restored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
+pub struct RecoveryWindow {
+    pub from_time: Timestamp,
+    pub to_time: Timestamp,
+    pub from_revision: i64,
+    pub to_revision: i64,
 }

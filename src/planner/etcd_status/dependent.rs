@@ -30,6 +30,17 @@ pub struct Backup {
     pub verified_at: Option<Timestamp>,
     /// The directory or bucket URL.
     pub location: String,
+    /// The newest recovery point. `None` unless the schedule has saved a delta.
+    pub recovery_point: Option<RecoveryPoint>,
+}
+
+/// The newest state that a point-in-time recovery can restore.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct RecoveryPoint {
+    /// When the cluster had this state.
+    pub at: Timestamp,
+    /// Its etcd revision.
+    pub revision: i64,
 }
 
 impl Dependent {
@@ -44,6 +55,12 @@ impl Dependent {
                 schedule: desired.name.to_string(),
                 verified_at: etcd_backup_schedule::newest(desired, observed).map(Timestamp),
                 location: desired.location(),
+                recovery_point: etcd_backup_schedule::recovery_point(desired, observed).map(
+                    |point| RecoveryPoint {
+                        at: Timestamp(point.at_ms.max(0)),
+                        revision: point.revision,
+                    },
+                ),
             }),
         }
     }

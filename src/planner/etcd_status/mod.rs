@@ -17,9 +17,9 @@ mod timestamp;
 pub mod units;
 
 pub use authority::Authority;
-pub use backups::{BackupListing, BackupRun, StoredBackup};
+pub use backups::{BackupListing, BackupRun, RecoveryWindow, StoredBackup};
 pub use cluster::{Cluster, Expiry, Member};
-pub use dependent::{Backup, Dependent};
+pub use dependent::{Backup, Dependent, RecoveryPoint};
 pub use diagnosis::{Action, Finding, SLOW_FSYNC_MS, diagnose};
 pub use fleet::Fleet;
 pub use health::{Cause, Health, Problem};

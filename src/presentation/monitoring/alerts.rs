@@ -98,6 +98,14 @@ fn rules() -> Vec<Alert> {
             "warning",
             "The last successful restore test of {{ $labels.cluster }} was {{ $value | humanizeDuration }} ago",
         ),
+        rule(
+            "EtcdRecoveryPointIsOld",
+            "time() - max by (cluster, schedule) (etcd_backup_recovery_point_timestamp_seconds) \
+             > 3 * max by (cluster, schedule) (etcd_backup_recovery_point_interval_seconds)",
+            "5m",
+            "warning",
+            "The newest recovery point of {{ $labels.cluster }} is {{ $value | humanizeDuration }} old",
+        ),
     ]
 }
 

@@ -2,7 +2,9 @@
 
 use planner::{
     backup::{Proxy, Secrets},
-    etcd_backup_schedule::{Cluster, Config, Desired, RetentionConfig, check_schedule},
+    etcd_backup_schedule::{
+        Cluster, Config, Desired, PointInTimeConfig, RetentionConfig, check_schedule,
+    },
     name::NodeKey,
     problem::Problems,
 };
@@ -21,7 +23,7 @@ use crate::{
 };
 
 /// Attributes and blocks that must be known before anything can be planned.
-const REQUIRED_FOR_PLANNING: [&str; 20] = [
+const REQUIRED_FOR_PLANNING: [&str; 21] = [
     "nodes",
     "name",
     "cluster",
@@ -40,12 +42,14 @@ const REQUIRED_FOR_PLANNING: [&str; 20] = [
     "retention",
     "rehearsal",
     "ping",
+    "point_in_time_recovery",
     "proxy",
     passphrase::NAME,
 ];
 
 /// The blocks that an import recovers.
-const BLOCKS: [&str; 5] = [
+const BLOCKS: [&str; 6] = [
+    "point_in_time_recovery",
     "s3",
     kms::CREDENTIALS,
     passphrase::NAME,
@@ -291,7 +295,17 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
     let mut number =
         |block: &Value, place: Path, name| integer(block.get(name), place, diagnostics);
     let of_retention = |name| Path::attribute("retention").member(name);
+    let block = values.get("point_in_time_recovery");
+    let point_in_time = block.as_map().map(|_| PointInTimeConfig {
+        interval: crate::config::values::text(block, "interval"),
+        days: number(
+            block,
+            Path::attribute("point_in_time_recovery").member("days"),
+            "days",
+        ),
+    });
     Config {
+        point_in_time,
         name: text("name").unwrap_or_default(),
         nodes: nodes.entries.clone(),
         schedule: text("schedule"),

@@ -7,8 +7,10 @@ mod work;
 use async_trait::async_trait;
 use host::proto::{FileQuery, ObserveRequest};
 use planner::{
-    backup::record_file,
-    etcd_backup_schedule::{Desired, Step, View, observed_paths, plan, timers},
+    backup::{delta::progress_file, record_file},
+    etcd_backup_schedule::{
+        Desired, Step, View, delta_service, observed_paths, plan, service, timers,
+    },
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
     observation::observed::Observed,
@@ -68,11 +70,11 @@ impl Kind for EtcdBackupSchedule {
     }
 
     fn request(desired: &Desired, key: &NodeKey, _stage: Stage) -> ObserveRequest {
-        let record = record_file(&desired.name);
+        let records = [record_file(&desired.name), progress_file(&desired.name)];
         let files = observed_paths(desired, key)
             .into_iter()
             .map(|path| FileQuery {
-                content: path == record,
+                content: records.contains(&path),
                 path,
             });
         ObserveRequest {
@@ -147,7 +149,10 @@ impl Steps for EtcdBackupSchedule {
     async fn take(job: &Job<'_, Desired>, step: &Step) -> Result<Ensure, HostError> {
         match step {
             Step::Install { node } => work::install(job, node).await,
-            Step::TakeBackup { node } => work::take_backup(job, node).await,
+            Step::TakeBackup { node } => work::run(job, node, &service(&job.desired.name)).await,
+            Step::SaveDelta { node } => {
+                work::run(job, node, &delta_service(&job.desired.name)).await
+            }
             Step::ClaimCreation { node } => job.claim(node).await,
         }
     }

@@ -31,7 +31,7 @@ pub(super) fn schema() -> Schema {
                 passphrase::block(),
                 retention(),
                 rehearsal(),
-                ping(),
+point_in_time_recovery(), ping(),
                 proxy(),
                 timeouts::block(),
             ],
@@ -244,6 +244,30 @@ fn rehearsal() -> NestedBlock {
         .blocks
         .push(kms::credentials_block("kms:Decrypt", default));
     rehearsal
+}
+
+fn point_in_time_recovery() -> NestedBlock {
+    let attributes = vec![
+        text(
+            "interval",
+            "Time between two deltas, which is also the precision of a restore by time: a number of \
+             minutes that divides an hour, from `1m` to `15m`. Default: `1m`.",
+        ),
+        Attribute::optional(
+            "days",
+            Type::Number,
+            "Number of days for which recovery points are kept, from 1 to 90. The snapshots of those \
+             days are kept too. Deltas are deleted only if `retention.node` is set. Default: `7`, or \
+             `retention.days` if that is lower.",
+        ),
+    ];
+    block(
+        "point_in_time_recovery",
+        "Saves the changes between snapshots as encrypted deltas, so that a restore can stop at a \
+         chosen time or revision. It requires `s3`. See \
+         [Point-in-time recovery](../guides/point-in-time-recovery.md).",
+        attributes,
+    )
 }
 
 fn ping() -> NestedBlock {

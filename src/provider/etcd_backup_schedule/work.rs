@@ -5,7 +5,7 @@ use std::time::Duration;
 use host::proto::{Absent, EnsureRequest, File, Item, control_unit_request::Verb, item};
 use planner::{
     backup::{Encryption, secrets_file},
-    etcd_backup_schedule::{Desired, Manifest, installed, service, timers},
+    etcd_backup_schedule::{Desired, Manifest, installed, timers},
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
@@ -99,17 +99,18 @@ async fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostErro
     })
 }
 
-/// Starts the timer's service and waits for the backup.
-pub(super) async fn take_backup(
+/// Starts the service of a timer and waits for its result.
+pub(super) async fn run(
     job: &Job<'_, Desired>,
     key: &NodeKey,
+    service: &str,
 ) -> Result<Ensure, HostError> {
-    let (owner, service) = (job.desired.owner(), service(&job.desired.name));
+    let owner = job.desired.owner();
     control_within(
         &job.target.hosts,
         key,
         &owner,
-        &service,
+        service,
         Verb::Start,
         Some(BACKUP_TIMEOUT),
     )

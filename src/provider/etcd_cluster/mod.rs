@@ -76,6 +76,7 @@ impl Kind for EtcdCluster {
     fn check(values: &Value, archives: &Archives) -> Diagnostics {
         let mut problems = config::check_pins(values, archives);
         problems.0.extend(final_snapshot::check(values).0);
+        problems.0.extend(restore::point_in_time::check(values).0);
         diagnostics::problems(problems)
     }
 

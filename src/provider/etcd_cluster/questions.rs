@@ -310,14 +310,20 @@ pub(super) async fn query_backup(
              unhealthy, which may lack recent writes.",
         );
     }
-    if chosen == "latest" && !is_new {
+    if !found.replay.description.is_empty() {
+        detail = format!("{detail} {}", found.replay.description);
+    }
+    let block = config.get("restore");
+    let has_target = !block.get("to_time").is_null() || !block.get("to_revision").is_null();
+    if chosen == "latest" && !is_new && !has_target {
         detail = format!(
             "{detail} If a scheduled backup completes before the apply, the apply stops without changing \
              anything. To pin this backup, set from = \"{}\".",
             found.name
         );
     }
-    let summary = format!("Cluster {name} will be restored from {}", found.name);
+    let planned = found.replay.planned_name.unwrap_or(found.name);
+    let summary = format!("Cluster {name} will be restored from {planned}");
     diagnostics.push(Diagnostic::warning(summary, host::shown(&detail)).at(place));
     let scope = found
         .manifest
@@ -325,7 +331,7 @@ pub(super) async fn query_backup(
         .and_then(|manifest| scope_of(&view.desired, manifest));
     if let Some(restore) = &mut view.desired.restore {
         restore.scope = scope;
-        restore.from.clone_from(&found.name);
+        restore.from.clone_from(&planned);
     }
-    view.answers.backup = Some((found.name, found.manifest));
+    view.answers.backup = Some((planned, found.manifest));
 }

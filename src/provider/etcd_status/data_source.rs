@@ -19,7 +19,7 @@ use crate::{
 
 pub(crate) struct EtcdStatus(pub(crate) Arc<Shared>);
 
-const CLUSTER_DESCRIPTIONS: [(&str, &str); 13] = [
+const CLUSTER_DESCRIPTIONS: [(&str, &str); 14] = [
     (
         "health",
         "The cluster's health, with the same values as the top-level `health`.",
@@ -50,6 +50,10 @@ const CLUSTER_DESCRIPTIONS: [(&str, &str); 13] = [
         "When the latest backup was verified, in RFC 3339 format, or `null` if there is none.",
     ),
     (
+        "recovery_point_at",
+        "The time of the newest delta for point-in-time recovery, in RFC 3339 format, or `null` if there is none.",
+    ),
+    (
         "drift",
         "Differences between the last applied configuration and the hosts.",
     ),
@@ -70,6 +74,7 @@ fn cluster_type() -> Type {
         ("alarms", texts()),
         ("certificates_expire_at", Type::String),
         ("last_backup_at", Type::String),
+        ("recovery_point_at", Type::String),
         ("drift", texts()),
         ("problems", texts()),
     ])
@@ -101,6 +106,11 @@ fn cluster_value(cluster: &Cluster) -> Value {
         .backups
         .iter()
         .filter_map(|backup| backup.verified_at);
+    let points = cluster
+        .backups
+        .iter()
+        .filter_map(|backup| backup.recovery_point);
+    let recovery_point = points.map(|point| point.at).max().map(|at| at.to_string());
     Value::object([
         ("health", Value::string(cluster.health.as_str())),
         ("healthy_members", number(cluster.healthy_members)),
@@ -116,6 +126,7 @@ fn cluster_value(cluster: &Cluster) -> Value {
             "last_backup_at",
             Value::optional_string(backups.max().map(|at| at.to_string())),
         ),
+        ("recovery_point_at", Value::optional_string(recovery_point)),
         ("drift", texts(&cluster.drift)),
         ("problems", Value::strings(problems)),
     ])

@@ -10,7 +10,7 @@ use tests::{Outcome, Site, cluster::until, newcomer::Newcomer, page::code};
 
 use crate::installation::get_started;
 
-const GUIDE: &str = "docs/guides/api-servers.md";
+pub(super) const GUIDE: &str = "docs/guides/api-servers.md";
 
 /// Everything that kubeadm does for an API server. The flags end up in a kubelet manifest.
 const KUBEADM: &str = "
@@ -32,7 +32,7 @@ fn endpoint(host: &Host) -> String {
 }
 
 /// Starts an API server with these flags, replacing any running one.
-fn serve(host: &Host, flags: &[String]) -> Outcome {
+pub(super) fn serve(host: &Host, flags: &[String]) -> Outcome {
     let stop = "systemctl stop kube-apiserver 2> /dev/null || true";
     host.root_text(&["sh", "-c", stop])?;
     let start = ["systemd-run", "--collect", "--unit=kube-apiserver"];
@@ -44,7 +44,7 @@ fn serve(host: &Host, flags: &[String]) -> Outcome {
 }
 
 /// Sends an administrator's request to the API server.
-fn ask(host: &Host, path: &str, more: &[&str]) -> Result<String, Box<dyn Error>> {
+pub(super) fn ask(host: &Host, path: &str, more: &[&str]) -> Result<String, Box<dyn Error>> {
     let url = format!("https://{}:6443/{path}", host.address());
     let curl = "curl --silent --fail --cacert /etc/kubernetes/pki/ca.crt --cert /root/admin.pem";
     let curl: Vec<&str> = curl.split(' ').collect();
@@ -70,7 +70,11 @@ fn keep(host: &Host, name: &str) -> Outcome {
 
 /// Gives a host what an API server needs, with its configuration for kubeadm. Returns the server's
 /// flags.
-fn prepare(host: &Host, programs: &Path, configuration: &str) -> Result<String, Box<dyn Error>> {
+pub(super) fn prepare(
+    host: &Host,
+    programs: &Path,
+    configuration: &str,
+) -> Result<String, Box<dyn Error>> {
     for name in ["kubeadm", "kube-apiserver"] {
         let place = host.root_directory().join("usr/local/bin").join(name);
         fs::copy(programs.join(name), place)?;
@@ -81,7 +85,10 @@ fn prepare(host: &Host, programs: &Path, configuration: &str) -> Result<String, 
 }
 
 /// The flags of kubeadm, with those of an output in place of its own for etcd.
-fn with_output(flags: &str, output: Option<&Vec<Json>>) -> Result<Vec<String>, Box<dyn Error>> {
+pub(super) fn with_output(
+    flags: &str,
+    output: Option<&Vec<Json>>,
+) -> Result<Vec<String>, Box<dyn Error>> {
     let own = flags.lines().filter(|flag| !flag.starts_with("--etcd"));
     let given = output.ok_or("its flags")?.iter().filter_map(Json::as_str);
     Ok(own.chain(given).map(str::to_owned).collect())

@@ -9,6 +9,7 @@ mod kms;
 mod new_vms;
 mod other_ca;
 mod patroni;
+mod point_in_time;
 mod random;
 mod releases;
 mod vms;

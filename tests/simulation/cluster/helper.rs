@@ -803,6 +803,15 @@ impl Node for Helper {
         .await
     }
 
+    async fn replay_deltas(
+        &self,
+        _: Request<Streaming<wire::ReplayDeltasRequest>>,
+    ) -> Answer<wire::ReplayDeltasResponse> {
+        Err(Status::unimplemented(
+            "the simulation restores from files, which have no deltas",
+        ))
+    }
+
     async fn restore_data(
         &self,
         request: Request<wire::RestoreDataRequest>,

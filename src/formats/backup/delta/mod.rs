@@ -5,15 +5,15 @@
 mod entry;
 #[cfg(test)]
 mod fixture;
+mod progress;
 mod recovery;
 mod retention;
-mod state;
 mod timeline;
 mod window;
 
 pub use entry::{Entry, Kind, Timeline, folder, hour_prefix, series};
+pub use progress::{PROGRESS_FORMAT, Progress, progress_file};
 pub use recovery::{Recovery, Target, Unavailable, select};
 pub use retention::{Expiry, expiry};
-pub use state::{PROGRESS_FORMAT, Progress, Settings, progress_file};
 pub use timeline::{membership, starts};
 pub use window::{Catalog, Window};

@@ -6,7 +6,7 @@ use futures::{StreamExt as _, stream};
 use host::proto::ListBackupsRequest;
 use planner::{
     backup::folder,
-    etcd_status::{BackupListing, StoredBackup, Timestamp},
+    etcd_status::{BackupListing, RecoveryWindow, StoredBackup, Timestamp},
 };
 
 use super::schedules::{CONCURRENCY, Host, Schedule, call_any, select};
@@ -115,6 +115,16 @@ async fn list(access: &HostAccess, place: Place<'_>, limit: u32) -> BackupListin
                 passed_restore_test: backup.passed_restore_test,
             });
             listing.backups = backups.collect();
+            let windows = response
+                .recovery_windows
+                .iter()
+                .map(|window| RecoveryWindow {
+                    from_time: Timestamp(window.from_s.saturating_mul(1000)),
+                    to_time: Timestamp(window.to_s.saturating_mul(1000)),
+                    from_revision: window.from_revision,
+                    to_revision: window.to_revision,
+                });
+            listing.recovery_windows = windows.collect();
             (listing.count, listing.total_bytes) = (response.count, response.total_bytes);
         }
         Err(error) => listing.error = Some(error),

@@ -53,6 +53,22 @@ pub(in super::super) struct Backup {
     /// Set for an offline backup of etcd-ansible, which is a database file without the checksum of a
     /// snapshot: the SHA-256 of that file, or empty if it is unknown.
     pub(in super::super) offline_sha256: Option<String>,
+    pub(in super::super) replay: Replay,
+}
+
+/// What follows the snapshot in a point-in-time recovery.
+#[derive(Default)]
+pub(in super::super) struct Replay {
+    /// In order.
+    pub(in super::super) deltas: Vec<Backup>,
+    /// The last revision to apply.
+    pub(in super::super) revision: i64,
+    /// The name of the snapshot with that revision.
+    pub(super) name: Option<String>,
+    /// The name in the plan, if the apply may reach a later revision.
+    pub(in super::super) planned_name: Option<String>,
+    /// Sentences for the plan.
+    pub(in super::super) description: String,
 }
 
 type Pieces = mpsc::Receiver<io::Result<Vec<u8>>>;

@@ -74,6 +74,7 @@ pub(super) async fn open(keys: &Keys<'_>, place: Place, name: &str) -> Result<Ba
         key,
         whole: OnceCell::new(),
         stored_size: 0,
+        replay: super::backup::Replay::default(),
         offline_sha256,
     })
 }

@@ -2,11 +2,12 @@
 
 mod backup;
 mod etcd_ansible;
+pub(super) mod point_in_time;
 
 use std::path::PathBuf;
 
 use planner::{
-    backup::{BackupName, Kms, MANIFEST_FORMAT, Manifest, S3, Sealed, complete, folder},
+    backup::{BackupName, Kms, MANIFEST_FORMAT, Manifest, S3, Sealed, complete, delta, folder},
     name::Name,
 };
 use store::{Bucket, KmsCiphertext};
@@ -14,7 +15,7 @@ use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
 use tokio::sync::OnceCell;
 
 pub(super) use backup::Backup;
-use backup::{Key, Place};
+use backup::{Key, Place, Replay};
 
 use crate::{
     backup::{bucket, kms, local_directory},
@@ -29,13 +30,14 @@ const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 
 pub(super) fn block() -> NestedBlock {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
-    let attributes = vec![
+    let mut attributes = vec![
         Attribute::required(
             "from",
             Type::String,
             "The backup to restore. One of:\n- `latest`: the cluster's latest backup in the `s3` \
-             bucket.\n- The path of a backup in the bucket, such as \
-             `2026/12/20261221T093000Z-0123456789abcdef-hourly.db.age`. The `.kms`, `.enc` \
+             bucket, with any deltas that follow it.\n- The path of a backup in the bucket, such as \
+             `2026/12/20261221T093000Z-0123456789abcdef-hourly.db.age`. Append `@latest` or \
+             `@<revision>` to replay its deltas. The `.kms`, `.enc` \
              and unencrypted backups of etcd-ansible are also supported.\n- The path of a snapshot on the machine that runs \
              OpenTofu or Terraform, such as `./snapshot.db`.\n- `member:<key>`, to recover from a \
              permanent loss of quorum: the member of that node forms a new cluster from its own \
@@ -80,6 +82,7 @@ pub(super) fn block() -> NestedBlock {
              region. Default: the region of the bucket, or else that of the AWS profile.",
         ),
     ];
+    attributes.extend(point_in_time::attributes());
     let access_key_description =
         &format!("ID of an access key that can read and list objects. Default: {AWS_CREDENTIALS}.");
     NestedBlock {
@@ -216,6 +219,7 @@ async fn locate(config: &Value, own_name: &Name, id: &str, from: &str) -> Result
         None => own_name.clone(),
     };
     let folder = folder(&settings.prefix, &cluster);
+    let (from, target) = point_in_time::target(block, from);
     if etcd_ansible::is_named(from) {
         let place = Box::pin(etcd_ansible::in_bucket(bucket, &folder, from)).await;
         return Box::pin(etcd_ansible::open(&keys, place, from)).await;
@@ -231,7 +235,9 @@ async fn locate(config: &Value, own_name: &Name, id: &str, from: &str) -> Result
             Err(ambiguous) if has_own => return Err(ambiguous),
             own => own,
         };
-        if let Some(name) = etcd_ansible::latest(&files, own.as_ref().ok())? {
+        if target == Some(delta::Target::Latest)
+            && let Some(name) = etcd_ansible::latest(&files, own.as_ref().ok())?
+        {
             let path = format!("{folder}{name}");
             let place = Place::Bucket { bucket, path };
             return Box::pin(etcd_ansible::open(&keys, place, &name)).await;
@@ -247,6 +253,16 @@ async fn locate(config: &Value, own_name: &Name, id: &str, from: &str) -> Result
             ))
         })?
     };
+    let search = point_in_time::Search {
+        bucket: &bucket,
+        keys: &keys,
+        snapshots: &folder,
+        deltas: delta::folder(&settings.prefix, &cluster),
+    };
+    let (name, mut replay) = match target {
+        Some(target) => Box::pin(search.run(name, from != "latest", target)).await?,
+        None => (name, Replay::default()),
+    };
     let manifest = format!("{folder}{}", name.manifest());
     let manifest = read_manifest(
         &bucket.read(&manifest, MAX_MANIFEST_BYTES).await?,
@@ -256,7 +272,9 @@ async fn locate(config: &Value, own_name: &Name, id: &str, from: &str) -> Result
         path: format!("{folder}{}", name.snapshot()),
         bucket,
     };
-    keys.backup(place, name.snapshot(), Some(manifest)).await
+    let name = replay.name.take().unwrap_or_else(|| name.snapshot());
+    let backup = keys.backup(place, name, Some(manifest)).await?;
+    Ok(Backup { replay, ..backup })
 }
 
 /// A backup on the local machine, with its manifest if that is stored next to it.
@@ -364,6 +382,7 @@ impl Keys<'_> {
             key,
             whole: OnceCell::new(),
             stored_size: 0,
+            replay: Replay::default(),
             offline_sha256: None,
         })
     }

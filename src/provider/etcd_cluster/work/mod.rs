@@ -5,6 +5,7 @@ mod install;
 mod maintenance;
 mod members;
 mod migration;
+mod replay;
 mod restore;
 mod rollout;
 mod roots;

@@ -42,6 +42,7 @@ impl ClusterWork<'_> {
             cluster::revision_bump(self.desired, &held(&self.last), backup.manifest.as_ref());
         let in_progress = Restored::begin(self.desired.restore.as_ref(), backup.name.clone(), bump);
         try_join_all(nodes.iter().map(|key| self.stage(key, &backup))).await?;
+        Box::pin(self.replay(nodes, &backup)).await?;
         if stops {
             try_join_all(nodes.iter().map(|key| self.mark(key, &in_progress, false))).await?;
             let shutdown = cluster::shutdown(self.desired, &held(&self.last));

@@ -1,17 +1,8 @@
-//! What a host stores for point-in-time recovery.
+//! The newest recovery point that a host knows.
 
 use serde::{Deserialize, Serialize};
 
 use crate::name::Name;
-
-/// The part of a job that enables point-in-time recovery.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settings {
-    /// Seconds between two deltas. It divides an hour.
-    pub interval_s: u32,
-    /// For how long recovery points are kept.
-    pub days: u32,
-}
 
 /// The format of [`Progress`] that this version writes.
 pub const PROGRESS_FORMAT: u32 = 1;

@@ -1,0 +1,165 @@
+//! A schedule's chain of deltas in its bucket: where it ends, and how a snapshot joins it.
+
+use formats::{
+    backup::{
+        BackupName, Job, Listed, Owner,
+        delta::{self, Entry, Kind as EntryKind, Timeline, hour_prefix, membership},
+    },
+    digest::sha256,
+};
+use store::{Bucket, Error};
+
+use super::{destination::store_failure, source::Source};
+use crate::{
+    clock,
+    delta::{CaptureError, Position},
+    failure::Failed,
+    files::root::Root,
+    observe::{Client, etcd_failed},
+    proto::{EtcdQuery, failure::Kind},
+};
+
+pub(super) fn owner(job: &Job) -> Owner<'_> {
+    Owner {
+        cluster_id: &job.cluster_id,
+        schedule: job.name.as_str(),
+    }
+}
+
+/// The folder of the cluster's deltas.
+pub(super) fn cluster_folder(job: &Job) -> String {
+    delta::folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster)
+}
+
+/// The folder of this schedule's deltas.
+pub(super) fn folder(job: &Job) -> String {
+    cluster_folder(job) + &delta::series(owner(job))
+}
+
+/// Lists this schedule's files, with paths relative to [`cluster_folder`].
+pub(super) async fn files(bucket: &Bucket, job: &Job) -> Result<Vec<Listed>, Error> {
+    Ok(in_series(job, &bucket.list(&folder(job)).await?))
+}
+
+/// Makes the paths of a listing of [`folder`] relative to [`cluster_folder`].
+pub(super) fn in_series(job: &Job, files: &[Listed]) -> Vec<Listed> {
+    let series = delta::series(owner(job));
+    let moved = |file: &Listed| Listed {
+        path: format!("{series}{}", file.path),
+        ..file.clone()
+    };
+    files.iter().map(moved).collect()
+}
+
+/// The entries whose names start with `prefix`.
+pub(super) async fn entries(
+    bucket: &Bucket,
+    job: &Job,
+    prefix: &str,
+) -> Result<Vec<Entry>, Failed> {
+    let files = bucket
+        .list(&(folder(job) + prefix))
+        .await
+        .map_err(store_failure)?;
+    let parse = |file: &Listed| Entry::parse(&format!("{prefix}{}", file.path));
+    Ok(files.iter().filter_map(parse).collect())
+}
+
+pub(super) fn capture_failure(query: &EtcdQuery, error: &CaptureError) -> Failed {
+    match error {
+        CaptureError::Etcd(error) => etcd_failed(query, error),
+        other => Failed::new(Kind::NotYet, &query.endpoint, other.to_string()),
+    }
+}
+
+/// New keys also start a new timeline, so that one key decrypts a whole chain.
+fn with_settings(job: &Job, membership: &str) -> String {
+    sha256(format!("{membership} {}", job.fingerprint()).as_bytes())[..12].to_owned()
+}
+
+/// The membership in the names of new entries.
+pub(super) fn observed_membership(job: &Job, source: &Source) -> String {
+    let voters = source
+        .fact
+        .members
+        .iter()
+        .filter(|member| !member.is_learner);
+    with_settings(
+        job,
+        &membership(source.fact.cluster_id, voters.map(|member| member.id)),
+    )
+}
+
+/// The cluster's current revision, and the end of its chain.
+pub(super) struct Head {
+    pub(super) client: etcd_client::Client,
+    /// The newest entries.
+    pub(super) entries: Vec<Entry>,
+    pub(super) timeline: Timeline,
+    pub(super) revision: i64,
+    /// Just after the revision was read, in Unix seconds.
+    pub(super) at_s: i64,
+}
+
+impl Head {
+    /// Fails if the cluster has been restored or has changed its voters since `source` was observed.
+    pub(super) async fn read(
+        root: &Root,
+        job: &Job,
+        bucket: &Bucket,
+        source: &Source,
+    ) -> Result<Self, Failed> {
+        let observed = observed_membership(job, source);
+        let now_s = clock::now_ms() / 1000;
+        let mut recent = Vec::new();
+        // A name is rounded up to the next second, which can be in the next hour.
+        for at_s in [now_s + 1 - 3600, now_s + 1] {
+            recent.extend(entries(bucket, job, &hour_prefix(at_s)).await?);
+        }
+        if recent
+            .iter()
+            .all(|entry| entry.timeline.membership != observed)
+        {
+            recent = entries(bucket, job, "").await?;
+        }
+        let mut client = Client::connect(root, &source.query).await?.0;
+        let position = Position::read(&mut client).await;
+        let position = position.map_err(|error| capture_failure(&source.query, &error))?;
+        if with_settings(job, &position.membership) != observed {
+            let message = format!(
+                "the members of cluster {} changed during this run",
+                job.cluster
+            );
+            return Err(Failed::new(Kind::NotYet, job.cluster.as_str(), message));
+        }
+        Ok(Self {
+            at_s: (clock::now_ms() + 999) / 1000,
+            timeline: Timeline::current(&recent, observed, position.revision),
+            revision: position.revision,
+            entries: recent,
+            client,
+        })
+    }
+}
+
+/// Records that deltas can be applied to a snapshot that was just taken from `source`.
+pub(super) async fn join(
+    root: &Root,
+    job: &Job,
+    bucket: &Bucket,
+    source: &Source,
+    snapshot: &BackupName,
+) -> Result<(), Failed> {
+    let head = Head::read(root, job, bucket, source).await?;
+    let base = Entry {
+        at_s: snapshot.taken_s,
+        kind: EntryKind::Base,
+        timeline: head.timeline,
+        from: source.fact.revision,
+        to: head.revision,
+    };
+    let created = bucket
+        .create(&(folder(job) + &base.path()), Vec::new())
+        .await;
+    created.map(drop).map_err(store_failure)
+}

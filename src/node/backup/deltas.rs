@@ -1,0 +1,190 @@
+//! One run of the timer that saves deltas.
+//!
+//! Every host runs the timer, and waits for the hosts before it. There is no claim, because deltas that
+//! overlap are harmless.
+
+use std::time::Duration;
+
+use formats::{
+    backup::{
+        Deltas, Job, Manifest, Secrets,
+        delta::{Entry, Kind as EntryKind, PROGRESS_FORMAT, Progress, hour_prefix, starts},
+    },
+    name::Name,
+    timestamp::rfc3339,
+};
+use store::{Bucket, NewDelta};
+use tokio::{
+    sync::mpsc,
+    task::spawn_blocking,
+    time::{sleep, timeout},
+};
+
+use super::{
+    chain::{self, Head},
+    destination::{open, store_failure},
+    job, report,
+    run::{self, with_hint},
+    source,
+};
+use crate::{
+    clock,
+    delta::{CaptureError, capture},
+    failure::Failed,
+    files::root::Root,
+    proto::failure::Kind,
+    state::lock,
+};
+
+/// How long each host waits for the one before it. All of them start within the shortest interval.
+const STAGGER: Duration = Duration::from_secs(15);
+const MAX_STAGGERS: u32 = 3;
+
+/// The time limit of one delta.
+const LIMIT: Duration = Duration::from_mins(10);
+
+/// Saves the changes since the last delta of the schedule `name`, unless another host has saved them
+/// in this interval and `is_forced` is false.
+pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
+    let name = Name::parse(name).map_err(|error| error.to_string())?;
+    let root = Root::host();
+    let (job, secrets) = job::load(&root, &name).map_err(|failed| with_hint(&failed))?;
+    let settings = job
+        .deltas
+        .ok_or_else(|| format!("backup schedule {name} has no point_in_time_recovery block"))?;
+    let result = Box::pin(attempt(&root, &job, &secrets, settings, is_forced)).await;
+    let result = result.map_err(|failed| with_hint(&failed));
+    let progress = match &result {
+        Ok(delta) => Progress {
+            format: PROGRESS_FORMAT,
+            fingerprint: job.fingerprint(),
+            at_ms: delta.at_s * 1000,
+            revision: delta.to,
+            error: String::new(),
+        },
+        Err(why) => {
+            report::log(&root, &name, &format!("no delta was saved: {why}"));
+            Progress {
+                format: PROGRESS_FORMAT,
+                error: why.clone(),
+                ..job::load_progress(&root, &name)
+            }
+        }
+    };
+    let recorded = report::progress(&root, &job, &progress);
+    let delta = result?;
+    recorded.map_err(|failed| with_hint(&failed))?;
+    Ok(format!(
+        "the recovery point is revision {} at {}\n",
+        delta.to,
+        rfc3339(progress.at_ms)
+    ))
+}
+
+async fn attempt(
+    root: &Root,
+    job: &Job,
+    secrets: &Secrets,
+    settings: Deltas,
+    is_forced: bool,
+) -> Result<Entry, Failed> {
+    let now_s = clock::now_ms() / 1000;
+    let bucket = open(job, secrets.writing.as_ref())
+        .await
+        .map_err(store_failure)?;
+    let bucket = bucket.ok_or_else(|| Failed::invalid("deltas", "deltas require a bucket"))?;
+    if !is_forced && job.order > 0 {
+        sleep(STAGGER * job.order.min(MAX_STAGGERS)).await;
+        let start_s = now_s - now_s % i64::from(settings.interval_s.max(1));
+        let entries = chain::entries(&bucket, job, &hour_prefix(start_s)).await?;
+        // A delta from a host whose clock is ahead says nothing about this interval.
+        let interval = start_s..=clock::now_ms() / 1000 + 1;
+        let is_current =
+            |entry: &Entry| entry.kind == EntryKind::Delta && interval.contains(&entry.at_s);
+        if let Some(delta) = entries.into_iter().filter(is_current).max() {
+            return Ok(delta);
+        }
+    }
+    let (place, name) = (root.clone(), format!("deltas/{}", job.name));
+    let taken = spawn_blocking(move || lock::take(&place, &name, "deltas", LIMIT)).await;
+    let _lock = taken.map_err(|error| Failed::internal("deltas", error))??;
+    // The hosts elect one of them for the snapshot. If they find one that was taken earlier in the same
+    // minute, before the gap, this host takes another.
+    let (mut snapshots, mut failure) = ([false, true].into_iter(), None);
+    loop {
+        let saved = timeout(LIMIT, Box::pin(save(root, job, secrets, &bucket))).await;
+        let saved = saved.map_err(|_| {
+            let message = format!("saving the delta timed out after {} s", LIMIT.as_secs());
+            Failed::new(Kind::Deadline, job.cluster.as_str(), message)
+        });
+        let gap = match saved?? {
+            Saved::Delta(delta) => return Ok(delta),
+            Saved::Gap(gap) => gap,
+        };
+        let Some(is_forced) = snapshots.next().filter(|_| failure.is_none()) else {
+            let failure = failure.map_or_else(
+                || "a new snapshot did not help".to_owned(),
+                |why| format!("the snapshot failed: {why}"),
+            );
+            let message =
+                format!("the chain of deltas cannot continue, because {gap}, and {failure}");
+            return Err(Failed::new(Kind::NotYet, job.cluster.as_str(), message)
+                .hint("The schedule's log in /var/log/etcd-backups has the details."));
+        };
+        report::log(
+            root,
+            &job.name,
+            &format!("a new chain of deltas needs a snapshot, because {gap}"),
+        );
+        failure = Box::pin(run::run(job.name.as_str(), is_forced)).await.err();
+    }
+}
+
+enum Saved {
+    Delta(Entry),
+    /// Why the chain cannot continue.
+    Gap(String),
+}
+
+async fn save(root: &Root, job: &Job, secrets: &Secrets, bucket: &Bucket) -> Result<Saved, Failed> {
+    let source = source::find(root, &source::request(job)).await?;
+    let head = Head::read(root, job, bucket, &source).await?;
+    let mut gap =
+        "no snapshot belongs to the cluster's current history, members and backup settings"
+            .to_owned();
+    let folder = chain::folder(job);
+    for from in starts(&head.entries, &head.timeline) {
+        let entry = Entry {
+            at_s: head.at_s,
+            kind: EntryKind::Delta,
+            timeline: head.timeline.clone(),
+            from,
+            to: head.revision,
+        };
+        if head.entries.contains(&entry) {
+            return Ok(Saved::Delta(entry));
+        }
+        let delta = NewDelta {
+            bucket,
+            folder: &folder,
+            entry: &entry,
+            encryption: &job.encryption,
+            credentials: secrets.encrypting(&job.encryption),
+            draft: Manifest::draft(
+                job.cluster.as_str(),
+                &job.cluster_id,
+                &source.node,
+                head.at_s * 1000,
+            ),
+        };
+        let (sender, content) = mpsc::channel(4);
+        let producer = Box::pin(capture(&head.client, &entry, sender));
+        let written = Box::pin(delta.write(content, producer)).await;
+        match written.map_err(store_failure)? {
+            Ok(()) => return Ok(Saved::Delta(entry)),
+            Err(CaptureError::Gap(found)) => gap = found.to_string(),
+            Err(error) => return Err(chain::capture_failure(&source.query, &error)),
+        }
+    }
+    Ok(Saved::Gap(gap))
+}

@@ -1,0 +1,144 @@
+//! The part of a restore test that replays deltas.
+
+use std::{
+    collections::BTreeSet,
+    io::{self, BufReader, Read},
+};
+
+use formats::{
+    backup::{
+        Job, Manifest, Secrets, complete,
+        delta::{Catalog, Recovery, Target, select},
+    },
+    timestamp::rfc3339,
+};
+use store::{Bucket, Opened, Pieces};
+use tokio::{sync::mpsc, task::spawn_blocking};
+
+use super::{CHUNK_BYTES, MAX_MANIFEST_BYTES, RestoreTest, compare, damaged, identity};
+use crate::{
+    backup::{chain, destination::store_failure, source},
+    delta::replay,
+    failure::Failed,
+    files::root::Root,
+};
+
+type Sender = mpsc::Sender<io::Result<Vec<u8>>>;
+
+/// The recovery to the newest point, from the last snapshot after which something has changed. Fails
+/// if no snapshot leads to that point. `folder` is that of the snapshots.
+pub(super) async fn choose(
+    root: &Root,
+    bucket: &Bucket,
+    job: &Job,
+    folder: &str,
+) -> Result<Option<Recovery>, Failed> {
+    let catalog = Catalog::read(&chain::files(bucket, job).await.map_err(store_failure)?);
+    let snapshots = complete(&bucket.list(folder).await.map_err(store_failure)?);
+    let mut windows = catalog.windows(&snapshots.into_iter().map(|(name, _)| name).collect());
+    let newest = windows.pop();
+    if let Some(saved_s) = catalog.newest_delta_s(&job.cluster_id)
+        && newest
+            .as_ref()
+            .is_none_or(|window| window.last.at_s < saved_s)
+    {
+        let why = format!(
+            "no unbroken chain leads from a snapshot to the delta of {}",
+            rfc3339(saved_s * 1000)
+        );
+        return Err(damaged(&chain::folder(job), &why).hint("A new backup starts a new chain."));
+    }
+    // An earlier timeline may need other keys, and cannot be compared with the cluster.
+    let current =
+        chain::observed_membership(job, &source::find(root, &source::request(job)).await?);
+    let newest = newest.filter(|window| window.last.timeline.membership == current);
+    let snapshot = newest.and_then(|window| window.last_changed_snapshot());
+    let windows = catalog.windows(&snapshot.into_iter().collect::<BTreeSet<_>>());
+    Ok(select(&windows, Target::Latest).ok())
+}
+
+impl RestoreTest<'_> {
+    /// Applies the deltas to the fetched snapshot, and compares a member on the result with the cluster.
+    pub(super) async fn replay(
+        &self,
+        bucket: &Bucket,
+        secrets: &Secrets,
+        binaries: &str,
+        recovery: &Recovery,
+    ) -> Result<String, Failed> {
+        let (sender, pieces) = mpsc::channel(4);
+        let (snapshot, revision) = (self.snapshot(), recovery.revision);
+        let replayed = spawn_blocking(move || {
+            replay(&snapshot, BufReader::new(Pieces::new(pieces)), revision)
+        });
+        let fed = Box::pin(self.feed(bucket, secrets, recovery, sender)).await;
+        let replayed = replayed
+            .await
+            .map_err(|error| Failed::internal("rehearsal", error))?;
+        fed?;
+        replayed.map_err(|error| damaged(&recovery.name(), &error.to_string()))?;
+        let live = source::find(self.root, &source::request(self.job)).await?;
+        let keys = source::count_keys(self.root, &live.query, revision).await;
+        let expected = Manifest {
+            revision_at_least: revision,
+            keys,
+            ..self.manifest.clone()
+        };
+        let test = RestoreTest {
+            manifest: &expected,
+            ..*self
+        };
+        let (fact, keys) = test.serve(binaries, &[]).await?;
+        let found = compare(&fact, keys, &expected)?;
+        Ok(format!(
+            "the deltas were replayed to revision {revision}, and {found}"
+        ))
+    }
+
+    /// Sends the decrypted deltas until the receiver stops, which then reports why.
+    async fn feed(
+        &self,
+        bucket: &Bucket,
+        secrets: &Secrets,
+        recovery: &Recovery,
+        sender: Sender,
+    ) -> Result<(), Failed> {
+        let folder = chain::folder(self.job);
+        for delta in &recovery.deltas {
+            let path = format!("{folder}{}", delta.manifest());
+            let manifest = match bucket.read(&path, MAX_MANIFEST_BYTES).await {
+                Ok(text) => serde_json::from_slice(&text)
+                    .map_err(|error| damaged(&path, &error.to_string()))?,
+                // It is encrypted to recipients.
+                Err(error) if error.kind == store::Kind::Missing => Manifest::draft("", "", "", 0),
+                Err(error) => return Err(store_failure(error)),
+            };
+            let identity = identity(self.job, secrets, &manifest).await?;
+            let path = format!("{folder}{}", delta.path());
+            let (pieces, sender) = (
+                bucket.pieces(&path).await.map_err(store_failure)?,
+                sender.clone(),
+            );
+            let copied = spawn_blocking(move || {
+                let identity = String::from_utf8_lossy(identity.expose());
+                let content = Opened::new(pieces, &identity).map_err(|error| error.to_string())?;
+                copy(content, &sender).map_err(|error| error.to_string())
+            });
+            let copied = copied
+                .await
+                .map_err(|error| Failed::internal("rehearsal", error))?;
+            copied.map_err(|why| damaged(&path, &why))?;
+        }
+        Ok(())
+    }
+}
+
+fn copy(mut content: impl Read, sender: &Sender) -> io::Result<()> {
+    let mut chunk = vec![0; CHUNK_BYTES];
+    loop {
+        let count = content.read(&mut chunk)?;
+        if count == 0 || sender.blocking_send(Ok(chunk[..count].to_vec())).is_err() {
+            return Ok(());
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Applies deltas to a staged snapshot, while the members are still running.
+
+use std::{
+    fs,
+    io::{self, BufReader, Read},
+};
+
+use prost::bytes::Bytes;
+
+use super::restore::{check_space, storage_version};
+use crate::{
+    delta::{self, ReplayError},
+    failure::Failed,
+    files::root::Root,
+    install::Chunks,
+    proto::{ReplayDeltasResponse, ReplayHeader, failure::Kind},
+    state::ledger::{Ledger, Ownership},
+    system::account,
+};
+
+struct Incoming {
+    chunks: Chunks,
+    rest: Bytes,
+}
+
+impl Read for Incoming {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.rest.is_empty() {
+            match self.chunks.blocking_recv() {
+                Some(chunk) => self.rest = chunk?,
+                None => return Ok(0),
+            }
+        }
+        let count = buffer.len().min(self.rest.len());
+        buffer[..count].copy_from_slice(&self.rest.split_to(count));
+        Ok(count)
+    }
+}
+
+/// Keeps the snapshot only if it reaches the requested revision and passes verification.
+pub(crate) fn replay(
+    root: &Root,
+    header: ReplayHeader,
+    chunks: Chunks,
+) -> Result<ReplayDeltasResponse, Failed> {
+    let staged = header.staged.unwrap_or_default();
+    let place = root.checked_path(&staged.path)?;
+    if !matches!(
+        Ledger::load(root)?.ownership(&staged.path, &staged.owner),
+        Ownership::Own
+    ) {
+        return Err(Failed::unmanaged(&staged.path));
+    }
+    let ids = account::ids(root, &staged.user, &staged.group)?;
+    let deltas = BufReader::new(Incoming {
+        chunks,
+        rest: Bytes::new(),
+    });
+    let replayed = delta::replay(&place, deltas, header.revision).map_err(|error| match error {
+        ReplayError::Io(error) => Failed::io("applying the deltas to", &place, &error),
+        other => Failed::new(Kind::ChecksumMismatch, &staged.path, format!("the deltas cannot be applied: {other}"))
+            .hint("Choose an earlier time or revision, or set restore.from to a snapshot without a target."),
+    });
+    let checked = replayed.and_then(|replayed| {
+        check_space(root, &staged, replayed.size)?;
+        storage_version(&staged.binary, ids, &place)?;
+        Ok(ReplayDeltasResponse {
+            size: replayed.size,
+            sha256: replayed.sha256,
+        })
+    });
+    if checked.is_err() {
+        let _ = fs::remove_file(&place);
+    }
+    checked
+}

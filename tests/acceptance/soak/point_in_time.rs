@@ -1,0 +1,254 @@
+//! Point-in-time recovery for Kubernetes, and with lost hosts, a KMS key and retention.
+
+use std::{fs, path::Path, process::Command};
+
+use cloud::Cloud;
+use lab::{Home, program::Program};
+use serde_json::Value as Json;
+use tests::{Outcome, cluster::until, page::code};
+
+use super::api_servers::{self, ask, prepare, serve, with_output};
+use crate::{
+    backups::{
+        TAKE, found,
+        point_in_time::{GUIDE, Scene},
+    },
+    nodes::on,
+};
+
+#[test]
+fn an_api_server_gets_a_deleted_namespace_back() -> Outcome {
+    let scene = Scene::new("pitr-kubernetes", 3, "")?;
+    let (site, host) = (&scene.site, &scene.site.hosts()[0]);
+    let output = code(
+        api_servers::GUIDE,
+        "## On the hosts of members",
+        "terraform",
+    )?
+    .concat();
+    site.write("output.tf", &output.replace("k8s", "demo"))?;
+    site.write("schedule.tf", &scene.schedule("1m", "")?)?;
+    site.apply()?.expect_ok();
+    let flags = site
+        .command(&["output", "-json", "apiserver_flags"])?
+        .output()?;
+    let flags: Json = serde_json::from_slice(&flags.stdout)?;
+    let programs = Program::newest("kubernetes")?.ensure_any(&Home::open()?)?;
+    let manifest = prepare(
+        host,
+        &programs,
+        &code(api_servers::GUIDE, "## With kubeadm", "yaml")?.concat(),
+    )?;
+    serve(
+        host,
+        &with_output(&manifest, flags[host.address().to_string()].as_array())?,
+    )?;
+
+    let (namespace, prices) = (
+        "api/v1/namespaces/shop",
+        "api/v1/namespaces/shop/configmaps/prices",
+    );
+    ask(
+        host,
+        "api/v1/namespaces",
+        &["--json", r#"{"metadata": {"name": "shop"}}"#],
+    )?;
+    let body = r#"{"metadata": {"name": "prices"}, "data": {"tea": "3"}}"#;
+    let original: Json = serde_json::from_str(&ask(
+        host,
+        "api/v1/namespaces/shop/configmaps",
+        &["--json", body],
+    )?)?;
+    let before = scene.point(1)?;
+
+    // What kubectl and the namespace controller do.
+    for path in [namespace, prices] {
+        ask(host, path, &["--request", "DELETE"])?;
+    }
+    let finalized = r#"{"metadata": {"name": "shop"}, "spec": {"finalizers": []}}"#;
+    ask(
+        host,
+        &format!("{namespace}/finalize"),
+        &["--request", "PUT", "--json", finalized],
+    )?;
+    until("the namespace is deleted", || {
+        ask(host, namespace, &[]).is_err()
+    })?;
+    scene.point(2)?;
+
+    // The guide's search shows the creation, the update and the deletion.
+    for delta in found(&scene.bucket.path("etcd/demo.deltas"), ".delta.age") {
+        fs::copy(
+            &delta,
+            site.directory().join(delta.file_name().ok_or("a name")?),
+        )?;
+    }
+    let search = code(GUIDE, "## Restore to a revision", "shell")?.concat();
+    let path = format!("{}:/usr/bin:/bin", scene.age.programs.display());
+    let mut shell = Command::new("/bin/sh");
+    let lines = shell
+        .args(["-ec", &search])
+        .current_dir(site.directory())
+        .env("PATH", path)
+        .output()?;
+    let lines = String::from_utf8(lines.stdout)?;
+    assert!(
+        lines.contains(r#"{"put":{"revision":"#) && lines.contains(r#"{"delete":{"revision":"#),
+        "{lines}"
+    );
+
+    // The API server keeps running. The list comes from its watch cache, which must notice the restore.
+    scene.restore("namespace", &format!("to_time = \"{}\"", before.time))?;
+    site.apply()?.expect_ok();
+    until("the namespace is back", || {
+        ask(host, "api/v1/namespaces?resourceVersion=0", &[])
+            .is_ok_and(|list| list.contains("\"shop\""))
+    })?;
+    let restored: Json = serde_json::from_str(&ask(host, namespace, &[])?)?;
+    assert_eq!(restored["status"]["phase"], "Active");
+    assert_eq!(
+        serde_json::from_str::<Json>(&ask(host, prices, &[])?)?,
+        original
+    );
+    ask(host, prices, &["--request", "DELETE"])?;
+    scene.site.down()
+}
+
+#[test]
+fn the_chain_survives_lost_hosts_and_restores_on_new_ones() -> Outcome {
+    let mut scene = Scene::new("pitr-hosts", 4, "")?;
+    // The CA outlives the hosts of the cluster.
+    let ca = format!("{{ host = \"{}\" }}", scene.site.hosts()[3].address());
+    scene.main = scene.main.replace("local.nodes[\"1\"]", &ca);
+    let site = &scene.site;
+    on(site, &[1, 2, 3])?;
+    let network = site.lab.network().ok_or("a network")?;
+    let kms = Cloud::start_at(network.gateway(lab::Family::V4));
+    let endpoint = format!("kms_endpoint = \"{}\"", kms.endpoint());
+    let recipients = format!("recipients = [\"{}\"]", scene.age.recipient);
+    let schedule = scene.schedule(
+        "1m",
+        "rehearsal {\n node = \"3\"\n schedule = \"yearly\"\n}",
+    )?;
+    let lines = schedule.lines().map(|line| {
+        let is_key = line.split_whitespace().eq(recipients.split(' '));
+        if is_key {
+            format!("kms_key_id = \"{}\"\n{endpoint}", cloud::KEY)
+        } else {
+            line.to_owned()
+        }
+    });
+    site.write("schedule.tf", &lines.collect::<Vec<_>>().join("\n"))?;
+    site.write("main.tf", &scene.main)?;
+    site.apply()?.expect_ok();
+    let (second, third) = (site.member(2), &site.hosts()[2]);
+    second.etcdctl(&["put", "color", "green"])?;
+    scene.point(1)?;
+    let rehearsed = third.root_text(&["/opt/etcd-node/current/etcd-node", "rehearse", "demo"])?;
+    assert!(
+        rehearsed.contains("the deltas were replayed to revision 2"),
+        "{rehearsed}"
+    );
+
+    // The first host dies. The timer of the second takes over, and the third finds its delta.
+    site.hosts()[0].kill()?;
+    until("the others have a leader", || {
+        second.etcdctl(&["get", "color"]).is_ok()
+    })?;
+    second.etcdctl(&["put", "color", "red"])?;
+    second.etcdctl(&["put", "color", "blue"])?;
+    until("the third host exports the new recovery point", || {
+        let metrics = third.root_text(&["cat", "/var/lib/etcd-node/metrics/backup-demo.prom"]);
+        let expected = "etcd_backup_recovery_point_revision{cluster=\"demo\",schedule=\"demo\"} 4";
+        metrics.is_ok_and(|metrics| metrics.contains(expected))
+    })?;
+    assert_eq!(found(&scene.bucket.path("etcd/demo"), ".db.age").len(), 1);
+
+    for host in &site.hosts()[1..3] {
+        host.kill()?;
+    }
+    site.run(&[
+        "state",
+        "rm",
+        "etcd_backup_schedule.demo",
+        "etcd_cluster.demo",
+    ])?
+    .expect_ok();
+    site.write("schedule.tf", "")?;
+    on(site, &[4])?;
+    scene.restore(
+        "new",
+        &format!("to_revision = 3\ngone_nodes = [\"1\", \"2\", \"3\"]\n{endpoint}"),
+    )?;
+    site.apply()?.expect_ok();
+    let member = tests::cluster::Member {
+        host: &site.hosts()[3],
+        ..site.member(1)
+    };
+    assert_eq!(
+        member.etcdctl(&["get", "color", "--print-value-only"])?,
+        "red"
+    );
+    site.expect_no_change()?;
+    scene.site.down()
+}
+
+#[test]
+fn retention_keeps_the_snapshot_that_a_chain_needs() -> Outcome {
+    let scene = Scene::new("pitr-retention", 1, "")?;
+    let (site, member) = (&scene.site, scene.site.member(1));
+    let retention = "retention {\n node = \"1\"\n days = 1\n keep_last = 1\n}";
+    site.write("schedule.tf", &scene.schedule("15m", retention)?)?;
+    site.apply()?.expect_ok();
+    member.etcdctl(&["put", "color", "green"])?;
+    scene.point(1)?;
+    member.etcdctl(&["put", "color", "red"])?;
+    scene.point(1)?;
+
+    // Copies of the first snapshot, its marker and the first delta, as if the cluster had been idle for years.
+    let (snapshots, deltas) = (
+        scene.bucket.path("etcd/demo"),
+        scene.bucket.path("etcd/demo.deltas"),
+    );
+    let first = |folder: &Path, ending| found(folder, ending).remove(0);
+    let originals = [
+        first(&snapshots, ".db.age"),
+        first(&snapshots, ".json"),
+        first(&deltas, ".base"),
+        first(&deltas, "-1-1.delta.age"),
+    ];
+    let mut copies = Vec::new();
+    for year in ["2020", "2021"] {
+        for original in &originals {
+            let name = original
+                .file_name()
+                .and_then(|name| name.to_str())
+                .ok_or("a name")?;
+            let name = format!("{year}0101T000000Z{}", &name["20200101T000000Z".len()..]);
+            let folder = if original.starts_with(&snapshots) {
+                snapshots.join(year).join("01")
+            } else {
+                original.with_file_name("")
+            };
+            fs::create_dir_all(&folder)?;
+            fs::copy(original, folder.join(&name))?;
+            copies.push(folder.join(name));
+        }
+    }
+    for original in &originals[..3] {
+        fs::remove_file(original)?;
+    }
+    site.hosts()[0].root_text(&TAKE)?;
+    let left: Vec<bool> = copies.iter().map(|copy| copy.exists()).collect();
+    assert_eq!(left, [[false; 4], [true; 4]].concat(), "{copies:#?}");
+
+    scene.restore("old", "to_revision = 2")?;
+    let restored = site.apply()?;
+    restored.expect_ok();
+    restored.expect_says("2021/01/20210101T000000Z");
+    assert_eq!(
+        member.etcdctl(&["get", "color", "--print-value-only"])?,
+        "green"
+    );
+    scene.site.down()
+}
