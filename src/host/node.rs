@@ -462,6 +462,7 @@ fn activity(call: &str) -> &'static str {
         "BackUp" | "RunBackupSchedule" => "taking a backup",
         "ListBackups" => "listing the backups",
         "StageSnapshot" => "staging the snapshot",
+        "DownloadSnapshot" => "downloading the backup",
         "RestoreData" => "restoring the data",
         "ProbeEngine" => "checking the container engine",
         "BuildImage" => "building the image",

@@ -7,12 +7,13 @@ mod put;
 pub(crate) mod tests;
 mod upload;
 
-use std::{io, time::Duration};
+use std::{io, net::IpAddr, time::Duration};
 
 use aws_config::{BehaviorVersion, Region, SdkConfig, timeout::TimeoutConfig};
 use aws_sdk_s3::{
     Client,
     config::{RequestChecksumCalculation, ResponseChecksumValidation},
+    presigning::PresigningConfig,
     primitives::{ByteStream, DateTime},
     types::ServerSideEncryption,
 };
@@ -21,6 +22,7 @@ use formats::backup::{Credentials, Listed, S3};
 use tokio::sync::mpsc;
 
 use crate::{
+    download::Link,
     error::{Error, Kind},
     http,
 };
@@ -28,11 +30,15 @@ pub use delete::Deleted;
 pub use put::Created;
 pub(crate) use upload::{Upload, part_size};
 
+/// How long a [`Link`] is valid. A download that has started may take longer.
+const LINK_LIFETIME: Duration = Duration::from_mins(5);
+
 /// A client for one bucket.
 #[derive(Clone, Debug)]
 pub struct Bucket {
     client: Client,
     name: String,
+    ca_pem: Option<String>,
     encryption: Option<ServerSideEncryption>,
     /// The KMS key for `encryption`.
     encryption_key_id: Option<String>,
@@ -84,6 +90,7 @@ impl Bucket {
         Ok(Self {
             client: Client::from_conf(config.build()),
             name: s3.bucket.clone(),
+            ca_pem: s3.ca_pem.clone(),
             encryption: s3
                 .server_side_encryption
                 .as_deref()
@@ -177,6 +184,24 @@ impl Bucket {
             }
         });
         Ok(pieces)
+    }
+
+    /// Lets another machine read one object for a few minutes. Returns `None` if the request cannot be
+    /// signed, or if the store is on the loopback interface, as behind a tunnel.
+    pub async fn link(&self, path: &str) -> Option<Link> {
+        let lifetime = PresigningConfig::expires_in(LINK_LIFETIME).ok()?;
+        let call = self.client.get_object().bucket(&self.name).key(path);
+        let request = Box::pin(call.presigned(lifetime)).await.ok()?;
+        let url = reqwest::Url::parse(request.uri()).ok()?;
+        let host = url.host_str()?.trim_matches(['[', ']']);
+        let is_local = host
+            .parse::<IpAddr>()
+            .is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
+            || host.rsplit('.').next() == Some("localhost");
+        (!is_local).then(|| Link {
+            url: request.uri().to_owned(),
+            ca_pem: self.ca_pem.clone(),
+        })
     }
 
     /// An object's body and its size in bytes.

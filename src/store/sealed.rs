@@ -15,6 +15,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     compression::decompressed,
+    download::FileKey,
     error::{Error, Kind},
     identity::parse_identities,
 };
@@ -229,6 +230,17 @@ impl Opened {
         content
             .map(Self)
             .map_err(|error| Error::new(Kind::Damaged, "decrypting the backup", error.to_string()))
+    }
+
+    /// Starts decrypting the one file that has this key.
+    pub(crate) fn with_file_key(
+        pieces: mpsc::Receiver<io::Result<Vec<u8>>>,
+        key: &FileKey,
+    ) -> io::Result<Self> {
+        let key = std::iter::once(key as &dyn age::Identity);
+        let opened = Decryptor::new(Pieces::new(pieces)).and_then(|file| file.decrypt(key));
+        let opened = opened.map_err(|error| io::Error::other(error.to_string()))?;
+        decompressed(opened).map(Self)
     }
 
     /// Checks that one of these identities decrypts the header in the first bytes of a file.

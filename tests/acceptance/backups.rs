@@ -5,6 +5,7 @@ mod etcd_ansible;
 mod passphrase;
 
 pub(crate) mod point_in_time;
+mod stores;
 
 use std::{
     error::Error,

@@ -1098,6 +1098,32 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "StageSnapshot"));
             self.inner.client_streaming(req, path, codec).await
         }
+        /// Like StageSnapshot, but downloads and decrypts a backup. Fails with DOWNLOAD_FAILED if the caller
+        /// should stream the snapshot instead.
+        pub async fn download_snapshot(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::DownloadSnapshotRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::StageSnapshotResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/DownloadSnapshot",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "DownloadSnapshot"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Applies deltas to a staged snapshot, and verifies the result. The first message is the header;
         /// the rest are chunks of the decrypted deltas, in order. A failure removes the snapshot.
         pub async fn replay_deltas(

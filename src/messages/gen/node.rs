@@ -87,6 +87,8 @@ pub mod failure {
         Standby = 25,
         /// systemd could not set up the service's process, so its binary never ran.
         UnitSetupFailed = 26,
+        /// The host could not download a backup, which may well be intact.
+        DownloadFailed = 27,
     }
     impl Kind {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -122,6 +124,7 @@ pub mod failure {
                 Self::BrokenFile => "BROKEN_FILE",
                 Self::Standby => "STANDBY",
                 Self::UnitSetupFailed => "UNIT_SETUP_FAILED",
+                Self::DownloadFailed => "DOWNLOAD_FAILED",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -154,6 +157,7 @@ pub mod failure {
                 "BROKEN_FILE" => Some(Self::BrokenFile),
                 "STANDBY" => Some(Self::Standby),
                 "UNIT_SETUP_FAILED" => Some(Self::UnitSetupFailed),
+                "DOWNLOAD_FAILED" => Some(Self::DownloadFailed),
                 _ => None,
             }
         }
@@ -2378,6 +2382,21 @@ pub mod stage_snapshot_request {
         #[prost(bytes, tag = "2")]
         Chunk(::prost::bytes::Bytes),
     }
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DownloadSnapshotRequest {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<StageHeader>,
+    /// A presigned URL of the backup. Secret.
+    #[prost(string, tag = "2")]
+    pub url: ::prost::alloc::string::String,
+    /// The age file key of this one backup. Secret.
+    #[prost(bytes = "vec", tag = "3")]
+    pub file_key: ::prost::alloc::vec::Vec<u8>,
+    /// CA certificates to trust in addition to the system's, in PEM. May be empty.
+    #[prost(string, tag = "4")]
+    pub ca_pem: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

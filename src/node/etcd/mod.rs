@@ -1,6 +1,7 @@
 //! Operations on the local etcd member and its data.
 
 pub(crate) mod defragment;
+pub(crate) mod download;
 pub(crate) mod maintenance;
 pub(crate) mod membership;
 pub(crate) mod rbac;

@@ -351,6 +351,15 @@ pub mod node_server {
             tonic::Response<::messages::StageSnapshotResponse>,
             tonic::Status,
         >;
+        /// Like StageSnapshot, but downloads and decrypts a backup. Fails with DOWNLOAD_FAILED if the caller
+        /// should stream the snapshot instead.
+        async fn download_snapshot(
+            &self,
+            request: tonic::Request<::messages::DownloadSnapshotRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::StageSnapshotResponse>,
+            tonic::Status,
+        >;
         /// Applies deltas to a staged snapshot, and verifies the result. The first message is the header;
         /// the rest are chunks of the decrypted deltas, in order. A failure removes the snapshot.
         async fn replay_deltas(
@@ -2293,6 +2302,51 @@ pub mod node_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.client_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/DownloadSnapshot" => {
+                    #[allow(non_camel_case_types)]
+                    struct DownloadSnapshotSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<::messages::DownloadSnapshotRequest>
+                    for DownloadSnapshotSvc<T> {
+                        type Response = ::messages::StageSnapshotResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::DownloadSnapshotRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::download_snapshot(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DownloadSnapshotSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     backup, ensure,
-    etcd::{maintenance, membership, rbac, restore, v2_store},
+    etcd::{download, maintenance, membership, rbac, restore, v2_store},
     failure::Failed,
     imager, install, observe,
     pki::{ca, certificate, renew},
@@ -599,6 +599,23 @@ impl Node for Service {
             .await;
         pump.abort();
         answer
+    }
+
+    async fn download_snapshot(
+        &self,
+        request: Request<wire::DownloadSnapshotRequest>,
+    ) -> Answer<wire::StageSnapshotResponse> {
+        let call = Call::new("DownloadSnapshot", &request);
+        let request = request.into_inner();
+        let header = request.header.clone().unwrap_or_default();
+        let call = call.of(&header.owner, &header.path);
+        let (chunks, feeding) = download::start(request).await?;
+        let staging = self.change(call, move |root, operator| {
+            restore::stage(root, &header, chunks, operator)
+        });
+        let (fed, staged) = tokio::join!(feeding, staging);
+        fed?;
+        staged
     }
 
     async fn restore_data(

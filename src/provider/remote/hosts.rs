@@ -44,7 +44,9 @@ const CALL_LIMIT: Duration = Duration::from_mins(15);
 /// Builds and snapshots have their own idle timeouts.
 fn limit(call: &str) -> Duration {
     match call {
-        "BuildImage" | "ReadSnapshot" | "KeepSnapshot" | "BackUp" => Duration::from_hours(24),
+        "BuildImage" | "DownloadSnapshot" | "ReadSnapshot" | "KeepSnapshot" | "BackUp" => {
+            Duration::from_hours(24)
+        }
         "Lock" | "Unlock" | "WriteJournal" | "ClearJournal" => RECORD_TIMEOUT,
         _ => CALL_LIMIT,
     }

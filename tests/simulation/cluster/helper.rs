@@ -812,6 +812,13 @@ impl Node for Helper {
         ))
     }
 
+    async fn download_snapshot(
+        &self,
+        _: Request<wire::DownloadSnapshotRequest>,
+    ) -> Answer<wire::StageSnapshotResponse> {
+        self.unexpected("DownloadSnapshot")
+    }
+
     async fn restore_data(
         &self,
         request: Request<wire::RestoreDataRequest>,

@@ -7,7 +7,9 @@ use std::{
 };
 
 use planner::backup::Manifest;
-use store::{Bucket, Kms, Opened, Salted, WithChecksum, check_envelope, open_envelope};
+use store::{
+    Bucket, FileKey, Kms, Link, Opened, Salted, WithChecksum, check_envelope, open_envelope,
+};
 use tokio::{
     io::{AsyncRead, AsyncWriteExt, duplex},
     runtime::Handle,
@@ -119,6 +121,20 @@ impl Backup {
             .or(self.offline_sha256.as_ref())
             .cloned()
             .unwrap_or_default()
+    }
+
+    /// What a host needs to download and decrypt this one backup by itself, if that is possible.
+    pub(in super::super) async fn access(&self) -> Result<Option<(Link, FileKey)>, store::Error> {
+        let (Place::Bucket { bucket, path }, Key::Identity(identity), None) =
+            (&self.place, &self.key, &self.offline_sha256)
+        else {
+            return Ok(None);
+        };
+        let Some(link) = bucket.link(path).await else {
+            return Ok(None);
+        };
+        let (head, _) = bucket.head(path, CHUNK_BYTES).await?;
+        Ok(Some((link, FileKey::of(&head, identity)?)))
     }
 
     /// Streams the decrypted snapshot. On failure the reader ends early, and the task returns the error.

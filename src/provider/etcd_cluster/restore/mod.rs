@@ -72,6 +72,13 @@ pub(super) fn block() -> NestedBlock {
              etcd-ansible, this is its `step_ca_backup_password`.",
         )
         .write_only(),
+        Attribute::optional(
+            "stream_through_controller",
+            Type::Bool,
+            "Whether to always send the backup to the hosts over SSH. Otherwise each host first tries \
+             to [download it](../guides/backup-storage.md#how-a-restore-reaches-the-hosts) from the \
+             bucket. Default: `false`.",
+        ),
         text(
             "kms_endpoint",
             "Custom endpoint URL for the KMS API. Default: the AWS endpoint of the key's region.",

@@ -1,5 +1,6 @@
 //! Performs the steps of a cluster through the helpers on its hosts.
 
+mod download;
 mod force_new_cluster;
 mod install;
 mod maintenance;

@@ -1,7 +1,9 @@
 //! Restores the members' data from a backup.
 
 use futures::future::try_join_all;
-use host::proto::{RestoreDataRequest, StageHeader, control_unit_request::Verb};
+use host::proto::{
+    RestoreDataRequest, StageHeader, StageSnapshotResponse, control_unit_request::Verb,
+};
 use planner::{
     etcd_cluster::{
         self as cluster, InitialState, Note, Restoration, Restored, Shutdown, Spec, names,
@@ -105,6 +107,28 @@ impl ClusterWork<'_> {
             group: names::GROUP.to_owned(),
             data_path: self.current_configuration(key).paths(key).data,
         };
+        let staged = match self.download(key, backup, header.clone()).await? {
+            Some(staged) => staged,
+            None => self.stream(key, backup, header).await?,
+        };
+        // A plain file has no manifest, so the plan could not check its version.
+        let refusal = cluster::too_new(self.desired, &staged.storage_version)
+            .or_else(|| cluster::check_snapshot(self.desired, staged.has_authentication));
+        let Some(refusal) = refusal else {
+            return Ok(());
+        };
+        self.ensure(key, vec![Item::Absent(restoration.snapshot)])
+            .await?;
+        Err(refusal.into())
+    }
+
+    /// Decrypts the backup on the controller, and sends the snapshot to a host.
+    async fn stream(
+        &self,
+        key: &NodeKey,
+        backup: &Backup,
+        header: StageHeader,
+    ) -> Result<StageSnapshotResponse, HostError> {
         let refused = |why: String, hint: String| HostError::Refused { why, hint };
         let (snapshot, feeding) = backup.read().await?;
         let node = self.hosts.node(key).await?;
@@ -116,19 +140,10 @@ impl ClusterWork<'_> {
                 hint.to_owned(),
             ));
         }
-        let staged = staged.map_err(|source| HostError::Call {
+        staged.map_err(|source| HostError::Call {
             key: key.clone(),
             source: Box::new(source),
-        })?;
-        // A plain file has no manifest, so the plan could not check its version.
-        let refusal = cluster::too_new(self.desired, &staged.storage_version)
-            .or_else(|| cluster::check_snapshot(self.desired, staged.has_authentication));
-        let Some(refusal) = refusal else {
-            return Ok(());
-        };
-        self.ensure(key, vec![Item::Absent(restoration.snapshot)])
-            .await?;
-        Err(refusal.into())
+        })
     }
 
     /// Moves a member's data aside and replaces it with the backup. A creation records the restore first, because the

@@ -1,0 +1,110 @@
+//! Downloads one backup without credentials or an identity: from a presigned URL, with its file key.
+
+mod file_key;
+
+use std::{
+    io::{self, Read},
+    time::Duration,
+};
+
+use reqwest::Response;
+use tokio::{sync::mpsc, task::spawn_blocking};
+
+use crate::{
+    error::{Error, Kind, chain},
+    sealed::Opened,
+    web,
+};
+
+pub use file_key::FileKey;
+
+/// How long the store may send nothing.
+const SILENCE: Duration = Duration::from_secs(30);
+
+const CHUNK_BYTES: usize = 256 << 10;
+
+/// The temporary permission to read one object. It must never be printed.
+#[derive(Clone)]
+pub struct Link {
+    /// The presigned URL.
+    pub url: String,
+    /// CA certificates to trust in addition to the system's, in PEM.
+    pub ca_pem: Option<String>,
+}
+
+/// A download whose response has started.
+pub struct Download(Response);
+
+fn unavailable(why: String) -> Error {
+    Error::new(Kind::Unreachable, "downloading the backup", why)
+}
+
+/// The cause of a failed request, without the secret URL.
+fn broken(error: reqwest::Error) -> Error {
+    unavailable(chain(&error.without_url()))
+}
+
+impl Download {
+    /// Sends the request.
+    pub async fn start(link: &Link) -> Result<Self, Error> {
+        let client = web::client(SILENCE, link.ca_pem.as_deref());
+        let client = client.map_err(|error| unavailable(chain(&error)))?;
+        let response = client.get(&link.url).send().await.map_err(broken)?;
+        match response.status() {
+            reqwest::StatusCode::OK => Ok(Self(response)),
+            status => Err(unavailable(format!("the server returned {status}"))),
+        }
+    }
+
+    /// Passes the decrypted and decompressed content to `sink`, on a thread that may block, until
+    /// `sink` returns `false`. The error is [`Kind::Damaged`] only if the object itself is corrupt.
+    pub async fn decrypt(
+        self,
+        key: FileKey,
+        sink: impl FnMut(Vec<u8>) -> bool + Send + 'static,
+    ) -> Result<(), Error> {
+        let (Self(mut response), (sender, pieces)) = (self, mpsc::channel(4));
+        // Without a length, a lost connection looks like the end of the object.
+        let has_length = response.content_length().is_some();
+        let decrypting = spawn_blocking(move || {
+            // Another service may answer at the store's address, so this proves no corruption.
+            let opened = Opened::with_file_key(pieces, &key);
+            let opened = opened.map_err(|error| unavailable(error.to_string()))?;
+            copy(opened, sink).map_err(|error| {
+                let kind = if has_length {
+                    Kind::Damaged
+                } else {
+                    Kind::Unreachable
+                };
+                Error::new(kind, "decrypting the backup", error.to_string())
+            })
+        });
+        let receiving = async move {
+            while let Some(chunk) = response.chunk().await.map_err(broken)? {
+                if sender.send(Ok(chunk.to_vec())).await.is_err() {
+                    break;
+                }
+            }
+            Ok::<_, Error>(())
+        };
+        let received = receiving.await;
+        let decrypted = decrypting.await;
+        received?;
+        decrypted.unwrap_or_else(|error| Err(unavailable(error.to_string())))
+    }
+}
+
+fn copy(mut content: impl Read, mut sink: impl FnMut(Vec<u8>) -> bool) -> io::Result<()> {
+    loop {
+        let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+        let count = (&mut content)
+            .take(CHUNK_BYTES as u64)
+            .read_to_end(&mut chunk)?;
+        if count == 0 || !sink(chunk) {
+            return Ok(());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;
