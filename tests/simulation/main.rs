@@ -112,6 +112,11 @@ fn interrupted_takeover_is_resumed() {
 }
 
 #[test]
+fn migration_survives_random_faults() {
+    run_seeds(12, cluster::migrate);
+}
+
+#[test]
 fn interrupted_changes_are_resumed() {
     run_seeds(4, cluster::interrupt_changes);
 }
@@ -143,6 +148,11 @@ mod soak {
     #[test]
     fn more_takeovers_survive_random_faults() {
         run_seeds(300, cluster::take_over);
+    }
+
+    #[test]
+    fn more_migrations_survive_random_faults() {
+        run_seeds(300, cluster::migrate);
     }
 
     #[test]

@@ -63,6 +63,8 @@ pub(crate) struct Config {
     pub(crate) restore: Option<Restore>,
     pub(crate) takeover: Takeover,
     pub(crate) retire: Vec<String>,
+    pub(crate) join_endpoints: Vec<String>,
+    pub(crate) clients_moved: bool,
 }
 
 impl Config {
@@ -94,6 +96,8 @@ impl Config {
                 Takeover::Off
             },
             retire: Vec::new(),
+            join_endpoints: Vec::new(),
+            clients_moved: false,
         }
     }
 
@@ -196,6 +200,14 @@ impl Config {
         }
         if self.takeover == Takeover::Converge {
             value.set("converge", Value::string("now"));
+        }
+        if !self.join_endpoints.is_empty() {
+            value.set(
+                "join_endpoints",
+                Value::strings(self.join_endpoints.clone()),
+            );
+            value.set("clients_moved", Value::Bool(self.clients_moved));
+            value.set("deletion_protection", Value::Bool(false));
         }
         if !self.retire.is_empty() {
             value.set("retire", Value::strings(self.retire.clone()));

@@ -519,7 +519,7 @@ impl Node for Helper {
             etcd,
         } = request.into_inner();
         self.on_member(move |world, via| {
-            world.require_connection(via, etcd.as_ref())?;
+            let via = &world.receiver(via, etcd.as_ref())?;
             Ok(wire::AddLearnerResponse {
                 member_id: world.add_learner(via, &urls[0])?,
                 members: Vec::new(),
@@ -538,7 +538,7 @@ impl Node for Helper {
             ..
         } = request.into_inner();
         self.on_member(move |world, via| {
-            world.require_connection(via, etcd.as_ref())?;
+            let via = &world.receiver(via, etcd.as_ref())?;
             let joining = world.keys().into_iter().find(|key| {
                 let data = world.hosts[key].data;
                 data.is_some_and(|data| data.member_id == id)
@@ -566,7 +566,7 @@ impl Node for Helper {
             ..
         } = request.into_inner();
         self.on_member(move |world, via| {
-            world.require_connection(via, etcd.as_ref())?;
+            let via = &world.receiver(via, etcd.as_ref())?;
             let kept = world.has_quorum_of_data();
             let is_changed = world.remove_member(via, id)?;
             if kept && !world.has_quorum_of_data() && !world.is_excused() {
@@ -589,7 +589,7 @@ impl Node for Helper {
             ..
         } = request.into_inner();
         self.on_member(move |world, from| {
-            world.require_connection(from, etcd.as_ref())?;
+            let from = &world.receiver(from, etcd.as_ref())?;
             Ok(wire::MemberResponse {
                 outcome: outcome(world.move_leader(from, id)?),
             })

@@ -8,6 +8,7 @@ mod event;
 mod fault;
 mod generate;
 mod helper;
+mod migration;
 mod names;
 mod network;
 mod observe;
@@ -68,6 +69,18 @@ pub(crate) fn interrupt_takeover(seed: u64) -> Result<(), String> {
     simulate_unmanaged(seed, &async |terraform| {
         generate::interrupt_takeover(terraform).await
     })
+}
+
+pub(crate) fn migrate(seed: u64) -> Result<(), String> {
+    let mut random = Random::new(seed);
+    let setup = Setup {
+        from_backup: false,
+        ..Setup::generate(seed, &mut random)
+    };
+    simulate(setup, random, &async |terraform| {
+        migration::migrate(terraform).await
+    })
+    .map_err(|report| format!("seed {seed}: {report}"))
 }
 
 /// Returns how many of two new members have joined after an apply in which their data transfer takes `minutes`.

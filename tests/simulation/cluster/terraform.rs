@@ -184,6 +184,28 @@ impl Terraform {
             .collect())
     }
 
+    /// Destroys the resource. The provider is killed after `kill_after` if it is still running.
+    pub(crate) async fn destroy(&mut self, kill_after: Option<Duration>) -> Result<(), ApplyError> {
+        if !self.state.is_null() {
+            self.refresh().await?;
+        }
+        if self.state.is_null() {
+            return Ok(());
+        }
+        let (provider, resource) = self.start().await;
+        errors(&resource.plan_delete(self.current()).await.1)?;
+        locked(&self.world).log("destroy");
+        let work = resource.delete(self.current());
+        let outcome = match kill_after {
+            Some(kill_after) => timeout(kill_after, work)
+                .await
+                .map_err(|_| ApplyError::Killed)?,
+            None => work.await,
+        };
+        drop((provider, resource));
+        self.store(outcome)
+    }
+
     /// Plans and applies. The provider is killed after `kill_after` if it is still running.
     pub(crate) async fn apply(&mut self, kill_after: Option<Duration>) -> Result<(), ApplyError> {
         if !self.state.is_null() {

@@ -369,7 +369,7 @@ fn files_name_the_old_members_and_never_allow_a_bootstrap() {
 fn the_stages_cannot_be_skipped_or_reversed() {
     let (plain, finished) = (fixture::desired(3), cutover());
     let other = |edit: fn(&mut Desired)| joining().with(edit);
-    let changes = [
+    let changes = vec![
         (plain.clone(), joining()),
         (joining(), plain.clone()),
         (finished.clone(), joining()),
