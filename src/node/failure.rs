@@ -90,11 +90,13 @@ impl Failed {
 
     /// The path belongs to another owner.
     pub(crate) fn conflict(path: &str, owner: &str) -> Self {
-        Self::new(
-            Kind::Conflict,
-            path,
-            format!("{path} belongs to {owner} on this host"),
-        )
+        let hint = if owner.starts_with("etcd_client_certificate/") {
+            "Give each certificate on a host its own ca_file, certificate_file and key_file."
+        } else {
+            "Give one of the two resources another name, path or host."
+        };
+        let message = format!("{path} belongs to {owner} on this host");
+        Self::new(Kind::Conflict, path, message).hint(hint)
     }
 
     /// A shared file cannot change, because another owner depends on its content.

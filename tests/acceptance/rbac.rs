@@ -356,10 +356,11 @@ impl Scene {
 fn authentication_separates_clients_and_never_locks_out_the_provider() -> Outcome {
     let site = Site::prepared("rbac", vec![HostSpec::new(Release::Bookworm); 3])?;
     let recipient = Age::new(site.directory())?.recipient;
-    site.write(
-        "clients.tf",
-        &format!("{CLIENTS}locals {{\n recipient = \"{recipient}\"\n}}\n"),
-    )?;
+    let clients = format!("{CLIENTS}locals {{\n recipient = \"{recipient}\"\n}}\n");
+    site.write("clients.tf", &clients.replace(" key_file", "# key_file"))?;
+    site.plan()?
+        .expect_says("Two certificates use /etc/etcd-client/ssl/etcd-demo-client.key on");
+    site.write("clients.tf", &clients)?;
     site.write("ephemeral.tf", EPHEMERAL)?;
     site.apply()?.expect_ok();
     site.write("ephemeral.tf", "")?;

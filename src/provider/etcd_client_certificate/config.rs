@@ -14,6 +14,7 @@ use crate::{
         nodes::{self, Nodes},
         values::{record, text, texts},
     },
+    context::{Context, When},
     lifecycle::diagnostics,
     on_hosts::Read,
     pki::root_certificate,
@@ -61,6 +62,32 @@ pub(super) fn complete(config: &Value, planned: &mut Value) {
             planned.set(name, path.unwrap_or_else(Value::unknown));
         }
     }
+}
+
+/// Reserves the files of a planned creation. The hosts cannot detect a conflict between two creations in the same plan.
+pub(super) fn reserve_paths(context: &Context, planned: &Value, nodes: &Nodes) -> Diagnostics {
+    let mut conflicts = Vec::new();
+    for attribute in PATHS {
+        let Some(path) = text(planned, attribute) else {
+            continue;
+        };
+        for node in nodes.entries.values() {
+            // The same address can lead to different machines.
+            let route = format!("{} {:?} {:?}", node.host, node.port, node.ssh_profile);
+            if !context.names.take(When::Planned, &path, [route.as_str()]) {
+                let error = Diagnostic::error(
+                    format!("Two certificates use {path} on {}", node.host),
+                    "Another new etcd_client_certificate in this configuration has the same path on this host. The default \
+                     paths contain only the cluster's name.\nHint: Give each certificate on a host its own ca_file, \
+                     certificate_file and key_file.",
+                );
+                conflicts.push(error.at(Path::attribute(attribute)));
+            }
+        }
+    }
+    // The hint covers all of them.
+    let first = conflicts.into_iter().next();
+    first.map_or_else(Diagnostics::new, Diagnostics::from)
 }
 
 /// Reads a configuration, plan or state.

@@ -65,6 +65,10 @@ impl Kind for EtcdClientCertificate {
         diagnostics
     }
 
+    fn reserve(context: &Context, planned: &Value, read: &Read<Desired>) -> Diagnostics {
+        config::reserve_paths(context, planned, &read.nodes)
+    }
+
     fn set_derived(state: &mut Value, _desired: &Desired) {
         let flags = config::apiserver_flags(state);
         state.set("apiserver_flags", flags);

@@ -96,6 +96,11 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Diagnostics::new()
     }
 
+    /// Records a planned creation for the other resources of this run, even if some of its values are unknown.
+    fn reserve(_context: &Context, _planned: &Value, _read: &Read<Self::Desired>) -> Diagnostics {
+        Diagnostics::new()
+    }
+
     /// Problems with write-only attributes, which only the configuration has. Checked when a plan has steps.
     fn check_write_only(_config: &Value) -> Diagnostics {
         Diagnostics::new()

@@ -109,6 +109,9 @@ async fn plan_creation<K: Kind>(
         }
     }
     planned.set("drift", Value::List(Vec::new()));
+    if let Ok(context) = ready(setup) {
+        diagnostics.extend(K::reserve(&context, planned, read));
+    }
     let Some(desired) = &read.desired else { return };
     K::set_derived(planned, desired);
     change_plan::announce(planned, &Value::Null, desired.announce_creation());
