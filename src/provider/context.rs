@@ -76,6 +76,12 @@ impl Names {
         taken.extend(requested);
         true
     }
+
+    /// Whether a creation in this run has reserved a name on any host.
+    pub(crate) fn has(&self, when: When, name: &str) -> bool {
+        let taken = held(&self.0);
+        taken.iter().any(|(at, own, _)| *at == when && own == name)
+    }
 }
 
 /// Whether the provider is configured.

@@ -12,6 +12,7 @@ mod restore;
 mod schema;
 mod state;
 mod takeover;
+pub(crate) mod unused;
 mod work;
 
 use std::{sync::Arc, time::Duration};
@@ -78,6 +79,11 @@ impl Kind for EtcdCluster {
         problems.0.extend(final_snapshot::check(values).0);
         problems.0.extend(restore::point_in_time::check(values).0);
         diagnostics::problems(problems)
+    }
+
+    fn reserve(context: &Context, planned: &Value, _read: &Read<Desired>) -> Diagnostics {
+        unused::note(context, planned);
+        Diagnostics::new()
     }
 
     fn set_derived(state: &mut Value, desired: &Desired) {

@@ -33,7 +33,7 @@ use crate::{
         nodes, timeouts,
     },
     context::{Setup, ready},
-    etcd_cluster::EtcdCluster,
+    etcd_cluster::{EtcdCluster, unused},
     lifecycle::{
         computed::set_sentences,
         diagnostics,
@@ -128,6 +128,7 @@ impl Resource for EtcdRbac {
                 steps.extend(baseline.steps(desired).iter().map(ToString::to_string));
                 self.check(&change.config, &baseline, desired, &mut problems).await;
             }
+            None if self.has_no_clients(&change.config) => {}
             None => problems.warning(
                 &[],
                 format!("{what}: clients may lose access"),
@@ -202,6 +203,10 @@ impl EtcdRbac {
         }
     }
 
+    fn has_no_clients(&self, values: &Value) -> bool {
+        ready(&self.0.get()).is_ok_and(|context| unused::is_unused(&context, values.get("cluster")))
+    }
+
     /// Reports which clients lose access. No refresh precedes a creation, so an existing cluster is asked here.
     async fn check(
         &self,
@@ -227,7 +232,7 @@ impl EtcdRbac {
             baseline.is_creation,
             problems,
         );
-        if !problems.has_errors() {
+        if !problems.has_errors() && !self.has_no_clients(values) {
             warn(&what, observed, &desired.rules, &steps, problems);
         }
     }

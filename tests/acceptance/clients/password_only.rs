@@ -148,6 +148,9 @@ impl Scene {
         self.configure_users("")?;
         self.site.plan()?.expect_says("a new cluster has no users");
         self.configure("")?;
+        let plan = self.site.plan()?;
+        plan.expect_ok();
+        assert!(!plan.text.contains("lose access"), "{plan}");
         self.site.write("rbac.tf", "")?;
         let open = self.snapshot("open")?;
         self.configure(ON)?;
@@ -156,7 +159,9 @@ impl Scene {
             .expect_says("authentication is disabled in cluster demo");
         self.configure("")?;
         self.configure_users("")?;
-        self.site.apply()?.expect_ok();
+        let apply = self.site.apply()?;
+        apply.expect_ok();
+        apply.expect_says("clients will lose access");
         Ok([open, self.snapshot("protected")?])
     }
 
