@@ -67,6 +67,9 @@ resource "etcd_cluster" "this" {
       identity   = var.restore_identity
       passphrase = var.restore_passphrase
 
+      kms_region                = restore.value.kms_region
+      stream_through_controller = restore.value.stream_through_controller
+
       dynamic "s3" {
         for_each = restore.value.s3[*]
         content {

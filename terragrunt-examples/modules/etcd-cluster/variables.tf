@@ -317,6 +317,9 @@ variable "restore" {
     gone_nodes = optional(list(string))
     cluster    = optional(string)
     s3         = optional(map(string))
+
+    kms_region                = optional(string)
+    stream_through_controller = optional(bool)
   })
   default = null
 }
