@@ -127,6 +127,8 @@ fn a_destroyed_certificate_is_refused_by_every_member() -> Outcome {
     site.write("web.tf", "")?;
     let destroyed = site.apply()?;
     destroyed.expect_ok();
+    destroyed.expect_says("The certificate will be revoked");
+    destroyed.expect_says("is revoked on 2 of 3 members of cluster demo");
     destroyed.expect_says("The revocation did not reach every member");
     shell(third, "systemctl start ssh")?;
     expect_revoked(&site, 1)?;

@@ -142,6 +142,10 @@ impl Kind for EtcdClientCertificate {
         ran
     }
 
+    fn check_removal(state: &Value) -> Diagnostics {
+        revocation::announce(state)
+    }
+
     /// Revokes first, because a compromised host may no longer be reachable.
     async fn before_removal(
         context: &Arc<Context>,

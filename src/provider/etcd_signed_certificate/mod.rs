@@ -218,6 +218,10 @@ impl Resource for EtcdSignedCertificate {
         result.unwrap_or_else(|diagnostics| outcome(change.prior, diagnostics))
     }
 
+    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
+        (current.private, revocation::announce(&current.state))
+    }
+
     async fn delete(&self, current: Current) -> Outcome {
         let result = match ready(&self.0.get()) {
             Ok(context) => revocation::revoke(&context, &current.state).await,

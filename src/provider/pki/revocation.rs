@@ -48,6 +48,20 @@ pub(crate) fn check_cluster(values: &Value) -> Diagnostics {
         .into()
 }
 
+/// Announces the revocation in the plan that destroys the resource in `state`.
+pub(crate) fn announce(state: &Value) -> Diagnostics {
+    if state.get("revoke_on_destroy").as_bool() != Some(true) {
+        return Diagnostics::new();
+    }
+    let cluster = text(state.get("cluster"), "name").unwrap_or_default();
+    let detail = format!(
+        "The members of cluster {cluster} will reject every certificate that this resource has issued, \
+         including copies. This cannot be undone.\nHint: To destroy it without revoking it, apply \
+         revoke_on_destroy = false first."
+    );
+    Diagnostic::warning("The certificate will be revoked", detail).into()
+}
+
 /// Revokes the certificates of the resource in `state`, if it asks for that. Returns warnings.
 ///
 /// # Errors
@@ -79,12 +93,23 @@ pub(crate) async fn revoke(
         (format!("node {key} ({host})"), delivery)
     });
     let deliveries: BTreeMap<_, _> = join_all(deliveries).await.into_iter().collect();
-    let found = diagnostics::problems(judge(&cluster.name, serial, &deliveries));
+    let mut found = diagnostics::problems(judge(&cluster.name, serial, &deliveries));
     if found.has_errors() {
-        Err(found)
-    } else {
-        Ok(found)
+        return Err(found);
     }
+    let enforced = deliveries
+        .values()
+        .filter(|delivery| **delivery == Delivery::Enforced);
+    let (enforced, members) = (enforced.count(), deliveries.len());
+    if enforced > 0 {
+        let detail = format!(
+            "Serial number {serial:016x} is revoked on {enforced} of {members} members of cluster {}. Connections \
+             that are already open keep working.\nHint: To close them, change the cluster's restart_trigger.",
+            cluster.name
+        );
+        found.warning("The certificate was revoked", detail);
+    }
+    Ok(found)
 }
 
 /// The warning for a destroy that failed after [`revoke`] had succeeded.
