@@ -21,6 +21,14 @@ resource "etcd_backup_schedule" "this" {
     }
   }
 
+  dynamic "point_in_time_recovery" {
+    for_each = try(var.backup.point_in_time_recovery, null) == null ? [] : [var.backup.point_in_time_recovery]
+    content {
+      interval = try(point_in_time_recovery.value.interval, null)
+      days     = try(point_in_time_recovery.value.days, null)
+    }
+  }
+
   dynamic "retention" {
     for_each = try(var.backup.retention, null) == null ? [] : [var.backup.retention]
     content {

@@ -60,12 +60,14 @@ resource "etcd_cluster" "this" {
   dynamic "restore" {
     for_each = var.restore[*]
     content {
-      from       = restore.value.from
-      trigger    = restore.value.trigger
-      gone_nodes = restore.value.gone_nodes
-      cluster    = restore.value.cluster
-      identity   = var.restore_identity
-      passphrase = var.restore_passphrase
+      from        = restore.value.from
+      to_time     = restore.value.to_time
+      to_revision = restore.value.to_revision
+      trigger     = restore.value.trigger
+      gone_nodes  = restore.value.gone_nodes
+      cluster     = restore.value.cluster
+      identity    = var.restore_identity
+      passphrase  = var.restore_passphrase
 
       kms_region                = restore.value.kms_region
       stream_through_controller = restore.value.stream_through_controller

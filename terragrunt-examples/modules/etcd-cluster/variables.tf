@@ -282,14 +282,18 @@ variable "timeouts" {
 }
 
 variable "backup" {
-  description = "Arguments for etcd_backup_schedule: recipients, kms_key_id or passphrase_version, s3 or directory, schedule, retention, and compression (default: zstd). If null, no backups are scheduled."
+  description = "Arguments for etcd_backup_schedule: recipients, kms_key_id or passphrase_version, s3 or directory, schedule, retention, point_in_time_recovery, and compression (default: zstd). If null, no backups are scheduled."
   type        = any
   default     = null
   validation {
     condition = length(setsubtract(
-      try(keys(var.backup), []), ["recipients", "kms_key_id", "passphrase_version", "kms_region", "s3", "directory", "schedule", "retention", "compression"]
+      try(keys(var.backup), []), ["recipients", "kms_key_id", "passphrase_version", "kms_region", "s3", "directory", "schedule", "retention", "point_in_time_recovery", "compression"]
     )) == 0
-    error_message = "backup supports only the keys recipients, kms_key_id, passphrase_version, kms_region, s3, directory, schedule, retention and compression."
+    error_message = "backup supports only the keys recipients, kms_key_id, passphrase_version, kms_region, s3, directory, schedule, retention, point_in_time_recovery and compression."
+  }
+  validation {
+    condition     = length(setsubtract(try(keys(var.backup.point_in_time_recovery), []), ["interval", "days"])) == 0
+    error_message = "backup.point_in_time_recovery supports only the keys interval and days."
   }
   validation {
     condition = length(setsubtract(
@@ -312,11 +316,13 @@ variable "backup_schedule" {
 variable "restore" {
   description = "Arguments of the resource's restore block. S3 credentials are read from the environment."
   type = object({
-    from       = string
-    trigger    = optional(string)
-    gone_nodes = optional(list(string))
-    cluster    = optional(string)
-    s3         = optional(map(string))
+    from        = string
+    to_time     = optional(string)
+    to_revision = optional(number)
+    trigger     = optional(string)
+    gone_nodes  = optional(list(string))
+    cluster     = optional(string)
+    s3          = optional(map(string))
 
     kms_region                = optional(string)
     stream_through_controller = optional(bool)

@@ -252,3 +252,105 @@ fn retention_keeps_the_snapshot_that_a_chain_needs() -> Outcome {
     );
     scene.site.down()
 }
+
+#[test]
+fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome {
+    let scene = Scene::new("pitr-timelines", 3, "")?;
+    let (site, member) = (&scene.site, scene.site.member(1));
+    site.write("schedule.tf", &scene.schedule("15m", "")?)?;
+    site.apply()?.expect_ok();
+    let put = |color: &str| member.etcdctl(&["put", "color", color]).map(drop);
+    let shell = |commands: &str| member.host.root_text(&["sh", "-ec", commands]);
+
+    // The survivor misses revision 2, and then reuses it under the same cluster ID.
+    shell("systemctl stop etcd-demo-1")?;
+    until("the others accept writes", || {
+        site.member(2).etcdctl(&["get", "color"]).is_ok()
+    })?;
+    site.member(2).etcdctl(&["put", "color", "lost"])?;
+    assert_eq!(scene.point(2)?.revision, 2);
+    for (number, host) in (2..).zip(&site.hosts()[1..]) {
+        host.root_text(&["systemctl", "stop", &format!("etcd-demo-{number}")])?;
+    }
+    shell("systemctl start --no-block etcd-demo-1")?;
+    site.write(
+        "main.tf",
+        &site.with("restore {\n from = \"member:1\"\n trigger = \"quorum\"\n}")?,
+    )?;
+    site.apply()?.expect_ok();
+    put("green")?;
+    put("red")?;
+    scene.point(1)?;
+    let windows = scene.windows()?;
+    assert_eq!(
+        windows.last().ok_or("a window")?["to_revision"],
+        2,
+        "{windows:#?}"
+    );
+    assert_eq!(windows[0]["from_revision"], 3, "{windows:#?}");
+
+    // All disks go back to revision 3, with the same members.
+    let on_all = |commands: &str| -> Outcome {
+        for (number, host) in (1..).zip(site.hosts()) {
+            host.root_text(&["systemctl", "stop", &format!("etcd-demo-{number}")])?;
+        }
+        for (number, host) in (1..).zip(site.hosts()) {
+            let script = format!(
+                "cd /var/lib/etcd/etcd-demo-{number}; {commands}; systemctl start --no-block etcd-demo-{number}"
+            );
+            host.root_text(&["sh", "-ec", &script])?;
+        }
+        until("the cluster serves", || {
+            member.etcdctl(&["get", "color"]).is_ok()
+        })
+    };
+    on_all("cp -a member /root/member")?;
+    put("undone")?;
+    put("undone")?;
+    assert_eq!(scene.point(1)?.revision, 5);
+    on_all("rm -r member; cp -a /root/member member")?;
+    scene.point(1)?;
+    for color in ["blue", "black", "white"] {
+        put(color)?;
+    }
+    scene.point(1)?;
+    scene.restore("both", "to_revision = 4")?;
+    site.plan()?
+        .expect_says("the revision exists in several histories");
+    scene.restore("latest", "")?;
+    site.apply()?.expect_ok();
+    let color: Json =
+        serde_json::from_str(&member.etcdctl(&["get", "color", "--write-out=json"])?)?;
+    assert_eq!(
+        (
+            &color["kvs"][0]["mod_revision"],
+            &color["kvs"][0]["version"]
+        ),
+        (&6.into(), &5.into())
+    );
+    scene.site.down()
+}
+
+#[test]
+fn a_large_delta_needs_little_memory() -> Outcome {
+    let scene = Scene::new("pitr-memory", 1, "")?;
+    let (site, member) = (&scene.site, scene.site.member(1));
+    site.write("schedule.tf", &scene.schedule("15m", "")?)?;
+    site.apply()?.expect_ok();
+    let script = "systemctl stop etcd-delta-demo.timer; cd /etc/etcd/ssl
+        for key in $(seq 120); do
+          head -c 1000000 /dev/urandom | /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert main-root_ca.crt \\
+            --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key put $key > /dev/null
+        done
+        /opt/etcd-node/current/etcd-node delta demo --now >&2 &
+        while grep RssAnon /proc/$!/status; do sleep 0.05; done > /root/memory
+        wait $!
+        tr -dc '0-9\\n' < /root/memory | sort -n | tail -1";
+    let peak_kib: u64 = member.host.root_text(&["sh", "-ec", script])?.parse()?;
+    assert!(peak_kib < 64 << 10, "{peak_kib} KiB");
+    scene.restore("large", "to_revision = 100")?;
+    site.apply()?.expect_ok();
+    let keys = member.etcdctl(&["get", "", "--prefix", "--keys-only"])?;
+    assert_eq!(keys.split_whitespace().count(), 99);
+    scene.site.down()
+}
