@@ -149,7 +149,7 @@ impl Scene {
         self.site.plan()?.expect_says("a new cluster has no users");
         self.configure("")?;
         let plan = self.site.plan()?;
-        plan.expect_ok();
+        plan.expect_says("etcd_rbac.demo will be created");
         assert!(!plan.text.contains("lose access"), "{plan}");
         self.site.write("rbac.tf", "")?;
         let open = self.snapshot("open")?;
@@ -206,7 +206,7 @@ impl Scene {
         self.configure(&format!("{ON}\n{open}"))?;
         let refused = self.site.apply()?;
         assert!(!refused.is_ok(), "{refused}");
-        refused.expect_says("authentication is disabled in the backup");
+        refused.expect_says("Authentication is disabled in the backup");
         self.expect(1, "--user app:app-password get /app/a", "/app/a")?;
         // This backup is older than the token key.
         self.converge(&format!("{ON}\n{protected}"))?;

@@ -8,6 +8,7 @@ mod guides;
 mod kms;
 mod new_vms;
 mod other_ca;
+mod password_only;
 mod patroni;
 mod point_in_time;
 mod random;
