@@ -32,6 +32,7 @@ use tests::{
 use crate::nodes::on;
 
 pub(crate) const GUIDE: &str = "docs/guides/backup-and-restore.md";
+pub(crate) const BY_HAND: &str = "docs/guides/restore-without-the-provider.md";
 const SCHEDULE: &str = "etcd_backup_schedule.demo";
 /// Takes a backup immediately.
 pub(crate) const TAKE: [&str; 4] = [
@@ -89,8 +90,8 @@ impl Age {
             &manifest,
             directory.join(manifest.file_name().ok_or("a name")?),
         )?;
-        let commands = code(GUIDE, "## Restore without the provider", "shell")?.concat()
-            + &code(GUIDE, "## Verify a backup", "shell")?.concat();
+        let commands = code(BY_HAND, "## Decrypt and restore", "shell")?.concat()
+            + &code(BY_HAND, "## Verify a backup", "shell")?.concat();
         let etcd = Program::newest("etcd")?.ensure(&Home::open()?)?;
         let path = format!(
             "{}:{}:/usr/bin:/bin",

@@ -9,7 +9,7 @@ use lab::{
 use serde_json::Value as Json;
 use tests::{Outcome, Run, Site, page::code};
 
-use super::{Age, GUIDE, TAKE, backups, found, guide};
+use super::{Age, BY_HAND, GUIDE, TAKE, backups, found, guide};
 
 const PASSPHRASE: &str = "correct horse battery staple";
 
@@ -67,7 +67,7 @@ fn unlock(age: &Age, manifest: &Path, directory: &Path) -> Outcome {
         manifest,
         directory.join(manifest.file_name().ok_or("a name")?),
     )?;
-    let commands = code(GUIDE, "## Encrypt with a passphrase", "shell")?.concat();
+    let commands = code(BY_HAND, "## Decrypt with a passphrase", "shell")?.concat();
     // age reads a passphrase only from a terminal.
     let mut script = Command::new("sh");
     script.args([

@@ -3,11 +3,18 @@
 use lab::{HostSpec, Release};
 use tests::{Outcome, Site, cluster::until, page::code};
 
-use crate::backups::{GUIDE, log_in};
+use crate::backups::{BY_HAND, log_in};
 
 #[test]
 fn stock_tools_decrypt_a_backup_protected_by_a_kms_key() -> Outcome {
-    let packages = ["age", "awscli", "jq", "python3-flask-cors", "python3-moto"];
+    let packages = [
+        "age",
+        "awscli",
+        "jq",
+        "python3-flask-cors",
+        "python3-moto",
+        "zstd",
+    ];
     let mut site = Site::prepared(
         "kms",
         vec![HostSpec::new(Release::Trixie).with_packages(&packages)],
@@ -77,11 +84,8 @@ resource "etcd_backup_schedule" "demo" {{
     site.expect_no_change()?;
 
     shell("aws s3 sync s3://acme/demo all; cp all/20*/*/* .")?;
-    for heading in [
-        "## Decrypt with a KMS key",
-        "## Restore without the provider",
-    ] {
-        shell(&code(GUIDE, heading, "shell")?.concat())?;
+    for heading in ["## Decrypt with a KMS key", "## Decrypt and restore"] {
+        shell(&code(BY_HAND, heading, "shell")?.concat())?;
     }
     shell("test -s restored/member/snap/db")?;
     site.down()
