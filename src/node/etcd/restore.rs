@@ -75,11 +75,16 @@ pub(crate) fn stage(
             }
         }
     };
-    let checked = written
-        .and_then(|()| file.sync_all())
-        .map_err(|error| failed(&error));
-    let checked = checked.and_then(|()| check(root, header, content));
-    let checked = checked.and_then(|()| storage_version(&header.binary, ids, &part));
+    let checked = written.map_err(|error| failed(&error)).and_then(|()| {
+        // etcdutl reads from the page cache while the disk catches up.
+        std::thread::scope(|scope| {
+            let syncing = scope.spawn(|| file.sync_all());
+            let checked = check(root, header, content);
+            let checked = checked.and_then(|()| storage_version(&header.binary, ids, &part));
+            let synced = syncing.join().expect("a sync does not panic");
+            synced.map_err(|error| failed(&error)).and(checked)
+        })
+    });
     if checked.is_err() {
         let _ = fs::remove_file(&part);
     }
