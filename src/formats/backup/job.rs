@@ -281,3 +281,39 @@ impl Secrets {
         self.kms_reading.as_ref().or(default)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kms_with_its_own_credentials_never_gets_those_of_the_bucket() {
+        let key = |id: &str| {
+            Some(Credentials {
+                access_key_id: id.to_owned(),
+                secret_access_key: String::new(),
+            })
+        };
+        let used = |secrets: &Secrets, has_own_credentials| {
+            let kms = Kms {
+                has_own_credentials,
+                ..Kms::of("alias/backups", None, None)
+            };
+            let decrypting = secrets.decrypting(&kms);
+            let keys = [secrets.encrypting(&Encryption::Kms(kms)), decrypting];
+            keys.map(|key| {
+                key.map_or("role", |key| key.access_key_id.as_str())
+                    .to_owned()
+            })
+        };
+        let mut secrets = Secrets {
+            writing: key("writer"),
+            reading: key("reader"),
+            ..Secrets::default()
+        };
+        assert_eq!(used(&secrets, false), ["writer", "reader"]);
+        assert_eq!(used(&secrets, true), ["role", "role"]);
+        (secrets.kms_writing, secrets.kms_reading) = (key("encrypter"), key("decrypter"));
+        assert_eq!(used(&secrets, true), ["encrypter", "decrypter"]);
+    }
+}

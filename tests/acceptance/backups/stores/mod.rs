@@ -245,6 +245,18 @@ mod soak {
     }
 
     #[test]
+    fn streams_through_the_controller_on_request() -> Outcome {
+        let scene = Scene::new("streamed", &[])?;
+        let bucket = Bucket::start_at(scene.gateway)?;
+        scene.schedule(&bucket.client(), "", "")?;
+        scene.site.apply()?.expect_ok();
+        let lines = format!("{IDENTITY}\n stream_through_controller = true");
+        scene.restore(&bucket.client(), &lines)?;
+        assert_eq!(scene.transfers()?, ["StageSnapshot"]);
+        scene.site.down()
+    }
+
+    #[test]
     fn radosgw() -> Outcome {
         let scene = Scene::new("ceph", &["ceph-mon", "ceph-osd", "radosgw"])?;
         let host = &scene.site.hosts()[0];

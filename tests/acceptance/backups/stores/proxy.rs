@@ -73,6 +73,9 @@ fn backs_up_through_a_proxy_and_restores_through_the_controller() -> Outcome {
     scene.site.environment.extend([
         ("HTTPS_PROXY", format!("http://{proxy}").into()),
         ("NO_PROXY", "".into()),
+        // A controller without root certificates of its own.
+        ("SSL_CERT_FILE", "/dev/null".into()),
+        ("SSL_CERT_DIR", "/nonexistent".into()),
         ("AWS_CA_BUNDLE", certificate.clone()),
     ]);
     scene.restore(&store, "identity = file(\"identity.txt\")")?;
