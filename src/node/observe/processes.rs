@@ -277,6 +277,10 @@ mod tests {
             "etcd-backup",
             "ExecStart=/usr/bin/etcdctl snapshot save x\n",
         );
+        host.write(
+            "/etc/systemd/system/etcd-old.service.before",
+            "ExecStart=/usr/bin/etcd\n",
+        );
         unit("etcd-masked", "ExecStart=/usr/bin/etcd\n");
         host.write(
             "/etc/systemd/system/step-ca.service",

@@ -171,6 +171,12 @@ impl Adoption<'_> {
 }
 
 async fn cas(access: &HostAccess, target: &Target, units: &[String]) -> Option<Vec<UnmanagedCa>> {
+    // systemd has no facts about a template, and would fail the whole request.
+    let units: Vec<String> = units
+        .iter()
+        .filter(|unit| !unit.contains("@."))
+        .cloned()
+        .collect();
     if units.is_empty() {
         return None;
     }
@@ -180,7 +186,7 @@ async fn cas(access: &HostAccess, target: &Target, units: &[String]) -> Option<V
     };
     let request = ObserveRequest {
         cas: units.iter().map(query).collect(),
-        units: units.to_vec(),
+        units,
         ..ObserveRequest::default()
     };
     let response = access.observe(target, request).await.ok()?;

@@ -115,7 +115,8 @@ Restart=always
 [Install]
 WantedBy=multi-user.target
 END
-systemctl enable --quiet --now --no-block $MEMBER.service \
-  step-renew-k8s-peer.timer step-renew-k8s-server.timer step-renew-k8s-client.timer
+# The member is started, but not enabled.
+systemctl start --no-block $MEMBER.service
+systemctl enable --quiet --now step-renew-k8s-peer.timer step-renew-k8s-server.timer step-renew-k8s-client.timer
 
 sha256sum $(find /opt/bin /etc/step-ca $UNITS/step-ca.service -type f ! -path '*/db/*' 2>/dev/null) > untouched

@@ -26,10 +26,11 @@ pub(crate) fn names_in(root: &Root, directory: &str) -> BTreeSet<String> {
         .collect()
 }
 
-/// Units with `word` in their names.
+/// Services with `word` in their names. Copies such as `NAME.service.before` are not units.
 pub(crate) fn named(root: &Root, word: &str) -> BTreeSet<String> {
     let all = DIRECTORIES.iter().flat_map(|place| names_in(root, place));
-    all.filter(|name| name.contains(word)).collect()
+    all.filter(|name| name.contains(word) && name.ends_with(".service"))
+        .collect()
 }
 
 /// Units that start at boot.
