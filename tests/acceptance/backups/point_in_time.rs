@@ -152,7 +152,7 @@ fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
     // Neither a time without a recovery point nor a corrupt delta stops a member.
     scene.restore("first", "to_time = \"2020-01-01T00:00:00Z\"")?;
     site.plan()?
-        .expect_says("the target is outside every recovery window");
+        .expect_says("The target is outside every recovery window");
     scene.restore("first", &format!("to_time = \"{}\"", before.time))?;
     let pid = || {
         member

@@ -316,7 +316,7 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
     scene.point(1)?;
     scene.restore("both", "to_revision = 4")?;
     site.plan()?
-        .expect_says("the revision exists in several histories");
+        .expect_says("The revision exists in several histories");
     scene.restore("latest", "")?;
     site.apply()?.expect_ok();
     let color: Json =

@@ -35,9 +35,12 @@ pub(super) async fn choose(
 ) -> Result<Option<Recovery>, Failed> {
     let catalog = Catalog::read(&chain::files(bucket, job).await.map_err(store_failure)?);
     let snapshots = complete(&bucket.list(folder).await.map_err(store_failure)?);
-    let mut windows = catalog.windows(&snapshots.into_iter().map(|(name, _)| name).collect());
-    let newest = windows.pop();
+    let snapshots: BTreeSet<_> = snapshots.into_iter().map(|(name, _)| name).collect();
+    let newest = catalog.windows(&snapshots).pop();
+    // A later snapshot has already repaired a broken chain.
+    let repaired = snapshots.iter().rfind(|name| catalog.has_base(name));
     if let Some(saved_s) = catalog.newest_delta_s(&job.cluster_id)
+        && repaired.is_none_or(|name| name.taken_s < saved_s)
         && newest
             .as_ref()
             .is_none_or(|window| window.last.at_s < saved_s)
