@@ -37,10 +37,11 @@ struct Group {
 }
 
 /// Options, and whether each is a number.
-const OPTIONS: [(&str, bool); 5] = [
+const OPTIONS: [(&str, bool); 6] = [
     ("enable", true),
     ("ebtables", true),
     ("log_ratelimit", false),
+    ("policy_forward", false),
     ("policy_in", false),
     ("policy_out", false),
 ];
