@@ -260,19 +260,22 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
     site.write("schedule.tf", &scene.schedule("15m", "")?)?;
     site.apply()?.expect_ok();
     let put = |color: &str| member.etcdctl(&["put", "color", color]).map(drop);
-    let shell = |commands: &str| member.host.root_text(&["sh", "-ec", commands]);
 
     // The survivor misses revision 2, and then reuses it under the same cluster ID.
-    shell("systemctl stop etcd-demo-1")?;
+    member
+        .host
+        .root_text(&["systemctl", "stop", "etcd-demo-1"])?;
     until("the others accept writes", || {
         site.member(2).etcdctl(&["get", "color"]).is_ok()
     })?;
     site.member(2).etcdctl(&["put", "color", "lost"])?;
     assert_eq!(scene.point(2)?.revision, 2);
     for (number, host) in (2..).zip(&site.hosts()[1..]) {
-        host.root_text(&["systemctl", "stop", &format!("etcd-demo-{number}")])?;
+        let lose = format!(
+            "systemctl stop etcd-demo-{number}; rm -r /var/lib/etcd/etcd-demo-{number}/member"
+        );
+        host.root_text(&["sh", "-ec", &lose])?;
     }
-    shell("systemctl start --no-block etcd-demo-1")?;
     site.write(
         "main.tf",
         &site.with("restore {\n from = \"member:1\"\n trigger = \"quorum\"\n}")?,
@@ -287,7 +290,7 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
         2,
         "{windows:#?}"
     );
-    assert_eq!(windows[0]["from_revision"], 3, "{windows:#?}");
+    assert_eq!(windows[0]["to_revision"], 3, "{windows:#?}");
 
     // All disks go back to revision 3, with the same members.
     let on_all = |commands: &str| -> Outcome {
