@@ -42,7 +42,7 @@ fn a_denial_by_fapolicyd_says_what_to_allow() -> Outcome {
     assert_eq!(apply.code, 1, "{apply}");
     apply.expect_says(&format!("put \"{RULE}\" into {RULE_FILE}"));
 
-    allow(&RULE.replace("/opt/etcd/,", ""));
+    allow(&RULE.replace("/opt/step/,", ""));
     let apply = scene.site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
     apply.expect_says("fapolicyd is active, and must allow");
