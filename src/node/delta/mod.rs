@@ -5,5 +5,6 @@ mod capture;
 mod line;
 mod replay;
 
+pub(crate) use bolt::Database;
 pub use capture::{CaptureError, Gap, Position, capture};
 pub use replay::{ReplayError, Replayed, replay};

@@ -7,5 +7,4 @@ pub(crate) mod membership;
 pub(crate) mod rbac;
 pub(crate) mod replay;
 pub(crate) mod restore;
-mod snapshot_auth;
 pub(crate) mod v2_store;

@@ -14,9 +14,10 @@ use std::{
 use formats::backup::revision_flags;
 use store::Checked;
 
-use super::snapshot_auth;
 use crate::{
-    backup, disk_space,
+    backup,
+    delta::Database,
+    disk_space,
     failure::Failed,
     files::{atomic, ownership::Ids, root::Root, tree::Tree},
     install::{self, Chunks},
@@ -93,8 +94,17 @@ pub(crate) fn stage(
     Ok(StageSnapshotResponse {
         outcome: Outcome::Added.into(),
         storage_version,
-        has_authentication: snapshot_auth::is_enabled(&place),
+        has_authentication: has_authentication(&place),
     })
+}
+
+/// Whether the snapshot proves that authentication is enabled (`UnsafeReadAuthEnabled` in etcd). etcdutl has no command
+/// that prints the flag.
+fn has_authentication(snapshot: &Path) -> bool {
+    let bucket = Database::open(snapshot).and_then(|database| database.read(b"auth"));
+    let bucket = bucket.unwrap_or_default();
+    let flag = bucket.get(b"authEnabled".as_slice());
+    flag.is_some_and(|flag| flag.as_slice() == [1])
 }
 
 /// Has etcdutl read the whole snapshot, because the checksum also matches a database that was

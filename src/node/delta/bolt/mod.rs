@@ -7,4 +7,5 @@ mod file;
 mod page;
 mod tree;
 
-pub(super) use tree::{Appender, Database};
+pub(super) use tree::Appender;
+pub(crate) use tree::Database;
