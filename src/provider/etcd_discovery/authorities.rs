@@ -7,7 +7,7 @@ use host::{
     proto::{CaQuery, CertificateQuery, ObserveRequest},
 };
 use planner::{
-    config::address,
+    config::{address, node::NodeConfig},
     etcd_cluster::Config,
     etcd_discovery::{UnmanagedCa, UnmanagedMember},
 };
@@ -35,7 +35,9 @@ pub(super) struct Adoption<'a> {
     /// The active node, followed by the standbys.
     nodes: Vec<&'a UnmanagedCa>,
     /// The names in every member's server certificate that a new one would not have by default.
-    server_sans: Vec<String>,
+    server_sans: BTreeSet<String>,
+    /// All such names of each node, by its key.
+    node_sans: Vec<(String, BTreeSet<String>)>,
 }
 
 impl Authorities {
@@ -43,10 +45,10 @@ impl Authorities {
     pub(super) async fn inspect(
         access: &HostAccess,
         target: &Target,
-        units: &[String],
+        units: Vec<String>,
         members: &[(String, UnmanagedMember)],
     ) -> Self {
-        let cas = cas(access, target, units).await.unwrap_or_default();
+        let cas = cas(access, target, &units).await.unwrap_or_default();
         let mut found = Vec::new();
         for (host, member) in members {
             if *host == target.host {
@@ -87,7 +89,7 @@ impl Authorities {
             .iter()
             .all(|member| member.root_fingerprint == *root);
         let Some(active) = nodes.first().filter(|_| is_shared) else {
-            return Ok(None);
+            return self.check_all_read(config).map(|()| None);
         };
         if !active.facts.obstacle.is_empty() {
             return Err(format!(
@@ -95,25 +97,50 @@ impl Authorities {
                 config.name, active.unit, active.host, active.facts.obstacle
             ));
         }
-        let is_additional = |name: &&String| {
-            let is_usable = match name.parse::<IpAddr>() {
-                Ok(ip) => !ip.is_loopback(),
-                Err(_) => *name != "localhost" && address::is_name(name),
-            };
-            is_usable
-                && config.nodes.values().all(|node| node.host != **name)
-                && members
-                    .iter()
-                    .all(|member| member.server_names.contains(*name))
-        };
-        let server_sans = first
-            .server_names
-            .iter()
-            .filter(is_additional)
-            .cloned()
-            .collect();
-        Ok(Some(Adoption { nodes, server_sans }))
+        let mut node_sans: Vec<(String, BTreeSet<String>)> = Vec::new();
+        for (key, node) in &config.nodes {
+            let own = members.iter().filter(|member| member.host == node.host);
+            let names = own.flat_map(|member| &member.server_names);
+            let names = names.filter(|name| is_additional(name, node)).cloned();
+            node_sans.push((key.clone(), names.collect()));
+        }
+        let is_common = |name: &&String| node_sans.iter().all(|(_, names)| names.contains(*name));
+        let all = node_sans.iter().flat_map(|(_, names)| names);
+        let server_sans = all.filter(is_common).cloned().collect();
+        Ok(Some(Adoption {
+            nodes,
+            server_sans,
+            node_sans,
+        }))
     }
+
+    /// Fails if a step-ca could not be read, because it may be the one that the cluster trusts.
+    fn check_all_read(&self, config: &Config) -> Result<(), String> {
+        let unread = self
+            .cas
+            .iter()
+            .find(|ca| ca.facts.root_fingerprint.is_empty());
+        unread.map_or(Ok(()), |ca| {
+            Err(format!(
+                "cluster {} gets a new CA. {} on {} may be its current one, but cannot be read: {}",
+                config.name, ca.unit, ca.host, ca.facts.obstacle
+            ))
+        })
+    }
+}
+
+/// Whether a name is valid in `server_sans`, and not in the node's new certificate anyway.
+fn is_additional(name: &str, node: &NodeConfig) -> bool {
+    let is_usable = match name.parse::<IpAddr>() {
+        Ok(ip) => !ip.is_loopback(),
+        Err(_) => name != "localhost" && address::is_name(name),
+    };
+    let own = [
+        Some(&node.host),
+        node.address.as_ref(),
+        node.advertise.as_ref(),
+    ];
+    is_usable && own.into_iter().flatten().all(|own| own != name)
 }
 
 impl Adoption<'_> {
@@ -133,6 +160,16 @@ impl Adoption<'_> {
                 Value::strings(self.server_sans.iter().map(String::as_str)),
             );
         }
+        let mut nodes = cluster.get("nodes").clone();
+        for (key, names) in &self.node_sans {
+            let own: Vec<&String> = names.difference(&self.server_sans).collect();
+            if !own.is_empty() {
+                let mut node = nodes.get(key).clone();
+                node.set("server_sans", Value::strings(own));
+                nodes.set(key, node);
+            }
+        }
+        cluster.set("nodes", nodes);
     }
 
     /// The arguments of the CA. A host that also runs a member has the same node key in both resources.

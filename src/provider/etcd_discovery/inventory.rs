@@ -183,7 +183,9 @@ impl Inventory {
             .sort_by(|one, other| (&one.0, &one.1.name).cmp(&(&other.0, &other.1.name)));
         let members = &self.unmanaged_members;
         let authorities = ledgers.iter().filter_map(|(target, response)| {
-            let units = &response.as_ref().ok()?.ca_units;
+            let response = response.as_ref().ok()?;
+            let (mut units, managed) = (response.ca_units.clone(), managed_units(response));
+            units.retain(|unit| !managed.contains(unit));
             Some(Authorities::inspect(access, target, units, members))
         });
         for found in join_all(authorities.collect::<Vec<_>>()).await {

@@ -26,7 +26,7 @@ use crate::{
     clock,
     context::Context,
     lifecycle::executor::Limits,
-    on_hosts::{Job, Kind, Read, RunResult, Target, check_joining},
+    on_hosts::{Job, Kind, Read, RunResult, Target, check_joining, resume_or_abandon},
 };
 
 pub(crate) struct EtcdStepCa;
@@ -90,6 +90,19 @@ impl Kind for EtcdStepCa {
 
     async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
         work::run(job, limits).await
+    }
+
+    fn failed_creation_hint(desired: &Desired) -> String {
+        let next = resume_or_abandon(desired);
+        let Some(previous) = &desired.previous_unit else {
+            return next;
+        };
+        format!(
+            "{next}\nIf {previous} has already been stopped, no certificate is renewed now. To return to it, run on \
+             {}\n  sudo systemctl disable --now {}; sudo systemctl enable --now {previous}",
+            desired.called(&desired.active),
+            planner::etcd_step_ca::unit(desired.instance.as_ref())
+        )
     }
 
     fn check_removal(state: &Value) -> Diagnostics {

@@ -152,11 +152,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
 
     /// What the user can do after a failed creation.
     fn failed_creation_hint(desired: &Self::Desired) -> String {
-        format!(
-            "What was created stays on the hosts, and the next apply continues from there. It is not in the state, so \
-             no destroy removes it. To abandon it, run on each host\n  {}",
-            names::leave_command(&desired.owner(), desired.id())
-        )
+        resume_or_abandon(desired)
     }
 
     /// Releases what an earlier creation registered under the same name.
@@ -207,6 +203,15 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     async fn after_removal(_target: &Target<Self::Desired>) -> Diagnostics {
         Diagnostics::new()
     }
+}
+
+/// The two ways out of a failed creation.
+pub(crate) fn resume_or_abandon(desired: &impl OnHosts) -> String {
+    format!(
+        "What was created stays on the hosts, and the next apply continues from there. It is not in the state, so \
+         no destroy removes it. To abandon it, run on each host\n  {}",
+        names::leave_command(&desired.owner(), desired.id())
+    )
 }
 
 /// A change that holds the locks of its hosts.

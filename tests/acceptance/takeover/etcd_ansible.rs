@@ -94,8 +94,9 @@ impl Scene {
         )?;
         self.on_all("sha256sum --check --quiet untouched")?;
         self.on_all(
-            "openssl s_client -connect $ADDRESS:2379 -CAfile ca.crt -cert app.crt -cert_chain app.crt -key app.key \
-             -verify_hostname etcd.kube-system.svc -verify_return_error </dev/null",
+            "for name in etcd.kube-system.svc member-$NUMBER.example.org; do \
+             openssl s_client -connect $ADDRESS:2379 -CAfile ca.crt -cert app.crt -cert_chain app.crt -key app.key \
+             -verify_hostname $name -verify_return_error </dev/null; done",
         )?;
         Ok(())
     }
@@ -108,10 +109,20 @@ const FINISH: (&str, &str) = ("take_over", "");
 fn takes_over_the_cluster_and_its_ca_without_changing_a_client() -> Outcome {
     let scene = Scene::new()?;
     let (cluster, site) = (&scene.cluster, &scene.cluster.site);
-    scene.configure(&[("provisioner_name", "")])?;
+    scene.configure(&[])?;
+    let dependent = "/etc/systemd/system/app.service";
+    let unit = r"[Unit]\nRequires=step-ca.service\n[Service]\nExecStart=/bin/sleep infinity\n";
+    cluster.run(
+        1,
+        &format!("printf '{unit}' > {dependent}; systemctl start app"),
+    )?;
     let plan = site.plan()?;
     assert!(!plan.is_ok(), "{plan}");
-    plan.expect_says("already has a provisioner named etcd-provisioner");
+    plan.expect_says("app.service would stop with it");
+    cluster.run(
+        1,
+        &format!("systemctl stop app; rm {dependent}; systemctl daemon-reload"),
+    )?;
 
     let invocations = || scene.on_all("systemctl show --property InvocationID etcd-k8s-$NUMBER");
     let before = invocations()?;

@@ -52,7 +52,7 @@ request() {
 }
 own="--san $ADDRESS --san 127.0.0.1 --san localhost"
 request peer "$MEMBER" $own
-request server "$MEMBER-server" $own --san etcd.kube-system.svc --san etcd
+request server "$MEMBER-server" $own --san etcd.kube-system.svc --san etcd --san "member-$NUMBER.example.org"
 request client "$MEMBER-client"
 cp $SSL/etcd-k8s-client.crt app.crt
 cp $SSL/etcd-k8s-client.key app.key

@@ -138,7 +138,7 @@ pub(super) fn render(
     provisioners.extend(kept.provisioners);
     // There is no "db": without ACME it would store only used tokens, and a standby could not share
     // it. Our provisioner has no "encryptedKey", because step-ca would publish it to any client.
-    let configuration = json!({
+    let mut configuration = json!({
         "root": format!("{directory}/{}", super::ROOT),
         "crt": format!("{directory}/{}", super::INTERMEDIATE),
         "key": format!("{directory}/secrets/intermediate_ca_key"),
@@ -150,6 +150,12 @@ pub(super) fn render(
             "provisioners": provisioners,
         },
     });
+    if !kept.tls.is_null() {
+        configuration["tls"] = kept.tls;
+    }
+    if !kept.backdate.is_null() {
+        configuration["authority"]["backdate"] = kept.backdate;
+    }
     let mut text =
         serde_json::to_string_pretty(&configuration).expect("plain data serializes to JSON");
     text.push('\n');

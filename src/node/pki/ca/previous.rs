@@ -2,7 +2,11 @@
 //!
 //! Its keys, names and provisioners are copied. Its files and its binary are only read.
 
-use std::{fs, path::Path, time::Duration};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use rcgen::PublicKeyData as _;
 use serde::{Deserialize, Serialize};
@@ -50,6 +54,12 @@ const AUTHORITY_SETTINGS: [&str; 3] = ["provisioners", "claims", "backdate"];
 pub(super) struct Kept {
     pub(super) dns_names: Vec<String>,
     pub(super) provisioners: Vec<Json>,
+    /// The TLS versions and cipher suites; null for step-ca's defaults.
+    #[serde(default)]
+    pub(super) tls: Json,
+    /// How far certificates are backdated; null for step-ca's default.
+    #[serde(default)]
+    pub(super) backdate: Json,
 }
 
 /// A step-ca as its command line and its ca.json describe it.
@@ -71,7 +81,21 @@ struct Keys {
 
 /// The facts of the step-ca that a unit runs.
 pub(crate) fn fact(root: &Root, unit: &str) -> PreviousCa {
-    describe(command(root, unit).and_then(|command| Previous::read(root, &command)))
+    let mut fact = describe(load(root, unit));
+    if fact.obstacle.is_empty() {
+        fact.obstacle = check_dependents(unit).err().unwrap_or_default();
+    }
+    fact
+}
+
+/// Fails if systemd would stop another unit together with this one.
+fn check_dependents(unit: &str) -> Result<(), String> {
+    let dependents = unit::dependents(unit).map_err(|failed| failed.to_string())?;
+    dependents.into_iter().min().map_or(Ok(()), |(name, directive)| {
+        Err(format!(
+            "{name} would stop with it. Remove {directive}={unit} from that unit, and run `systemctl daemon-reload`"
+        ))
+    })
 }
 
 fn describe(previous: Result<Previous<'_>, String>) -> PreviousCa {
@@ -109,7 +133,7 @@ pub(super) fn adopt(
     if unit.is_empty() || request.is_copy || is_complete {
         return Ok(false);
     }
-    let previous = command(root, unit).and_then(|command| Previous::read(root, &command));
+    let previous = load(root, unit);
     let files = previous.and_then(|previous| previous.files(place, &request.root_fingerprint));
     let files = files.map_err(|why| {
         let message = format!("the CA of {unit} cannot be taken over: {why}");
@@ -157,25 +181,33 @@ pub(crate) fn retire(root: &Root, request: &RetireCaRequest) -> Result<Outcome, 
     };
     signing_key::test_signing(&place).map_err(refuse)?;
     let own = fs::read_to_string(place.join(ROOT)).unwrap_or_default();
-    if fact(root, unit).root_fingerprint != x509::fingerprint(&own) {
+    if describe(load(root, unit)).root_fingerprint != x509::fingerprint(&own) {
         let why = format!("its root is not the one in {}", request.ca_directory);
         return Err(refuse(why));
     }
+    check_dependents(unit).map_err(refuse)?;
     for verb in [Verb::Disable, Verb::Stop] {
         unit::apply_verb(unit, verb, false, STOP_TIMEOUT)?;
     }
     Ok(Outcome::Updated)
 }
 
-/// The command line of an unmanaged unit, including its drop-ins.
-fn command(root: &Root, unit: &str) -> Result<String, String> {
+/// Reads the CA of an unmanaged unit, whose drop-ins are taken into account.
+fn load<'a>(root: &'a Root, unit: &str) -> Result<Previous<'a>, String> {
     let ledger = Ledger::load(root).map_err(|failed| failed.to_string())?;
     if ledger.ownership(&format!("/etc/systemd/system/{unit}"), "") != Ownership::Unknown {
         return Err("this provider already manages the unit".to_owned());
     }
     let facts = unit::facts(&[unit.to_owned()]).map_err(|failed| failed.to_string())?;
     let command = facts.into_iter().flat_map(|fact| fact.exec_start).next();
-    command.ok_or_else(|| "the host has no such service".to_owned())
+    let command = command.ok_or("the host has no such service")?;
+    let property =
+        unit::properties(unit, "WorkingDirectory").map_err(|failed| failed.to_string())?;
+    // systemd prefixes an optional directory with "!" or "-".
+    let directory = property
+        .find('/')
+        .map_or("", |start| property[start..].trim_end());
+    Previous::read(root, &command, directory)
 }
 
 /// Whether a setting has an effect. `step` writes unused ones as null or empty.
@@ -214,7 +246,16 @@ fn is_key_of(certificate: &[u8], key: &Secret, password: &Secret) -> bool {
 }
 
 impl<'a> Previous<'a> {
-    fn read(root: &'a Root, command: &str) -> Result<Self, String> {
+    /// Relative paths in `command` start from `directory`.
+    fn read(root: &'a Root, command: &str, directory: &str) -> Result<Self, String> {
+        let absolute = |path: &str| {
+            let joined = Path::new("/").join(directory).join(path);
+            joined
+                .components()
+                .collect::<PathBuf>()
+                .display()
+                .to_string()
+        };
         let mut words = command.split_whitespace();
         if words.next().and_then(|binary| binary.rsplit('/').next()) != Some("step-ca") {
             return Err("the unit does not start step-ca directly".to_owned());
@@ -230,15 +271,15 @@ impl<'a> Previous<'a> {
                 _ => path = Some(word),
             }
         }
-        let path = path.ok_or("its command line names no configuration file")?;
-        let settings: Json = serde_json::from_slice(read_file(root, path)?.expose())
+        let path = absolute(path.ok_or("its command line names no configuration file")?);
+        let settings: Json = serde_json::from_slice(read_file(root, &path)?.expose())
             .map_err(|error| format!("{path} is not valid JSON at line {}", error.line()))?;
         let root_path = settings["root"].as_str();
         let root_path = root_path.ok_or_else(|| format!("{path} does not name a single root"))?;
         Ok(Self {
             root,
             root_der: read_certificate(root, root_path)?,
-            password_path: password_path.map(str::to_owned),
+            password_path: password_path.map(absolute),
             settings,
         })
     }
@@ -269,6 +310,8 @@ impl<'a> Previous<'a> {
         Kept {
             dns_names: names.filter_map(Json::as_str).map(str::to_owned).collect(),
             provisioners: provisioners.filter_map(with_claims).collect(),
+            tls: self.settings["tls"].clone(),
+            backdate: authority["backdate"].clone(),
         }
     }
 

@@ -25,7 +25,7 @@ use crate::{
             find::BY_JOINING,
             losses::{self, Losses},
             report::report,
-            unconverged,
+            server_names, unconverged,
             upkeep::stale_copies,
         },
     },
@@ -107,6 +107,7 @@ pub(crate) fn check_change(
     observed: &Observed,
     problems: &mut Problems,
 ) {
+    server_names::warn(before, desired, observed, problems);
     if before
         .nodes
         .keys()

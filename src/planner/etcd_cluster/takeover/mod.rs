@@ -13,6 +13,7 @@ mod losses;
 mod options;
 mod report;
 mod retirement;
+mod server_names;
 mod unconverged;
 mod upkeep;
 

@@ -37,17 +37,17 @@ fn host(edit: impl Fn(&mut Json)) -> TestHost {
 }
 
 fn obstacle(host: &TestHost, command: &str) -> String {
-    describe(Previous::read(host.root(), command)).obstacle
+    describe(Previous::read(host.root(), command, "/ca")).obstacle
 }
 
 #[test]
 fn copies_the_keys_and_the_effective_claims() {
     let host = host(|_| {});
-    let fact = describe(Previous::read(host.root(), COMMAND));
+    let fact = describe(Previous::read(host.root(), COMMAND, "/ca"));
     assert_eq!((fact.obstacle.as_str(), fact.port), ("", 9000));
     assert!(fact.has_root_key && fact.has_database);
     assert_eq!(fact.provisioners, ["old"]);
-    let previous = Previous::read(host.root(), COMMAND).expect("a CA");
+    let previous = Previous::read(host.root(), COMMAND, "/ca").expect("a CA");
     assert_eq!(
         previous.kept().provisioners[0]["claims"],
         json!({"minTLSCertDuration": "1h", "maxTLSCertDuration": "48h", "defaultTLSCertDuration": "24h"})
@@ -70,7 +70,7 @@ fn copies_the_keys_and_the_effective_claims() {
 fn an_offline_root_key_is_no_obstacle() {
     let host = host(|_| {});
     host.write("/ca/root_ca_key", "moved to a safe");
-    let fact = describe(Previous::read(host.root(), COMMAND));
+    let fact = describe(Previous::read(host.root(), COMMAND, "/ca"));
     assert!(fact.obstacle.is_empty() && !fact.has_root_key, "{fact:?}");
 }
 
@@ -114,6 +114,10 @@ fn reads_only_command_lines_that_it_understands() {
             &host,
             "/usr/bin/step-ca --password-file=/ca/password /ca/ca.json"
         ),
+        ""
+    );
+    assert_eq!(
+        obstacle(&host, "/usr/bin/step-ca ./ca.json --password-file password"),
         ""
     );
     for (command, expected) in [
