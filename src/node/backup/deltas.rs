@@ -40,6 +40,9 @@ use crate::{
 const STAGGER: Duration = Duration::from_secs(15);
 const MAX_STAGGERS: u32 = 3;
 
+/// An empty object in the folder of the deltas.
+const WRITE_TEST: &str = "write-test";
+
 /// The time limit of one delta.
 const LIMIT: Duration = Duration::from_mins(10);
 
@@ -52,25 +55,35 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let settings = job
         .deltas
         .ok_or_else(|| format!("backup schedule {name} has no point_in_time_recovery block"))?;
-    let result = Box::pin(attempt(&root, &job, &secrets, settings, is_forced)).await;
+    let mut progress = Progress {
+        format: PROGRESS_FORMAT,
+        ..job::load_progress(&root, &name)
+    };
+    let result = Box::pin(attempt(
+        &root,
+        &job,
+        &secrets,
+        settings,
+        is_forced,
+        &mut progress,
+    ))
+    .await;
     let result = result.map_err(|failed| with_hint(&failed));
-    let progress = match &result {
-        Ok(delta) => Progress {
-            format: PROGRESS_FORMAT,
-            fingerprint: job.fingerprint(),
-            at_ms: delta.at_s * 1000,
-            revision: delta.to,
-            error: String::new(),
-        },
+    match &result {
+        Ok(delta) => {
+            progress = Progress {
+                format: PROGRESS_FORMAT,
+                fingerprint: job.fingerprint(),
+                at_ms: delta.at_s * 1000,
+                revision: delta.to,
+                ..Progress::default()
+            };
+        }
         Err(why) => {
             report::log(&root, &name, &format!("no delta was saved: {why}"));
-            Progress {
-                format: PROGRESS_FORMAT,
-                error: why.clone(),
-                ..job::load_progress(&root, &name)
-            }
+            progress.error.clone_from(why);
         }
-    };
+    }
     let recorded = report::progress(&root, &job, &progress);
     let delta = result?;
     recorded.map_err(|failed| with_hint(&failed))?;
@@ -87,6 +100,7 @@ async fn attempt(
     secrets: &Secrets,
     settings: Deltas,
     is_forced: bool,
+    progress: &mut Progress,
 ) -> Result<Entry, Failed> {
     let now_s = clock::now_ms() / 1000;
     let bucket = open(job, secrets.writing.as_ref())
@@ -108,36 +122,78 @@ async fn attempt(
     let (place, name) = (root.clone(), format!("deltas/{}", job.name));
     let taken = spawn_blocking(move || lock::take(&place, &name, "deltas", LIMIT)).await;
     let _lock = taken.map_err(|error| Failed::internal("deltas", error))??;
-    // The hosts elect one of them for the snapshot. If they find one that was taken earlier in the same
-    // minute, before the gap, this host takes another.
-    let (mut snapshots, mut failure) = ([false, true].into_iter(), None);
+    let gap = match save_in_time(root, job, secrets, &bucket).await? {
+        Saved::Delta(delta) => return Ok(delta),
+        Saved::Gap(gap) => gap,
+    };
+    // A snapshot is useless if its marker cannot be written.
+    let probe = chain::folder(job) + WRITE_TEST;
+    bucket
+        .create(&probe, Vec::new())
+        .await
+        .map_err(store_failure)?;
+    if !is_forced && !progress.may_take_snapshot(clock::now_ms()) {
+        return Err(stuck(
+            job,
+            &gap,
+            "the next snapshot is postponed, since the last one did not help",
+        ));
+    }
+    let text = format!("a new chain of deltas needs a snapshot, because {gap}");
+    report::log(root, &job.name, &text);
+    let started = Box::pin(start_chain(root, job, secrets, &bucket)).await;
+    if started.is_err() {
+        progress.failed_starts = progress.failed_starts.saturating_add(1);
+        progress.failed_start_ms = clock::now_ms();
+    }
+    started
+}
+
+/// Takes a snapshot and saves the first delta after it. The hosts elect one of them for the snapshot.
+/// If they only find one from earlier in the same minute, before the gap, this host takes another.
+async fn start_chain(
+    root: &Root,
+    job: &Job,
+    secrets: &Secrets,
+    bucket: &Bucket,
+) -> Result<Entry, Failed> {
+    let (started_ms, mut is_forced) = (clock::now_ms(), false);
     loop {
-        let saved = timeout(LIMIT, Box::pin(save(root, job, secrets, &bucket))).await;
-        let saved = saved.map_err(|_| {
-            let message = format!("saving the delta timed out after {} s", LIMIT.as_secs());
-            Failed::new(Kind::Deadline, job.cluster.as_str(), message)
-        });
-        let gap = match saved?? {
+        // It also fails if only its restore test does.
+        let backed_up = Box::pin(run::run(job.name.as_str(), is_forced)).await;
+        let gap = match save_in_time(root, job, secrets, bucket).await? {
             Saved::Delta(delta) => return Ok(delta),
             Saved::Gap(gap) => gap,
         };
-        let Some(is_forced) = snapshots.next().filter(|_| failure.is_none()) else {
-            let failure = failure.map_or_else(
-                || "a new snapshot did not help".to_owned(),
-                |why| format!("the snapshot failed: {why}"),
-            );
-            let message =
-                format!("the chain of deltas cannot continue, because {gap}, and {failure}");
-            return Err(Failed::new(Kind::NotYet, job.cluster.as_str(), message)
-                .hint("The schedule's log in /var/log/etcd-backups has the details."));
-        };
-        report::log(
-            root,
-            &job.name,
-            &format!("a new chain of deltas needs a snapshot, because {gap}"),
-        );
-        failure = Box::pin(run::run(job.name.as_str(), is_forced)).await.err();
+        if let Err(why) = backed_up {
+            return Err(stuck(job, &gap, &format!("the snapshot failed: {why}")));
+        }
+        if is_forced || job::load_record(root, &job.name).verified_ms >= started_ms {
+            return Err(stuck(job, &gap, "a new snapshot did not help"));
+        }
+        is_forced = true;
     }
+}
+
+fn stuck(job: &Job, gap: &str, why: &str) -> Failed {
+    let message = format!("the chain of deltas cannot continue, because {gap}, and {why}");
+    Failed::new(Kind::NotYet, job.cluster.as_str(), message).hint(format!(
+        "The schedule's log in /var/log/etcd-backups has the details. To retry at once, run `etcd-node delta {} --now`.",
+        job.name
+    ))
+}
+
+async fn save_in_time(
+    root: &Root,
+    job: &Job,
+    secrets: &Secrets,
+    bucket: &Bucket,
+) -> Result<Saved, Failed> {
+    let saved = timeout(LIMIT, Box::pin(save(root, job, secrets, bucket))).await;
+    saved.map_err(|_| {
+        let message = format!("saving the delta timed out after {} s", LIMIT.as_secs());
+        Failed::new(Kind::Deadline, job.cluster.as_str(), message)
+    })?
 }
 
 enum Saved {

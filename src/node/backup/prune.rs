@@ -56,23 +56,37 @@ async fn deltas(
     let Some(settings) = job.deltas else {
         return Ok((BTreeSet::new(), 0));
     };
-    let snapshots = complete(&bucket.list(folder).await?).into_iter();
-    let snapshots: BTreeSet<BackupName> = snapshots.map(|(name, _)| name).collect();
     let oldest_s = clock::now_ms() / 1000 - i64::from(settings.days) * 86_400;
-    let owner = chain::owner(job);
-    let found = expiry(
-        &chain::files(bucket, job).await?,
-        owner,
-        &snapshots,
-        oldest_s,
-    );
-    let series = delta::series(owner);
+    let (series, delta_folder) = (delta::series(chain::owner(job)), chain::folder(job));
+    let decide = |deltas: &[Listed], snapshots: &[Listed]| {
+        let snapshots: BTreeSet<BackupName> = complete(snapshots)
+            .into_iter()
+            .map(|(name, _)| name)
+            .collect();
+        expiry(
+            &chain::in_series(job, deltas),
+            chain::owner(job),
+            &snapshots,
+            oldest_s,
+        )
+    };
+    let snapshots = bucket.list(folder).await?;
+    let mut found = decide(&bucket.list(&delta_folder).await?, &snapshots);
+    // A chain that delete markers have broken can still be repaired, so its versions are kept too.
+    let mut deletable = None;
+    if job.retention.deletes_versions {
+        let deltas = bucket.list_with_hidden(&delta_folder).await?;
+        let repaired = decide(&deltas, &bucket.list_with_hidden(folder).await?);
+        found.needed.extend(repaired.needed);
+        deletable = Some(repaired.expired.into_iter().collect::<BTreeSet<String>>());
+    }
     let select = |files: &[Listed]| {
-        let expired = expiry(&chain::in_series(job, files), owner, &snapshots, oldest_s).expired;
+        let mut expired = decide(files, &snapshots).expired;
+        expired.retain(|path| deletable.as_ref().is_none_or(|paths| paths.contains(path)));
         let names = expired.iter().filter_map(|path| path.strip_prefix(&series));
         names.map(str::to_owned).collect::<Vec<_>>()
     };
-    let deleted = delete(bucket, job, &chain::folder(job), select).await?;
+    let deleted = delete(bucket, job, &delta_folder, select).await?;
     let files = |name: &BackupName| {
         [
             name.snapshot(),

@@ -193,6 +193,8 @@ async fn attempt(
     let limit = BASE + Duration::from_secs(size / MIN_BYTES_PER_SECOND);
     let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
     let must_verify_settings = job::must_verify_settings(root, job);
+    // The timeline of the deltas depends on the settings, which the copy may lose.
+    let configured = job;
     let (mut warnings, mut job) = (Vec::new(), job.clone());
     if let Err(failed) = check_free_space(root, &job, size) {
         if bucket.is_none() {
@@ -259,7 +261,14 @@ async fn attempt(
     }
     let written = taken?;
     if let (Some(_), Some(bucket)) = (job.deltas, &bucket)
-        && let Err(failed) = Box::pin(chain::join(root, job, bucket, &source, &written.name)).await
+        && let Err(failed) = Box::pin(chain::join(
+            root,
+            configured,
+            bucket,
+            &source,
+            &written.name,
+        ))
+        .await
     {
         warnings.push(format!(
             "Deltas cannot be applied to the latest backup: {}",

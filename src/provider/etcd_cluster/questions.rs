@@ -315,15 +315,21 @@ pub(super) async fn query_backup(
     }
     let block = config.get("restore");
     let has_target = !block.get("to_time").is_null() || !block.get("to_revision").is_null();
-    if chosen == "latest" && !is_new && !has_target {
+    let is_latest = chosen == "latest" || chosen.ends_with("@latest");
+    if is_latest && !has_target && found.replay.revision > 0 {
+        detail = format!(
+            "{detail} If a delta or a backup changes this before the apply, the apply stops without changing \
+             anything. To pin this revision, set from = \"{}\".",
+            found.name
+        );
+    } else if chosen == "latest" && !is_new && !has_target {
         detail = format!(
             "{detail} If a scheduled backup completes before the apply, the apply stops without changing \
              anything. To pin this backup, set from = \"{}\".",
             found.name
         );
     }
-    let planned = found.replay.planned_name.unwrap_or(found.name);
-    let summary = format!("Cluster {name} will be restored from {planned}");
+    let summary = format!("Cluster {name} will be restored from {}", found.name);
     diagnostics.push(Diagnostic::warning(summary, host::shown(&detail)).at(place));
     let scope = found
         .manifest
@@ -331,7 +337,7 @@ pub(super) async fn query_backup(
         .and_then(|manifest| scope_of(&view.desired, manifest));
     if let Some(restore) = &mut view.desired.restore {
         restore.scope = scope;
-        restore.from.clone_from(&planned);
+        restore.from.clone_from(&found.name);
     }
-    view.answers.backup = Some((planned, found.manifest));
+    view.answers.backup = Some((found.name, found.manifest));
 }

@@ -58,6 +58,15 @@ impl Bucket {
         self.delete_targets(&objects(paths)).await.map(drop)
     }
 
+    /// Like [`Self::list`], but includes the objects behind delete markers.
+    pub async fn list_with_hidden(&self, folder: &str) -> Result<Vec<Listed>, Error> {
+        let mut all = BTreeMap::new();
+        for Version { file, .. } in self.versions(folder).await? {
+            all.entry(file.path.clone()).or_insert(file);
+        }
+        Ok(all.into_values().collect())
+    }
+
     /// Like [`Self::delete_selected`], but permanently deletes all versions. An object behind a delete
     /// marker is deleted only if `select` would return it without the markers, so a backup that was
     /// deleted too early stays recoverable.

@@ -200,14 +200,26 @@ fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
     assert_eq!(windows.len(), 3, "{windows:#?}");
     assert_eq!(windows[2]["to_revision"], after.revision);
 
-    // A saved plan stays valid while deltas arrive, and includes them.
+    // The plan pins the latest revision, so the apply cannot restore less.
+    etcdctl("put color black")?;
+    let last = scene.point(1)?.revision;
     scene.restore("second", "")?;
     site.run(&["plan", "-no-color", "-out=plan"])?
-        .expect_says(".db.age@latest");
-    etcdctl("put color black")?;
-    scene.point(1)?;
+        .expect_says(&format!(".db.age@{last}"));
+    let deltas = found(
+        &scene.bucket.path("etcd/demo.deltas"),
+        &format!("-{last}.delta.age"),
+    );
+    for delta in &deltas {
+        fs::rename(delta, delta.with_extension("away"))?;
+    }
+    let (running, refused) = (pid()?, site.run(&["apply", "-no-color", "plan"])?);
+    assert!(!refused.is_ok() && pid()? == running, "{refused}");
+    for delta in &deltas {
+        fs::rename(delta.with_extension("away"), delta)?;
+    }
     etcdctl("put color unsaved")?;
-    site.run(&["apply", "-no-color", "plan"])?.expect_ok();
+    site.apply()?.expect_ok();
     // The timer may have saved the last write too.
     let color = value("color")?;
     assert!(["black", "unsaved"].contains(&color.as_str()), "{color}");

@@ -67,8 +67,6 @@ pub(in super::super) struct Replay {
     pub(in super::super) revision: i64,
     /// The name of the snapshot with that revision.
     pub(super) name: Option<String>,
-    /// The name in the plan, if the apply may reach a later revision.
-    pub(in super::super) planned_name: Option<String>,
     /// Sentences for the plan.
     pub(in super::super) description: String,
 }

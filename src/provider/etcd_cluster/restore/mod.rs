@@ -118,6 +118,9 @@ pub(super) enum Error {
     /// The configuration is invalid.
     #[error("{0}")]
     Config(String),
+    /// No chain of deltas leads to the time or revision.
+    #[error(transparent)]
+    Target(#[from] delta::Unavailable),
     /// The `identity` attribute is invalid.
     #[error("restore.identity is invalid: {0}")]
     Identity(#[from] store::InvalidIdentity),
@@ -151,7 +154,9 @@ impl Error {
             Self::Store(error) if error.kind == store::Kind::Damaged => {
                 ("The backup is corrupt", "from")
             }
-            Self::Store(_) | Self::Config(_) => ("The backup is not available", "from"),
+            Self::Store(_) | Self::Config(_) | Self::Target(_) => {
+                ("The backup is not available", "from")
+            }
         }
     }
 
@@ -172,9 +177,11 @@ impl Error {
             Self::WrongPassphrase(_) => {
                 "A backup keeps the passphrase that was configured when it was taken.".to_owned()
             }
-            Self::Config(_) | Self::Identity(_) | Self::NoIdentity(_) | Self::NoPassphrase(_) => {
-                String::new()
-            }
+            Self::Config(_)
+            | Self::Target(_)
+            | Self::Identity(_)
+            | Self::NoIdentity(_)
+            | Self::NoPassphrase(_) => String::new(),
         }
     }
 
@@ -184,7 +191,7 @@ impl Error {
             Self::Store(error) => {
                 matches!(error.kind, store::Kind::WrongKey | store::Kind::Damaged)
             }
-            Self::Identity(_) | Self::WrongPassphrase(_) => true,
+            Self::Identity(_) | Self::WrongPassphrase(_) | Self::Target(_) => true,
             Self::Config(_) | Self::NoIdentity(_) | Self::NoPassphrase(_) => false,
         }
     }
@@ -460,6 +467,11 @@ mod tests {
             name(20, "production")
         );
         assert!(newest(all().take(0), "new", "").is_err());
+    }
+
+    #[test]
+    fn a_target_without_deltas_also_fails_the_plan_of_a_new_cluster() {
+        assert!(Error::from(delta::Unavailable::Outside(String::new())).is_permanent());
     }
 
     #[test]

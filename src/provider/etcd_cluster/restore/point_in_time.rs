@@ -151,7 +151,7 @@ impl Search<'_> {
             found if target == Target::Latest => found
                 .ok()
                 .filter(|found| found.point_s >= Some(snapshot.taken_s)),
-            found => Some(found.map_err(|error| Error::Config(error.to_string()))?),
+            found => Some(found?),
         };
         let reached_s = recovery
             .as_ref()
@@ -176,11 +176,6 @@ impl Search<'_> {
             }
             sentences.push(recovery.describe(target));
             (replay.revision, replay.name) = (recovery.revision, Some(recovery.name()));
-        }
-        if target == Target::Latest && catalog.has_base(&start) {
-            // The plan is repeated at the start of the apply, and must not change with every delta.
-            replay.planned_name = Some(format!("{}@latest", start.snapshot()));
-            sentences.push("Deltas that are saved before the apply are replayed too.".to_owned());
         }
         if let Some(at_s) = later_s.filter(|_| target == Target::Latest) {
             sentences.push(format!(
