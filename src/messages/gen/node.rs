@@ -998,6 +998,9 @@ pub struct SpaceFact {
     pub noexec: bool,
     #[prost(bool, tag = "4")]
     pub read_only: bool,
+    /// The device number of the file system; 0 if unknown.
+    #[prost(uint64, tag = "5")]
+    pub device: u64,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

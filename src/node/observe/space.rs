@@ -1,5 +1,7 @@
 //! Free space and mount flags of a file system.
 
+use std::os::unix::fs::MetadataExt;
+
 use rustix::fs::StatVfsMountFlags;
 
 use crate::{
@@ -11,7 +13,9 @@ use crate::{
 pub(super) fn fact(root: &Root, path: &str) -> SpaceFact {
     let place = root.at(path);
     let flags = nearest(&place).map_or(StatVfsMountFlags::empty(), |space| space.f_flag);
+    let existing = place.ancestors().find_map(|path| path.metadata().ok());
     SpaceFact {
+        device: existing.map_or(0, |found| found.dev()),
         path: path.to_owned(),
         free_bytes: free_bytes(&place),
         noexec: flags.contains(StatVfsMountFlags::NOEXEC),

@@ -82,7 +82,10 @@ fn is_backup(root: &Root, name: &str, job: &Job) -> bool {
     let is_named = ["backup", "snapshot"]
         .iter()
         .any(|word| command.contains(word));
-    !command.contains("step ca renew")
+    // etcd-ansible backs its CA up with ca-backup-check.py.
+    !["step ca renew", "ca-backup"]
+        .iter()
+        .any(|other| command.contains(other))
         && (is_named || scripts.any(|path| text(path).contains("snapshot save")))
 }
 
@@ -213,7 +216,7 @@ mod tests {
     #[test]
     fn a_backup_is_recognized_by_its_command_or_its_script() {
         let host = TestHost::new();
-        let table = "@daily root etcdctl defrag\n@daily root /opt/etcd-nightly\n@daily root etcdctl snapshot save x\n";
+        let table = "@daily root /opt/ca-backup-check.py --config /etc/etcd/ca.yaml\n@daily root /opt/etcd-nightly\n@daily root etcdctl snapshot save x\n";
         host.write("/etc/crontab", table);
         host.write("/opt/etcd-nightly", "etcdctl snapshot save /srv/x\n");
         let (jobs, backups) = names(host.root(), &Ledger::load(host.root()).expect("a ledger"));

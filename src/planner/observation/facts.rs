@@ -196,6 +196,8 @@ pub struct SpaceFact {
     pub free_bytes: u64,
     pub noexec: bool,
     pub read_only: bool,
+    /// Its device number; 0 if unknown.
+    pub device: u64,
 }
 
 /// A file, directory or link that exists.

@@ -38,6 +38,9 @@ pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut Vie
     if !(is_creation || has_new_credentials) || desired.trust != Trust::Kept {
         return;
     }
+    if stage == Stage::PlanCreation {
+        add_file_systems(&target.hosts, desired, &mut view.observed).await;
+    }
     let queries = desired.nodes.keys().filter_map(|key| {
         let host = view.observed.host(key)?;
         let origin = match view.observed.manifest(key) {
@@ -64,6 +67,23 @@ pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut Vie
         };
         if let Some(Fact::Known(host)) = view.observed.hosts.get_mut(key) {
             host.etcd = etcd;
+        }
+    }
+}
+
+/// Adds the file systems that the data of each member is moved from and to. The apply tries the move itself.
+async fn add_file_systems(hosts: &Hosts, desired: &Desired, observed: &mut Observed) {
+    let queries = desired.nodes.keys().filter_map(|key| {
+        let origin = Origin::find(desired, key, observed.host(key)?).ok()?;
+        let request = ObserveRequest {
+            space: vec![origin.data, desired.paths(key).data],
+            ..ObserveRequest::default()
+        };
+        Some(async move { (key, hosts.observe(key, request).await) })
+    });
+    for (key, answer) in join_all(queries).await {
+        if let (Ok(response), Some(Fact::Known(host))) = (answer, observed.hosts.get_mut(key)) {
+            host.space.extend(from_response(response, "").space);
         }
     }
 }

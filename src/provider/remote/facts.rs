@@ -91,6 +91,7 @@ pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts
                     free_bytes: fact.free_bytes,
                     noexec: fact.noexec,
                     read_only: fact.read_only,
+                    device: fact.device,
                 };
                 (fact.path, space)
             })

@@ -285,6 +285,30 @@ mod soak {
     }
 
     #[test]
+    fn data_on_its_own_file_system_needs_data_dir() -> Outcome {
+        let cluster = Unmanaged::start(Layout::PIGSTY, 1)?;
+        cluster.run(
+            1,
+            "systemctl stop etcd; mv /data/etcd etcd.data; mount -t tmpfs -o mode=755,size=4g none /data; mv etcd.data /data/etcd; systemctl start etcd",
+        )?;
+        let configuration = cluster.discover()?;
+        cluster.site.write("main.tf", &configuration)?;
+        let plan = cluster.site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_says("are on different file systems");
+        let adopted = Adopted {
+            cluster,
+            configuration,
+        };
+        adopted.add(&format!("{CONVERGE}\ndata_dir = \"/data/members\""))?;
+        apply(&adopted.cluster)?;
+        adopted
+            .cluster
+            .run(1, "test -d /data/members/etcd-etcd-1/member")?;
+        adopted.cluster.site.down()
+    }
+
+    #[test]
     fn autobase() -> Outcome {
         take_over(Unmanaged::start(Layout::AUTOBASE, 3)?, "", "")
     }

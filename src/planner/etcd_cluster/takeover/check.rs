@@ -81,7 +81,8 @@ pub(crate) fn check(desired: &Desired, observed: &Observed, problems: &mut Probl
         let refusal = match Origin::find(desired, key, host) {
             Ok(origin) => path_conflict(desired, key, host)
                 .or_else(|| unit_conflict(desired, key, host, &origin))
-                .or_else(|| obstacle(desired, host, &origin)),
+                .or_else(|| obstacle(desired, host, &origin))
+                .or_else(|| other_file_system(desired, key, host, &origin)),
             Err(Refusal { why, hint }) => Some((why, hint)),
         };
         if let Some((why, hint)) = refusal {
@@ -195,6 +196,23 @@ fn path_conflict(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<(
         "Choose another cluster name or node key, or move the file aside if nothing uses it."
             .to_owned(),
     ))
+}
+
+/// Detects data that cannot be renamed into the member's new directory.
+fn other_file_system(
+    desired: &Desired,
+    key: &NodeKey,
+    host: &HostFacts,
+    origin: &Origin,
+) -> Option<(String, String)> {
+    let (from, to) = (&origin.data, desired.paths(key).data);
+    let device = |path: &str| Some(host.space.get(path)?.device).filter(|device| *device != 0);
+    (device(from)? != device(&to)?).then(|| {
+        (
+            format!("{from} and {to} are on different file systems, and the data is moved rather than copied"),
+            "Set data_dir to a directory on the data's file system that only root can write to.".to_owned(),
+        )
+    })
 }
 
 fn report_refusal(

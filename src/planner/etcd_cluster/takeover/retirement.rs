@@ -6,34 +6,48 @@ use crate::{
     problem::Problems,
 };
 
-/// Warns if the plan disables every remaining backup job, and no schedule backs the cluster up.
+/// Warns if the plan disables a backup job, and no schedule backs the cluster up. The jobs that remain prove nothing, because a
+/// host does not record which cluster a job serves.
 pub(crate) fn warn_of_last_backup(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    let mut retired = Vec::new();
+    let (mut retired, mut remaining) = (Vec::new(), Vec::new());
     for key in desired.nodes.keys() {
         let Some(host) = observed.host(key) else {
             continue;
         };
-        let mut jobs = host.backup_jobs.iter();
-        if host.has_backup_schedule || jobs.any(|job| !desired.adoption.retires(key, job)) {
+        if host.has_backup_schedule {
             return;
         }
-        retired.extend(
-            host.backup_jobs
-                .iter()
-                .map(|job| format!("\"{key}: {job}\"")),
-        );
+        for job in &host.backup_jobs {
+            let is_retired = desired.adoption.retires(key, job);
+            let list = if is_retired {
+                &mut retired
+            } else {
+                &mut remaining
+            };
+            list.push(format!("\"{key}: {job}\""));
+        }
     }
-    if desired.trust == Trust::Kept && !retired.is_empty() {
-        problems.warning(
-            &["retire"],
-            format!("Cluster {}: retire disables the last backup job", desired.name),
-            format!(
-                "No other backup job and no etcd_backup_schedule for this cluster was found on its hosts, so backups stop with \
-                 {}.\nHint: Apply an etcd_backup_schedule first, and retire the job in a later apply.",
-                retired.join(", ")
-            ),
-        );
+    if desired.trust != Trust::Kept || retired.is_empty() {
+        return;
     }
+    let (which, others) = if remaining.is_empty() {
+        ("the last", "No other backup job was found.".to_owned())
+    } else {
+        let jobs = remaining.join(", ");
+        (
+            "a",
+            format!("These backup jobs remain, but may serve other clusters: {jobs}."),
+        )
+    };
+    problems.warning(
+        &["retire"],
+        format!("Cluster {}: retire disables {which} backup job", desired.name),
+        format!(
+            "The apply disables {}, and the cluster has no etcd_backup_schedule. {others}\nHint: Apply an \
+             etcd_backup_schedule first, and retire the job in a later apply.",
+            retired.join(", ")
+        ),
+    );
 }
 
 #[cfg(test)]
@@ -42,7 +56,7 @@ mod tests {
     use crate::etcd_cluster::fixture::{desired, host_mut, key, observed};
 
     #[test]
-    fn warns_only_if_neither_a_job_nor_a_schedule_remains() {
+    fn warns_of_a_retired_backup_job_unless_a_schedule_exists() {
         let warns = |retired: &[&str], has_schedule: bool| {
             let mut facts = observed(&desired(3));
             for node in ["1", "2"] {
@@ -58,9 +72,14 @@ mod tests {
             });
             let mut problems = Problems::default();
             warn_of_last_backup(&desired, &facts, &mut problems);
-            !problems.0.is_empty()
+            problems
+                .0
+                .pop()
+                .map(|problem| problem.detail)
+                .unwrap_or_default()
         };
-        assert!(warns(&["1", "2"], false));
-        assert!(!warns(&["1", "2"], true) && !warns(&["1"], false) && !warns(&[], false));
+        assert!(warns(&["1", "2"], false).contains("No other backup job"));
+        assert!(warns(&["1"], false).contains("may serve other clusters: \"2: backup.timer\""));
+        assert_eq!([warns(&["1", "2"], true), warns(&[], false)], ["", ""]);
     }
 }

@@ -379,6 +379,28 @@ fn refuses_unsupported_members_with_a_hint() {
 }
 
 #[test]
+fn refuses_data_on_another_file_system() {
+    let desired = requested(1);
+    let mut observed = previous_tool(&desired);
+    let text = &mut host_mut(&mut observed, "1").processes[0].configuration;
+    *text = text.replace("/var/lib/etcd/etcd-k8s-1/", "/data/etcd");
+    for (device, is_refused) in [(1, false), (2, true), (0, false)] {
+        let space = &mut host_mut(&mut observed, "1").space;
+        space.entry("/data/etcd".to_owned()).or_default().device = device;
+        space
+            .entry("/var/lib/etcd/etcd-k8s-1".to_owned())
+            .or_default()
+            .device = 1;
+        let text = diagnostics(&desired, &observed);
+        assert_eq!(
+            text.contains("different file systems"),
+            is_refused,
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn comments_and_a_missing_client_cert_auth_change_nothing() {
     let desired = requested(1);
     let mut observed = previous_tool(&desired);
