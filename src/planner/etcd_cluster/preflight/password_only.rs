@@ -91,11 +91,17 @@ fn refusal(before: Option<&Desired>, desired: &Desired, observed: &Observed) -> 
     })
 }
 
-/// Whether the cluster is configured to admit clients without a certificate, and a member reports that authentication is
+/// Whether the cluster or one of its members is configured to admit clients without a certificate, and a member reports that authentication is
 /// disabled.
 pub(crate) fn is_open(desired: &Desired, observed: &Observed) -> bool {
     let mut members = desired.nodes.keys().filter_map(|key| observed.member(key));
-    desired.is_password_only && members.any(|etcd| etcd.is_authentication_off)
+    // After a failed apply, members may have the mode although the state does not.
+    let has_mode = |key: &NodeKey| {
+        let text = observed.configuration(&desired.name, key);
+        text.is_some_and(is_password_only)
+    };
+    (desired.is_password_only || desired.nodes.keys().any(has_mode))
+        && members.any(|etcd| etcd.is_authentication_off)
 }
 
 /// Refuses a snapshot that would open the client port. A snapshot that has authentication also has the user root, for

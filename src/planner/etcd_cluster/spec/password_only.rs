@@ -32,6 +32,14 @@ pub(super) fn is_valid(spec: &Spec, problems: &mut Problems) -> bool {
                 .to_owned(),
         );
     }
+    if spec.migration.plaintext_client_port.is_some() {
+        refuse(
+            "cannot be set together with plaintext_client_port",
+            "Passwords and tokens would cross the network unencrypted.\nHint: Move all clients to TLS, and remove \
+             plaintext_client_port first."
+                .to_owned(),
+        );
+    }
     if let Some(line) = version::line(&spec.version).filter(|line| spec.version.patch < line.floor)
     {
         refuse(

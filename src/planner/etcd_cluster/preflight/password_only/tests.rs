@@ -90,6 +90,8 @@ fn the_rest_of_the_configuration_must_keep_the_port_safe() {
         with("enable-pprof", "true"),
         with("log-level", "debug"),
     ];
+    let plaintext = summaries(&|config| config.plaintext_client_port = Some(2378));
+    assert!(plaintext.contains("plaintext_client_port"), "{plaintext}");
     expect![[r#"
         password_only_clients requires authentication
         password_only_clients requires authentication
@@ -137,6 +139,7 @@ fn disabled_authentication_is_a_warning_that_blocks_no_repair() {
     assert_eq!(errors(Some(&on()), &on(), &facts), "");
     assert_eq!(errors(Some(&on()), &off(), &facts), "");
     assert!(fixture::warned(&on(), &facts).contains("is unprotected"));
+    assert!(fixture::warned(&off(), &facts).contains("is unprotected"));
     assert_eq!(fixture::warned(&on(), &running(&on())), "");
     assert_eq!(fixture::warned(&off(), &disabled(running(&off()))), "");
 }
