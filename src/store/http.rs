@@ -4,10 +4,16 @@ use std::{env, fs, path::Path, sync::LazyLock};
 
 use aws_smithy_http_client::{
     Builder, Connector,
+    proxy::ProxyConfig,
     tls::{self, TlsContext, TrustStore, rustls_provider::CryptoMode},
 };
 use aws_smithy_runtime_api::client::{
-    http::SharedHttpClient, runtime_components::RuntimeComponents,
+    http::{
+        HttpClient, HttpConnector, HttpConnectorFuture, SharedHttpClient, SharedHttpConnector,
+        http_client_fn,
+    },
+    orchestrator::HttpRequest,
+    runtime_components::RuntimeComponents,
 };
 use base64::{Engine, prelude::BASE64_STANDARD};
 use formats::{backup::Proxy, text::normalize_pem};
@@ -55,17 +61,44 @@ pub(crate) fn client(
     let resolver = Resolver::new()
         .ok_or_else(|| failed("the system's DNS configuration is unusable".to_owned()))?;
     let proxy = proxy::for_aws(proxy)?;
-    // The other methods of the builder have no proxy setting.
-    let client = Builder::new().build_with_connector_fn(move |settings, components| {
-        let mut connector = Connector::builder().proxy_config(proxy.clone());
-        connector.set_connector_settings(settings.cloned());
-        connector.set_sleep_impl(components.and_then(RuntimeComponents::sleep_impl));
-        connector
-            .tls_provider(tls::Provider::Rustls(CryptoMode::AwsLc))
-            .tls_context(context.clone())
-            .build_with_resolver(resolver.clone())
-    });
-    Ok(client)
+    let through = |proxy: ProxyConfig| {
+        let (context, resolver) = (context.clone(), resolver.clone());
+        // The other methods of the builder have no proxy setting.
+        Builder::new().build_with_connector_fn(move |settings, components| {
+            let mut connector = Connector::builder().proxy_config(proxy.clone());
+            connector.set_connector_settings(settings.cloned());
+            connector.set_sleep_impl(components.and_then(RuntimeComponents::sleep_impl));
+            connector
+                .tls_provider(tls::Provider::Rustls(CryptoMode::AwsLc))
+                .tls_context(context.clone())
+                .build_with_resolver(resolver.clone())
+        })
+    };
+    let (direct, proxied) = (through(ProxyConfig::disabled()), through(proxy));
+    Ok(http_client_fn(move |settings, components| {
+        SharedHttpConnector::new(Routes {
+            direct: direct.http_connector(settings, components),
+            proxied: proxied.http_connector(settings, components),
+        })
+    }))
+}
+
+/// The SDK cannot add exceptions to the proxy settings of the environment, and its credential chain
+/// uses the same client.
+#[derive(Debug)]
+struct Routes {
+    direct: SharedHttpConnector,
+    proxied: SharedHttpConnector,
+}
+
+impl HttpConnector for Routes {
+    fn call(&self, request: HttpRequest) -> HttpConnectorFuture {
+        if proxy::is_metadata_service(request.uri()) {
+            self.direct.call(request)
+        } else {
+            self.proxied.call(request)
+        }
+    }
 }
 
 /// The usable certificates of a file. A bundle of many may include some that rustls rejects.
