@@ -54,8 +54,8 @@ pub use render::files::{InitialState, files, files_to_join, fingerprint};
 pub use render::gateway::GatewayFiles;
 pub use render::install::{
     before_promotion, before_takeover, data, idle_timers, kept_copies, next_disks,
-    ownership_transfer, prepared, remove_borrowed_client, tmpfiles_rule, to_start, units, user,
-    written,
+    ownership_transfer, prepared, remove_borrowed_client, spare_old_directory, tmpfiles_rule,
+    to_start, units, user, written,
 };
 pub use render::restoration::{
     Restoration, Shutdown, backup_in_progress, backup_to_restore, revision_bump, shutdown,

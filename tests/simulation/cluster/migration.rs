@@ -214,6 +214,14 @@ async fn complete(terraform: &mut Terraform, command: Command) -> Result<(), Str
         let repaired = run(terraform, Command::Apply, None).await;
         after_apply(terraform, &repaired)?;
     }
+    if matches!(&result, Err(ApplyError::Refused(reason)) if reason.contains("Apply without clients_moved"))
+    {
+        // A member that lost its data has not rejoined yet.
+        locked(&terraform.world).desired.clients_moved = false;
+        let rejoined = run(terraform, Command::Apply, None).await;
+        after_apply(terraform, &rejoined)?;
+        locked(&terraform.world).desired.clients_moved = true;
+    }
     if result.is_err() {
         result = run(terraform, command, None).await;
         after_apply(terraform, &result)?;

@@ -6,6 +6,7 @@ use crate::{
         findings::{Finding, Remedy, drifted, requested},
         names,
         render::install::{idle_timers, units},
+        state::old_cluster::spares_home,
         state::{manifest::Manifest, root_certificate::other_root},
     },
     host::permissions::{PUBLIC, directory_drift, exposed},
@@ -53,6 +54,9 @@ pub(super) fn prepared(
     }
     // A missing directory is reported through the files that are missing from it.
     for (path, mode) in names::DIRECTORIES {
+        if path == names::HOME && spares_home(desired, host) {
+            continue;
+        }
         let sentence = host
             .files
             .get(path)

@@ -4,7 +4,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        state::old_cluster::{join_obstacle, may_have_old_members},
+        state::old_cluster::{attribute_in_home, has_joined, join_obstacle, may_have_old_members},
     },
     observation::observed::Observed,
     problem::Problems,
@@ -31,6 +31,14 @@ pub(crate) fn check_creation(desired: &Desired, observed: &Observed, problems: &
         );
     }
     check_directories(desired, observed, problems);
+    if desired.migration.is_plaintext() && !desired.has_gateway {
+        problems.warning(
+            &["http_gateway"],
+            "The new members will not serve the HTTP gateway",
+            "etcd serves it by default, and clients such as Patroni and APISIX need it.\nHint: Set \
+             http_gateway = true if any client does.",
+        );
+    }
     // With TLS, the hosts can query the old members only once they have certificates.
     if observed.old_responses().next().is_some()
         && !observed.bootstrapped()
@@ -65,9 +73,7 @@ fn check_directories(desired: &Desired, observed: &Observed, problems: &mut Prob
         let Some(path) = paths.find(|path| host.files.contains_key(path)) else {
             continue;
         };
-        let mut disks = desired.disks.by_attribute();
-        let is_inside = |path: &str| format!("{path}/").starts_with(&format!("{}/", names::HOME));
-        if let Some((attribute, _)) = disks.find(|(_, path)| is_inside(path)) {
+        if let Some(attribute) = attribute_in_home(desired) {
             problems.error(
                 &[attribute],
                 format!("{} on {} holds another member's data", names::HOME, node.host),
@@ -118,6 +124,19 @@ pub(crate) fn check_change(before: &Desired, desired: &Desired, problems: &mut P
     }
 }
 
+/// Refuses a confirmation that no client can have acted on. Otherwise one apply would join and remove the old members.
+pub(crate) fn check_confirmation(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    // Without the member list, the plan announces neither a join nor a removal.
+    if desired.change.is_cutover && observed.members().is_some() && !has_joined(desired, observed) {
+        problems.error(
+            &["clients_moved"],
+            "clients_moved cannot be set before the members have joined",
+            "Not all nodes are voters in the member list. Nothing was changed.\nHint: Apply without \
+             clients_moved until `status` is ready, move the clients, and then set it.",
+        );
+    }
+}
+
 fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Problems) {
     let change = &desired.change;
     let changes_members = !change.former.is_empty() || !change.new_nodes.is_empty();
@@ -142,6 +161,12 @@ fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Pro
              roll it back by destroying this resource.",
         );
     }
+    let has_other_endpoints = before.migration.endpoints != desired.migration.endpoints;
+    problems.reject_combined_changes(
+        "clients_moved",
+        "Apply the two changes separately, clients_moved last. Nothing was changed.",
+        [("join_endpoints", change.is_cutover && has_other_endpoints)],
+    );
     if change.is_cutover {
         problems.warning(
             &["clients_moved"],
@@ -186,8 +211,8 @@ fn check_plaintext_port(before: Option<&Desired>, desired: &Desired, problems: &
         problems.warning(
             &["plaintext_client_port"],
             format!("Port {port} of cluster {} will close", desired.name),
-            "Each member stops serving it when it restarts, and then serves the HTTP gateway only \
-             with http_gateway.\nHint: Before you apply, move all clients to `endpoints`.",
+            "Each member stops serving it when it restarts.\nHint: Before you apply, move all clients to \
+             `endpoints`.",
         );
     }
 }
@@ -196,7 +221,12 @@ fn check_plaintext_port(before: Option<&Desired>, desired: &Desired, problems: &
 pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let (what, migration) = (format!("Cluster {}", desired.name), &desired.migration);
     if desired.is_migrating() {
-        let detail = if may_have_old_members(desired, observed) {
+        let has_joined = has_joined(desired, observed);
+        let detail = if !has_joined {
+            "Not all nodes are known to be voters.\nHint: Do not move clients yet. Apply to finish the \
+             joins, or destroy this resource to roll back."
+                .to_owned()
+        } else if may_have_old_members(desired, observed) {
             format!(
                 "The old members remain, and count toward the quorum.\nHint: Give all clients these \
                  endpoints, then set clients_moved = true:\n  {}",
@@ -205,7 +235,12 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         } else {
             "No old member is left.\nHint: Set clients_moved = true.".to_owned()
         };
-        let summary = format!("{what}: the migration waits for clients_moved");
+        let awaited = if has_joined {
+            "clients_moved"
+        } else {
+            "nodes to join"
+        };
+        let summary = format!("{what}: the migration waits for {awaited}");
         problems.warning(&["join_endpoints"], summary, detail);
     } else if migration.is_plaintext() {
         problems.warning(

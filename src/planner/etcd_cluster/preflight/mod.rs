@@ -94,6 +94,7 @@ const CHECKS: &[Check<View>] = &[
         if let Some(before) = &view.before {
             refuse(before, &view.desired, problems);
             migration::check_change(before, &view.desired, problems);
+            migration::check_confirmation(&view.desired, &view.observed, problems);
             admin_user::check(before, &view.desired, &view.observed, problems);
             revocation::warn(before, &view.desired, problems);
             // Adopted members get their directories when they converge.

@@ -225,7 +225,7 @@ fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
         .collect();
     let gateway = (desired.has_gateway
         || desired.adoption.keeps_gateway
-        || desired.migration.serves_old_clients())
+        || desired.migration.accepts_whole_ca())
     .then(|| (GATEWAY, "true".to_owned()));
     let options = options.into_iter().chain(gateway);
     let options: Vec<_> = options.chain(token_key::option(desired, key)).collect();
@@ -261,12 +261,8 @@ fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
         }
         options.push(("trusted-ca-file", quote(&desired.trusted_path())));
         // The previous tool's certificates do not contain this cluster's names.
-        let is_open = match role {
-            Role::Peer => desired.migration.accepts_whole_ca(),
-            Role::Server | Role::Client => {
-                desired.migration.serves_old_clients() || desired.client_names == ClientNames::Any
-            }
-        };
+        let is_open = desired.migration.accepts_whole_ca()
+            || (role != Role::Peer && desired.client_names == ClientNames::Any);
         if desired.trust == Trust::Issuer && !is_open {
             let allowed = format!("[{}]", admitted(desired, allowed));
             options.push(("allowed-hostname", allowed));

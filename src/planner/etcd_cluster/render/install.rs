@@ -15,6 +15,7 @@ use crate::{
             running::as_it_runs,
         },
         spec::trust,
+        state::old_cluster::spares_home,
         state::{origin::Origin, peer_urls::is_expected_back},
     },
     host::{item::Item, rendered_file::RenderedFile},
@@ -50,6 +51,23 @@ pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
         Item::TimerHelper,
     ]);
     items
+}
+
+/// Drops the default `data_dir` from `items` if it belongs to an old member of a migration.
+pub fn spare_old_directory(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+    items: &mut Vec<Item>,
+) {
+    if observed
+        .host(key)
+        .is_some_and(|host| spares_home(desired, host))
+    {
+        items.retain(
+            |item| !matches!(item, Item::SharedDirectory { path, .. } if path == names::HOME),
+        );
+    }
 }
 
 /// Keeps systemd-tmpfiles from changing the directory that holds the members' data.

@@ -28,15 +28,9 @@ impl Migration {
     }
 
     /// Whether members accept every certificate of their CA. Those of the old members and their clients lack the
-    /// cluster's names.
+    /// cluster's names. Members then also keep etcd's default, an enabled gateway.
     pub(crate) fn accepts_whole_ca(&self) -> bool {
         self.joins() && !self.is_plaintext()
-    }
-
-    /// Whether members serve clients of the old cluster, which may depend on etcd's default of an enabled gateway. The
-    /// gateway connects to any one of a member's client ports, so none of them may check names.
-    pub(crate) fn serves_old_clients(&self) -> bool {
-        self.accepts_whole_ca() || self.plaintext_client_port.is_some()
     }
 }
 

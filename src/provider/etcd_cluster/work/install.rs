@@ -19,6 +19,7 @@ impl ClusterWork<'_> {
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         let desired = &*self.current_configuration(key);
         let mut items = cluster::prepared(desired, key, root);
+        cluster::spare_old_directory(desired, &held(&self.last), key, &mut items);
         let revoked = &self.revoked | &held(&self.last).revoked();
         items.extend(cluster::revocation_list(desired, revoked));
         items.extend(cluster::next_disks(self.desired, &held(&self.last), key));

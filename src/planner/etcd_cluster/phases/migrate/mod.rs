@@ -12,7 +12,7 @@ use crate::{
         state::{
             cluster::ClusterState,
             membership::{Standing, old_members},
-            old_cluster::{is_removal_started, join_obstacle},
+            old_cluster::{has_joined, is_removal_started, join_obstacle},
             safety::{check_member_list_known, check_single_leader},
             status::status,
             voters::Voters,
@@ -70,6 +70,9 @@ pub(crate) fn remove_old_members(state: &ClusterState<'_>, plan: &mut Draft<'_>)
 /// The first removal ends the chance of a rollback, so it needs every new member. Later ones need a quorum of them.
 fn check_cutover(state: &ClusterState<'_>) -> Result<(), String> {
     check_agreement(state)?;
+    if !has_joined(state.desired, &state.observed) {
+        return Err("not all nodes have joined, so the clients cannot have moved".to_owned());
+    }
     let nodes = state.desired.nodes.len();
     let serving = state.nodes().filter(|key| state.voters().serves(key));
     let needed = if is_removal_started(state.desired, &state.observed) {
@@ -107,8 +110,7 @@ pub(crate) fn withdraw(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     };
     let mut listed: Vec<(&NodeKey, &MemberFact)> = state.nodes().filter_map(entry).collect();
     let is_known = state.observed.members().is_some();
-    // Hosts that an interrupted destroy has emptied cannot query the old members.
-    if listed.is_empty() && (is_known || state.observed.is_gone()) {
+    if listed.is_empty() && (is_known || is_uninstalled(state)) {
         return Flow::Stop;
     }
     if let Err(why) = check_withdrawal(state) {
@@ -124,6 +126,14 @@ pub(crate) fn withdraw(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
         why: Removal::Withdrawn,
     }));
     Flow::Stop
+}
+
+/// Whether an interrupted destroy has emptied all reachable hosts, and those are a majority. It does that only after the
+/// withdrawal, and such hosts cannot query the old members.
+fn is_uninstalled(state: &ClusterState<'_>) -> bool {
+    let mut hosts = state.nodes().filter_map(|key| state.observed.host(key));
+    Quorum::of(state.desired.nodes.len()).is_met_by(hosts.clone().count())
+        && hosts.all(|host| host.owner.is_none())
 }
 
 fn check_withdrawal(state: &ClusterState<'_>) -> Result<(), String> {

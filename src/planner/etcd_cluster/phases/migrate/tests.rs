@@ -12,8 +12,9 @@ use crate::{
         lint::lint,
         names,
         plan::Plan,
-        preflight::migration::{check_change, check_creation},
+        preflight::migration::{check_change, check_confirmation, check_creation, warn},
         render::files::{InitialState, files, files_to_join},
+        render::install::{self, spare_old_directory},
         spec::config::Config,
         step::{Removal, Step},
     },
@@ -226,6 +227,57 @@ fn the_first_removal_needs_all_new_members_and_later_ones_a_quorum() {
 }
 
 #[test]
+fn the_confirmation_is_refused_until_all_nodes_have_joined() {
+    let (mut partly, mut by_hand) = (joined(), prepared(true));
+    unlist(&mut partly, |member| member == id(&key("3")));
+    lose_data(&joining(), &mut partly, "3");
+    unlist(&mut by_hand, |id| id == OLD[0]);
+    for observed in [prepared(true), partly, by_hand] {
+        let mut found = Problems::default();
+        warn(&joining(), &observed, &mut found);
+        assert!(found.0[0].summary.ends_with("nodes to join"), "{found:?}");
+        check_confirmation(&cutover(), &observed, &mut found);
+        assert!(found.has_errors());
+        assert!(!planned(&cutover(), &observed).contains("remove old member"));
+    }
+    let mut found = Problems::default();
+    check_confirmation(&cutover(), &joined(), &mut found);
+    let other = cutover().with(|next| next.migration.endpoints.truncate(2));
+    check_change(&joining(), &other, &mut found);
+    assert_eq!(
+        errors(&found),
+        ["join_endpoints cannot change together with clients_moved"]
+    );
+}
+
+#[test]
+fn an_interrupted_destroy_finishes_without_the_last_host() {
+    let mut observed = joined();
+    lose(&mut observed, "3");
+    for node in ["1", "2"] {
+        *host_mut(&mut observed, node) = bare(&joining(), &key(node));
+    }
+    assert_eq!(planned(&withdrawal(), &observed), "");
+    lose(&mut observed, "2");
+    assert!(planned(&withdrawal(), &observed).starts_with("blocked: "));
+}
+
+#[test]
+fn the_directory_of_an_old_member_keeps_its_mode() {
+    let desired = joining().with(|next| next.disks.data = "/srv/etcd".to_owned());
+    let (mut observed, node) = (fixture::observed(&desired), key("1"));
+    let home = fixture::file_mut(&mut observed, "1", names::HOME);
+    (home.mode, home.is_created) = (0o700, false);
+    assert_eq!(planned(&desired, &observed), "");
+    let mut items = install::prepared(&desired, &node, "root");
+    let all = items.len();
+    spare_old_directory(&desired, &observed, &node, &mut items);
+    assert_eq!(items.len(), all - 1);
+    let finished = desired.with(|next| next.migration.endpoints.clear());
+    assert!(planned(&finished, &observed).starts_with("prepare the host of node 1"));
+}
+
+#[test]
 fn a_member_that_appears_after_the_migration_is_left_alone() {
     let finished = cutover().with(|next| next.change.is_cutover = false);
     assert_eq!(
@@ -359,7 +411,8 @@ fn files_name_the_old_members_and_never_allow_a_bootstrap() {
         advertise-client-urls: "https://10.0.1.11:2379,http://10.0.1.11:2479"
         listen-peer-urls: "http://10.0.1.11:2380"
         initial-advertise-peer-urls: "http://10.0.1.11:2380"
-        enable-grpc-gateway: true
+        enable-grpc-gateway: false
+          allowed-hostname: [k8s.client.etcd.internal]
           allowed-hostname: [k8s.peer.etcd.internal]
         AssertPathExists=|/var/lib/etcd/etcd-k8s-1/member/wal
         AssertPathExists=|/etc/etcd/etcd-k8s-1-joins"#]].assert_eq(&lines.join("\n"));

@@ -2,17 +2,20 @@
 
 use std::collections::BTreeSet;
 
+use formats::quorum::Quorum;
+
 use crate::{
     etcd_cluster::{
         change::Desired,
+        names,
         state::{
-            membership::{called, is_of_node, old_members},
+            membership::{Standing, called, is_of_node, old_members, standing},
             quota::{is_nearly_full, mebibytes},
         },
     },
     name::NodeKey,
     observation::{
-        facts::{EtcdFact, MemberFact},
+        facts::{EtcdFact, HostFacts, MemberFact},
         observed::Observed,
     },
     release::version,
@@ -27,6 +30,36 @@ pub fn may_have_old_members(desired: &Desired, observed: &Observed) -> bool {
 /// Whether any old member has left the member list, which ends the chance of a rollback.
 pub(crate) fn is_removal_started(desired: &Desired, observed: &Observed) -> bool {
     old_members(desired, observed).len() < desired.migration.endpoints.len()
+}
+
+/// Whether clients can have moved: all nodes are voters, or a quorum of them is and the removal of old members has begun.
+pub(crate) fn has_joined(desired: &Desired, observed: &Observed) -> bool {
+    let is_voter = |key: &&NodeKey| matches!(standing(desired, observed, key), Standing::Voter(_));
+    let (nodes, voters) = (
+        desired.nodes.len(),
+        desired.nodes.keys().filter(is_voter).count(),
+    );
+    voters == nodes
+        || (is_removal_started(desired, observed) && Quorum::of(nodes).is_met_by(voters))
+}
+
+/// Whether the default `data_dir` on a host is left as it is, because an old member may use it and no new one does. Some
+/// releases of 3.4 do not start unless their data directory has the mode 0700.
+pub(crate) fn spares_home(desired: &Desired, host: &HostFacts) -> bool {
+    let is_foreign = host
+        .files
+        .get(names::HOME)
+        .is_some_and(|home| !home.is_created);
+    desired.migration.joins() && is_foreign && attribute_in_home(desired).is_none()
+}
+
+/// The first of `data_dir` and `wal_dir` that is in the default `data_dir`.
+pub(crate) fn attribute_in_home(desired: &Desired) -> Option<&'static str> {
+    let is_inside = |path: &str| format!("{path}/").starts_with(&format!("{}/", names::HOME));
+    let mut disks = desired.disks.by_attribute();
+    disks
+        .find(|(_, path)| is_inside(path))
+        .map(|(attribute, _)| attribute)
 }
 
 /// A healthy old member that can receive membership requests.
