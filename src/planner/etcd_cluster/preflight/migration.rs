@@ -253,8 +253,9 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         problems.warning(
             &["plaintext_client_port"],
             format!("{what} serves clients without TLS on port {port}"),
-            "That port requires no certificate.\nHint: Move the clients to `endpoints`, then remove \
-             plaintext_client_port.",
+            "That port requires no certificate. While it is open, the HTTP gateway of a restarting \
+             member can return errors for several seconds, so pause Patroni during restarts.\nHint: \
+             Move the clients to `endpoints`, then remove plaintext_client_port.",
         );
     }
 }

@@ -84,6 +84,18 @@ fn move_patroni(scene: &Scene, port: u16) -> Outcome {
     expect_progress(scene, &format!("port_{port}"))
 }
 
+/// Applies a change that restarts members with two client ports, for which the guide pauses Patroni.
+fn restart_members(scene: &Scene, lines: &str) -> Outcome {
+    let patronictl = |verb: &str| {
+        let command = format!("patronictl -c /etc/patroni/config.yml {verb} --wait");
+        shell(&scene.hosts()[0], &command)
+    };
+    patronictl("pause")?;
+    scene.reach(Some(lines), Some(Kill::Steps))?;
+    patronictl("resume")?;
+    Ok(())
+}
+
 #[test]
 fn patroni_keeps_its_primary_while_a_plaintext_cluster_moves_to_tls() -> Outcome {
     let plain = HostSpec::new(Release::Bookworm);
@@ -117,7 +129,7 @@ fn patroni_keeps_its_primary_while_a_plaintext_cluster_moves_to_tls() -> Outcome
         move_patroni(&scene, PLAINTEXT_PORT)?;
         scene.reach(Some(&format!("{join}\n{MOVED}")), Some(Kill::Steps))?;
         scene.expect_voters(PLAINTEXT_PORT, 0, 3)?;
-        scene.reach(Some(&open), Some(Kill::Steps))
+        restart_members(&scene, &open)
     })?;
     let members = [1, 2, 3].map(|number| Member {
         port: NEW_PORT,
@@ -140,7 +152,7 @@ fn patroni_keeps_its_primary_while_a_plaintext_cluster_moves_to_tls() -> Outcome
     )?;
     scene.reach(Some(&open), None)?;
     move_patroni(&scene, NEW_PORT)?;
-    while_writing(&members, || scene.reach(Some(gateway), Some(Kill::Steps)))?;
+    while_writing(&members, || restart_members(&scene, gateway))?;
     let health = format!("{}/health", scene.urls(scene.hosts(), PLAINTEXT_PORT)[0]);
     assert!(
         scene.get(&health, "").is_err(),
