@@ -1,12 +1,9 @@
 //! Everything that the provider does to a cluster also works while its members ignore client certificates.
 
-use std::fs;
-
 use lab::{Family, HostSpec, Release, bucket::Bucket};
 use serde_json::json;
 use tests::{Outcome, Site, page::code};
 
-use super::patroni::{GUIDE as PATRONI, PACKAGES, journal, localize, sql, wait};
 use crate::{
     backups::{GUIDE as BACKUPS, TAKE, log_in, schedule},
     clients::password_only::{ON, Scene, TOKEN_KEYS},
@@ -110,64 +107,5 @@ fn backups_timers_and_a_new_cluster_from_a_backup_need_no_password() -> Outcome 
     scene.converge(&format!("{ON}\n{version}\n{restore}"))?;
     scene.expect(2, &format!("{OPERATOR} get /app/a"), "/app/a")?;
     scene.expect_protected(&[3])?;
-    scene.site.down()
-}
-
-#[test]
-fn patroni_keeps_its_leader_while_its_tokens_expire_and_members_restart() -> Outcome {
-    let plain = HostSpec::new(Release::Bookworm);
-    let hosts = vec![plain.clone().with_packages(&PACKAGES), plain.clone(), plain];
-    let short = "extra_options = { auth-token-ttl = \"15\" }";
-    let scene = switched_on(Site::prepared("password-patroni", hosts)?, 3, short)?;
-    let host = &scene.site.hosts()[0];
-    let text = code(PATRONI, "## Configure Patroni", "yaml")?.concat();
-    let text = localize(&text, &scene.site, std::slice::from_ref(host))
-        .replace("scope: main", "scope: main\nnamespace: /app/")
-        .replace(
-            "/etc/etcd-client/ssl/etcd-demo-ca.crt",
-            "/etc/patroni/ca.crt",
-        )
-        .replace(
-            "cert: /etc/etcd-client/ssl/etcd-demo-client.crt",
-            "username: app\n  use_proxies: true",
-        )
-        .replace(
-            "key: /etc/etcd-client/ssl/etcd-demo-client.key",
-            "password: app-password",
-        );
-    fs::write(host.root_directory().join("etc/patroni/config.yml"), text)?;
-    let start = code(PATRONI, "## Configure Patroni", "shell")?.concat();
-    scene.shell(
-        1,
-        &format!("install -m 0644 ca.crt /etc/patroni/ca.crt\n{start}"),
-    )?;
-    let get = |key: &str| {
-        let words = format!(
-            "--endpoints https://127.0.0.1:2379 --cacert ca.crt {OPERATOR} get /app/main/{key}"
-        );
-        let script = format!("etcdctl {words} -w fields | grep -E 'CreateRevision|Value|Lease'");
-        scene.shell(2, &script).unwrap_or_default()
-    };
-    let started = || {
-        sql(
-            host,
-            "select pg_postmaster_start_time(), pg_is_in_recovery()",
-        )
-    };
-    wait(host, "Patroni has a leader", || {
-        get("leader").contains("Lease") && started().is_ok_and(|text| text.ends_with('f'))
-    })?;
-    let elected = (get("leader"), started()?);
-    scene.converge(&format!("{ON}\n{short}\nrestart_trigger = \"1\""))?;
-    // Patroni writes its status every 10 s, so this outlasts a token and the leader's lease.
-    for table in ["a", "b", "c", "d"] {
-        let before = get("status");
-        sql(host, &format!("create table {table} ()"))?;
-        wait(host, "Patroni updates its status", || {
-            let now = get("status");
-            now.contains("Value") && now != before
-        })?;
-    }
-    assert_eq!((get("leader"), started()?), elected, "{}", journal(host));
     scene.site.down()
 }

@@ -6,11 +6,11 @@ use lab::{Host, HostSpec, Release};
 use serde_json::Value as Json;
 use tests::{Outcome, Site, cluster::until, page::code};
 
-pub(super) const GUIDE: &str = "docs/guides/patroni.md";
-pub(super) const PACKAGES: [&str; 3] = ["patroni", "python3-etcd", "postgresql"];
+const GUIDE: &str = "docs/guides/patroni.md";
+const PACKAGES: [&str; 3] = ["patroni", "python3-etcd", "postgresql"];
 
 /// The guide's addresses, replaced by those of the lab. `databases` stand for its first and second database host.
-pub(super) fn localize(text: &str, site: &Site, databases: &[Host]) -> String {
+fn localize(text: &str, site: &Site, databases: &[Host]) -> String {
     let members = site
         .hosts()
         .iter()
@@ -21,16 +21,16 @@ pub(super) fn localize(text: &str, site: &Site, databases: &[Host]) -> String {
     })
 }
 
-pub(super) fn sql(host: &Host, statement: &str) -> Result<String, Box<dyn Error>> {
+fn sql(host: &Host, statement: &str) -> Result<String, Box<dyn Error>> {
     Ok(host.root_text(&["runuser", "-u", "postgres", "--", "psql", "-Atc", statement])?)
 }
 
 /// Waits for a condition, and adds Patroni's log to the error.
-pub(super) fn wait(host: &Host, what: &str, condition: impl FnMut() -> bool) -> Outcome {
+fn wait(host: &Host, what: &str, condition: impl FnMut() -> bool) -> Outcome {
     until(what, condition).map_err(|error| format!("{error}\n{}", journal(host)).into())
 }
 
-pub(super) fn journal(host: &Host) -> String {
+fn journal(host: &Host) -> String {
     let log = host.root_text(&["journalctl", "-u", "patroni", "-o", "cat", "-n", "60"]);
     log.unwrap_or_default()
 }
