@@ -120,6 +120,11 @@ pub fn for_releases(home: &Home) -> Result<(), Error> {
     install(home, &RELEASES)
 }
 
+/// Checks that the shell scripts can be linted.
+pub(crate) fn for_scripts(home: &Home) -> Result<(), Error> {
+    install(home, &[("shellcheck", "shellcheck")])
+}
+
 /// Checks that the examples can be tried.
 pub fn for_examples(home: &Home) -> Result<(), Error> {
     install(home, &EXAMPLES)

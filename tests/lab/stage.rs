@@ -19,6 +19,7 @@ use crate::pristine::{self, Pristine};
 use crate::program::{self, Program};
 use crate::progress;
 use crate::provider::{self, Provider};
+use crate::repository;
 use crate::suite::{self, Finished, Selection, Verdict};
 use crate::times;
 use crate::upstream;
@@ -238,7 +239,8 @@ impl Run<'_> {
             Stage::Format => {
                 let mut format = workspace::cargo()?;
                 format.args(["fmt", "--all", "--check", "--", "-l"]);
-                Ok(suite::check(command::shown(&format), format)?)
+                suite::check(command::shown(&format), format)?;
+                self.lint_scripts()
             }
             Stage::Build => self.built().map(drop),
             Stage::Lint => self.lint(),
@@ -298,6 +300,16 @@ impl Run<'_> {
             suite::check(command::shown(&cargo), inside)?;
         }
         Ok(())
+    }
+
+    /// Most scripts are fragments without a shebang, so the dialect is given.
+    fn lint_scripts(&self) -> Result<(), Error> {
+        const SCRIPT: &str = "find .ci/run src tests examples terragrunt-examples -type f \\( -name '*.sh' -o -path .ci/run \\) \
+            -not -path '*/.terra*' -exec shellcheck --shell=bash --severity=warning {} +";
+        prerequisite::for_scripts(self.home)?;
+        let mut lint = command::command(&["sh", "-c", SCRIPT]);
+        lint.current_dir(repository::root());
+        Ok(suite::check("shellcheck".to_owned(), lint)?)
     }
 
     /// Runs the tests that need neither upstream binaries nor hosts.

@@ -51,6 +51,7 @@ case "$1 ${2-}" in
         --pull=never | --interactive | --privileged | --security-opt=label=disable) ;;
         -v)
             shift
+            # shellcheck disable=SC2034 # The sourced builder reads it.
             case "$1" in *:/out) OUT=${1%:/out} ;; esac
             ;;
         -*) refuse "unknown flag: $1" ;;

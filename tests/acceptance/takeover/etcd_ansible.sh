@@ -119,4 +119,5 @@ END
 systemctl start --no-block $MEMBER.service
 systemctl enable --quiet --now step-renew-k8s-peer.timer step-renew-k8s-server.timer step-renew-k8s-client.timer
 
+# shellcheck disable=SC2046 # The paths have no spaces.
 sha256sum $(find /opt/bin /etc/step-ca $UNITS/step-ca.service -type f ! -path '*/db/*' 2>/dev/null) > untouched

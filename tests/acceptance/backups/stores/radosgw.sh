@@ -2,7 +2,7 @@
 # Arguments: the gateway's address and port, an access key ID, and its secret.
 fsid=11111111-2222-3333-4444-555555555555
 mkdir -p /root/ceph/osd
-cd /root/ceph
+cd /root/ceph || exit
 cat > ceph.conf <<END
 [global]
 fsid = $fsid
