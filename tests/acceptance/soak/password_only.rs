@@ -53,7 +53,7 @@ fn members_are_replaced_upgraded_and_recovered() -> Outcome {
             .contains("No such file")
     );
 
-    // Nobody can log in without quorum.
+    // A login needs quorum.
     for (number, key) in [(2, 2), (4, 3)] {
         scene.shell(
             number,

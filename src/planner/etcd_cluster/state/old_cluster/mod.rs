@@ -32,7 +32,7 @@ pub(crate) fn is_removal_started(desired: &Desired, observed: &Observed) -> bool
     old_members(desired, observed).len() < desired.migration.endpoints.len()
 }
 
-/// Whether clients can have moved: all nodes are voters, or a quorum of them is and the removal of old members has begun.
+/// Whether clients can have moved: all nodes are voters, or a quorum of them is and old members are being removed.
 pub(crate) fn has_joined(desired: &Desired, observed: &Observed) -> bool {
     let is_voter = |key: &&NodeKey| matches!(standing(desired, observed, key), Standing::Voter(_));
     let (nodes, voters) = (
