@@ -130,10 +130,7 @@ fn recovery(window: &Window, revision: i64, point_s: Option<i64>) -> Option<Reco
             .map(|delta| delta.at_s)
     };
     let written_by_s = times(true).min()?;
-    // A later snapshot of an idle cluster would do too, but must not change a plan that is being applied.
-    let usable = || window.bases.iter().filter(|base| base.to <= revision);
-    let earlier = usable().rfind(|base| base.at_s <= point_s.unwrap_or(written_by_s));
-    let base = earlier.or_else(|| usable().next())?;
+    let base = window.base_for(revision, point_s.unwrap_or(written_by_s))?;
     let (mut deltas, mut reached) = (Vec::new(), base.from);
     for delta in &window.deltas {
         if reached < revision && reached < delta.to {

@@ -40,9 +40,7 @@ pub fn expiry(
         // The point that a restore to `oldest_s` selects, and the snapshot that it starts from.
         let point = window.points().filter(|point| point.at_s <= oldest_s).max();
         let point = point.unwrap_or(&window.first);
-        let usable = || window.bases.iter().filter(|base| base.to <= point.to);
-        let start = usable().rfind(|base| base.at_s <= point.at_s);
-        let Some(start) = start.or_else(|| usable().next()) else {
+        let Some(start) = window.base_for(point.to, point.at_s) else {
             continue;
         };
         for base in window.bases.iter().filter(|base| base.at_s >= start.at_s) {

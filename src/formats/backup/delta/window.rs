@@ -155,6 +155,15 @@ impl Window {
             .filter(|delta| delta.to >= self.first_revision)
     }
 
+    /// The snapshot that a restore to `revision` starts from, and that retention must therefore keep: the
+    /// newest one up to `at_s` that is not past the revision, or else the first such one after `at_s`.
+    pub(super) fn base_for(&self, revision: i64, at_s: i64) -> Option<&Entry> {
+        let usable = || self.bases.iter().filter(|base| base.to <= revision);
+        // A later snapshot of an idle cluster would do too, but must not change a plan that is being applied.
+        let earlier = usable().rfind(|base| base.at_s <= at_s);
+        earlier.or_else(|| usable().next())
+    }
+
     /// The newest snapshot after which something has changed, for a test that must replay a delta.
     pub fn last_changed_snapshot(&self) -> Option<BackupName> {
         let base = self.bases.iter().rfind(|base| base.to < self.last.to)?;
