@@ -13,7 +13,7 @@ use crate::{
 pub struct Page<'a> {
     /// Full name of the resource, or of the provider.
     pub name: &'a str,
-    /// `Provider`, `Resource`, `Data Source` or `Ephemeral Resource`.
+    /// `Provider`, `Resource`, `Data Source`, `Ephemeral Resource` or `List Resource`.
     pub kind: &'a str,
     /// The page's group in the registry's navigation; empty for none.
     pub subcategory: &'a str,

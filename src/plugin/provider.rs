@@ -26,6 +26,9 @@ pub trait Provider: Send + Sync + 'static {
     fn ephemeral_resources(&self) -> Vec<Arc<dyn DataSource>> {
         Vec::new()
     }
+    fn list_resources(&self) -> Vec<Arc<dyn ListResource>> {
+        Vec::new()
+    }
 
     fn functions(&self) -> Vec<Arc<dyn Function>> {
         Vec::new()
@@ -199,6 +202,30 @@ pub trait DataSource: Send + Sync + 'static {
         Diagnostics::new()
     }
     async fn read(&self, config: Value) -> (Value, Diagnostics);
+}
+
+/// Finds existing objects of a resource type, for `terraform query`.
+#[async_trait]
+pub trait ListResource: Send + Sync + 'static {
+    /// The name of a resource type that has an identity.
+    fn type_name(&self) -> &'static str;
+    /// The schema of the `config` block.
+    fn schema(&self) -> Schema;
+    /// Validates a configuration offline. Values may be unknown.
+    async fn validate(&self, _config: &Value) -> Diagnostics {
+        Diagnostics::new()
+    }
+    async fn list(&self, config: Value) -> (Vec<Listed>, Diagnostics);
+}
+
+/// An object that a [`ListResource`] found.
+#[derive(Clone, Debug)]
+pub struct Listed {
+    pub display_name: String,
+    /// What [`Resource::import`] needs to import the object.
+    pub identity: Value,
+    /// A value of the resource's schema. Core generates the configuration from its arguments.
+    pub state: Value,
 }
 
 /// A provider function, called as `provider::NAME::FUNCTION(...)`.

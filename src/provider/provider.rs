@@ -10,7 +10,7 @@ use host::{Dial, Pool};
 use planner::release::checksums::Archives;
 use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, NestedBlock, Nesting, Path, Schema, Type, Value,
-    provider::{DataSource, Function, Provider, Resource},
+    provider::{DataSource, Function, ListResource, Provider, Resource},
 };
 use tokio::sync::watch;
 
@@ -26,7 +26,7 @@ use crate::{
     etcd_backups::EtcdBackups,
     etcd_client_certificate::{EphemeralCertificate, EtcdClientCertificate},
     etcd_cluster::EtcdCluster,
-    etcd_discovery::EtcdDiscovery,
+    etcd_discovery::{EtcdDiscovery, ListOnHosts},
     etcd_rbac::EtcdRbac,
     etcd_signed_certificate::EtcdSignedCertificate,
     etcd_snapshot::EtcdSnapshot,
@@ -308,6 +308,13 @@ impl Provider for EtcdProvider {
 
     fn ephemeral_resources(&self) -> Vec<Arc<dyn DataSource>> {
         vec![Arc::new(EphemeralCertificate(Arc::clone(&self.shared)))]
+    }
+
+    fn list_resources(&self) -> Vec<Arc<dyn ListResource>> {
+        vec![
+            Arc::new(ListOnHosts::clusters(&self.shared)),
+            Arc::new(ListOnHosts::authorities(&self.shared)),
+        ]
     }
 
     fn functions(&self) -> Vec<Arc<dyn Function>> {

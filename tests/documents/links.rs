@@ -75,12 +75,13 @@ fn every_link_resolves() {
 }
 
 /// The parts of `docs` that the registries publish.
-const PUBLISHED: [&str; 6] = [
+const PUBLISHED: [&str; 7] = [
     "index.md",
     "data-sources",
     "ephemeral-resources",
     "functions",
     "guides",
+    "list-resources",
     "resources",
 ];
 

@@ -146,6 +146,26 @@ fn every_data_source_and_ephemeral_resource_has_its_page_and_example() {
 }
 
 #[test]
+fn every_list_resource_has_its_page_and_example() {
+    for list in EtcdProvider::new().list_resources() {
+        let name = list.type_name();
+        let path = format!("list-resources/{name}/list-resource.tfquery.hcl");
+        let about = Page {
+            name,
+            kind: "List Resource",
+            subcategory: subcategory(name),
+            examples: &[example(&path)],
+            import: "",
+        };
+        let short = name.strip_prefix("etcd_").unwrap_or(name);
+        check(
+            &format!("list-resources/{short}.md"),
+            &page(&about, &list.schema()),
+        );
+    }
+}
+
+#[test]
 fn every_function_has_its_page_and_example() {
     for function in EtcdProvider::new().functions() {
         let signature = function.signature();
@@ -184,6 +204,8 @@ fn every_schema_is_valid_and_described() {
     let sources = EtcdProvider::new().data_sources().into_iter();
     let sources = sources.chain(EtcdProvider::new().ephemeral_resources());
     schemas.extend(sources.map(|one| (one.type_name().to_owned(), one.schema())));
+    let lists = EtcdProvider::new().list_resources().into_iter();
+    schemas.extend(lists.map(|one| (format!("list.{}", one.type_name()), one.schema())));
     let mut missing = Vec::new();
     for (name, schema) in schemas {
         assert_eq!(schema.problems(), Vec::<String>::new(), "{name}");

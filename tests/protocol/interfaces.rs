@@ -148,6 +148,7 @@ async fn add_schemas(interface: &mut Interface) -> Outcome {
         ("resource", schemas.resource_schemas),
         ("data-source", schemas.data_source_schemas),
         ("ephemeral-resource", schemas.ephemeral_resource_schemas),
+        ("list-resource", schemas.list_resource_schemas),
     ] {
         all.extend(
             schemas

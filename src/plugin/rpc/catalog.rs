@@ -6,7 +6,7 @@ use std::{
 };
 
 use crate::{
-    provider::{DataSource, Function, Identity, Provider, Resource, Signature},
+    provider::{DataSource, Function, Identity, ListResource, Provider, Resource, Signature},
     schema::Schema,
     tfplugin5::{self as wire, StringKind},
     types::Type,
@@ -34,6 +34,7 @@ pub(super) struct Catalog {
     pub(super) resources: BTreeMap<String, Arc<Entry<dyn Resource>>>,
     pub(super) data_sources: Sources,
     pub(super) ephemeral_resources: Sources,
+    pub(super) list_resources: BTreeMap<String, Arc<Entry<dyn ListResource>>>,
     pub(super) functions: BTreeMap<String, Arc<Callable>>,
 }
 
@@ -64,6 +65,10 @@ impl Catalog {
             let schema = object.schema();
             (name, Arc::new(Entry::new(object, schema, None)))
         };
+        let list_resources = provider.list_resources().into_iter().map(|object| {
+            let (name, schema) = (object.type_name().to_owned(), object.schema());
+            (name, Arc::new(Entry::new(object, schema, None)))
+        });
         let functions = provider.functions().into_iter().map(|function| {
             let signature = function.signature();
             let name = signature.name.to_owned();
@@ -82,13 +87,15 @@ impl Catalog {
                 .into_iter()
                 .map(source)
                 .collect(),
+            list_resources: list_resources.collect(),
             functions: functions.collect(),
         }
     }
 
     pub(super) fn metadata(&self) -> wire::get_metadata::Response {
         use wire::get_metadata::{
-            DataSourceMetadata, EphemeralResourceMetadata, FunctionMetadata, ResourceMetadata,
+            DataSourceMetadata, EphemeralResourceMetadata, FunctionMetadata, ListResourceMetadata,
+            ResourceMetadata,
         };
         wire::get_metadata::Response {
             server_capabilities: Some(capabilities()),
@@ -103,6 +110,13 @@ impl Catalog {
                 .ephemeral_resources
                 .keys()
                 .map(|name| EphemeralResourceMetadata {
+                    type_name: name.clone(),
+                })
+                .collect(),
+            list_resources: self
+                .list_resources
+                .keys()
+                .map(|name| ListResourceMetadata {
                     type_name: name.clone(),
                 })
                 .collect(),
@@ -133,6 +147,11 @@ impl Catalog {
                 .collect(),
             ephemeral_resource_schemas: self
                 .ephemeral_resources
+                .iter()
+                .map(|(name, entry)| (name.clone(), schemas(&entry.schema)))
+                .collect(),
+            list_resource_schemas: self
+                .list_resources
                 .iter()
                 .map(|(name, entry)| (name.clone(), schemas(&entry.schema)))
                 .collect(),

@@ -7,6 +7,7 @@
 mod catalog;
 mod data_source;
 mod function;
+mod list_resource;
 mod resource;
 mod work;
 
@@ -356,22 +357,17 @@ impl Service for Rpc {
         &self,
         request: Request<wire::list_resource::Request>,
     ) -> Answer<Self::ListResourceStream> {
-        let event = wire::list_resource::Event {
-            diagnostic: unknown_type(&request.into_inner().type_name).into_wire(),
-            ..Default::default()
-        };
-        Ok(Response::new(Box::pin(futures::stream::iter([Ok(event)]))))
+        let events = list_resource::list(self, request.into_inner()).await;
+        let events = futures::stream::iter(events.into_iter().map(Ok));
+        Ok(Response::new(Box::pin(events)))
     }
 
     async fn validate_list_resource_config(
         &self,
         request: Request<wire::validate_list_resource_config::Request>,
     ) -> Answer<wire::validate_list_resource_config::Response> {
-        Ok(Response::new(
-            wire::validate_list_resource_config::Response {
-                diagnostics: unknown_type(&request.into_inner().type_name).into_wire(),
-            },
-        ))
+        let request = request.into_inner();
+        Ok(Response::new(list_resource::validate(self, request).await))
     }
 
     async fn get_functions(

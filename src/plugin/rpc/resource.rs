@@ -14,7 +14,7 @@ use crate::{
 
 type ResourceEntry = Arc<Entry<dyn Resource>>;
 
-fn find(rpc: &Rpc, name: &str) -> Result<ResourceEntry, Diagnostics> {
+pub(super) fn find(rpc: &Rpc, name: &str) -> Result<ResourceEntry, Diagnostics> {
     let found = rpc.catalog.resources.get(name).cloned();
     found.ok_or_else(|| unknown_type(name))
 }
@@ -33,7 +33,7 @@ impl Entry<dyn Resource> {
 
     /// Encodes the identity. An identity never changes, so a known one overrides whatever the
     /// provider returns.
-    fn write_identity(
+    pub(super) fn write_identity(
         &self,
         before: &Value,
         after: Value,
@@ -59,7 +59,7 @@ impl Entry<dyn Resource> {
     }
 
     /// Encodes a plan or state, with its write-only values set to null.
-    fn write_state(&self, mut state: Value) -> (DynamicValue, Diagnostics) {
+    pub(super) fn write_state(&self, mut state: Value) -> (DynamicValue, Diagnostics) {
         self.schema.block.nullify_write_only(&mut state);
         encode(state, &self.ty)
     }

@@ -37,6 +37,8 @@ pub(crate) struct Inventory {
     authorities: Authorities,
     /// The unreachable hosts.
     pub(crate) problems: Vec<Problem>,
+    /// Whether any host responded.
+    pub(super) has_response: bool,
 }
 
 /// A node that uses the default SSH settings.
@@ -147,6 +149,7 @@ impl Inventory {
         let mut queries = Vec::new();
         for (target, response) in &ledgers {
             let Ok(response) = response else { continue };
+            self.has_response = true;
             let (host, managed) = (&target.host, managed_units(response));
             self.managed
                 .extend(response.owners.iter().filter_map(Recorded::read));

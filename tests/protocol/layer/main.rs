@@ -6,5 +6,6 @@ mod end;
 mod faults;
 mod handshake;
 mod lines;
+mod list_resource;
 mod resource;
 mod sample;

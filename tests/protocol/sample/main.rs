@@ -3,6 +3,7 @@
 mod echo;
 mod functions;
 mod thing;
+mod things;
 
 use std::{
     path::PathBuf,
@@ -16,7 +17,7 @@ use std::{
 use async_trait::async_trait;
 use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value,
-    provider::{DataSource, Function, Provider, Resource},
+    provider::{DataSource, Function, ListResource, Provider, Resource},
 };
 use tokio::sync::watch;
 
@@ -65,6 +66,10 @@ impl Provider for Sample {
 
     fn data_sources(&self) -> Vec<Arc<dyn DataSource>> {
         vec![Arc::new(echo::Echo)]
+    }
+
+    fn list_resources(&self) -> Vec<Arc<dyn ListResource>> {
+        vec![Arc::new(things::Things)]
     }
 
     fn functions(&self) -> Vec<Arc<dyn Function>> {

@@ -4,6 +4,7 @@
 mod certificate;
 mod every_call;
 mod lifecycle;
+mod list;
 mod object;
 mod plugin;
 mod schema;
@@ -13,6 +14,7 @@ mod value;
 pub use certificate::ClientCertificate;
 pub use every_call::every_call;
 pub use lifecycle::{Lifecycle, Planned, Stored};
+pub use list::List;
 pub use object::{conforms_to_plan, proposed, valid_plan};
 pub use plugin::{Calls, Ended, Plugin};
 pub use schema::{block_type, identity_type, problems};

@@ -1,0 +1,8 @@
+# Save as main.tfquery.hcl and run: terraform query -generate-config-out=imported.tf
+list "etcd_step_ca" "found" {
+  provider = etcd
+
+  config {
+    hosts = ["10.0.1.10"]
+  }
+}

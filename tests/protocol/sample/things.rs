@@ -1,0 +1,55 @@
+//! A list resource that returns the things named in its configuration.
+
+use async_trait::async_trait;
+use tf_plugin::{
+    Attribute, Block, Diagnostic, Diagnostics, Schema, Type, Value,
+    provider::{ListResource, Listed},
+};
+
+use crate::fault;
+
+pub(crate) struct Things;
+
+#[async_trait]
+impl ListResource for Things {
+    fn type_name(&self) -> &'static str {
+        "sample_thing"
+    }
+
+    fn schema(&self) -> Schema {
+        let act = "What goes wrong: `panic in list`, `warn`.";
+        Schema {
+            version: 0,
+            block: Block {
+                description: "Lists things.".to_owned(),
+                attributes: vec![
+                    Attribute::required("names", Type::list(Type::String), "What to return."),
+                    Attribute::optional("act", Type::String, act),
+                ],
+                blocks: Vec::new(),
+            },
+        }
+    }
+
+    async fn validate(&self, config: &Value) -> Diagnostics {
+        match config.get("names").as_list() {
+            Some([]) => Diagnostic::error("No names", "The list is empty.").into(),
+            _ => Diagnostics::new(),
+        }
+    }
+
+    async fn list(&self, config: Value) -> (Vec<Listed>, Diagnostics) {
+        fault(&config, "list");
+        let mut diagnostics = Diagnostics::new();
+        if config.get("act").as_str() == Some("warn") {
+            diagnostics.warning("Skipped", "One thing is unreadable.");
+        }
+        let listed = |name: &Value| Listed {
+            display_name: name.as_str().unwrap_or_default().to_owned(),
+            identity: Value::object([("name", name.clone())]),
+            state: Value::object([("name", name.clone()), ("secret", Value::string("hidden"))]),
+        };
+        let names = config.get("names").as_list().unwrap_or_default();
+        (names.iter().map(listed).collect(), diagnostics)
+    }
+}
