@@ -264,17 +264,14 @@ impl Scene {
     /// Applies these lines, or destroys the cluster. With `kill`, the provider is killed after every step.
     pub(super) fn reach(&self, lines: Option<&str>, kill: Option<Kill>) -> Outcome {
         self.configure(lines)?;
-        let text = match kill {
-            Some(kill) => {
-                let kills = apply_with_kills(self, kill)?;
-                assert!(kills > 0, "no step was interrupted");
-                format!("{kills} kills")
-            }
-            None => {
-                let apply = self.apply()?;
-                apply.expect_ok();
-                apply.text
-            }
+        let text = if let Some(kill) = kill {
+            let kills = apply_with_kills(self, kill)?;
+            assert!(kills > 0, "no step was interrupted");
+            format!("{kills} kills")
+        } else {
+            let apply = self.apply()?;
+            apply.expect_ok();
+            apply.text
         };
         if lines.is_some() {
             let status = &self.state("etcd_cluster.demo")?["status"];

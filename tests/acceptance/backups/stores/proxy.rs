@@ -33,8 +33,13 @@ fn tunnel(mut client: &TcpStream, store: &str, heads: &mpsc::Sender<String>) -> 
     let store = TcpStream::connect(store)?;
     client.write_all(b"HTTP/1.1 200 OK\r\n\r\n")?;
     thread::scope(|scope| {
-        scope.spawn(|| io::copy(&mut reader, &mut &store).and(store.shutdown(Shutdown::Write)));
-        io::copy(&mut &store, &mut client).and(client.shutdown(Shutdown::Both))
+        // Each direction is closed after a failed copy too, so that the other one ends.
+        scope.spawn(|| {
+            let sent = io::copy(&mut reader, &mut &store);
+            store.shutdown(Shutdown::Write).and(sent)
+        });
+        let received = io::copy(&mut &store, &mut client);
+        client.shutdown(Shutdown::Both).and(received).map(drop)
     })
 }
 
