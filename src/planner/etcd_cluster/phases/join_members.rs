@@ -292,20 +292,25 @@ fn obstacle(state: &ClusterState<'_>) -> Option<String> {
 
 /// The steps that add a learner, after clearing any old process and data.
 pub(crate) fn add(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut Draft<'_>) {
+    clear(desired, key, host, plan);
+    plan.extend(join(key));
+}
+
+/// Stops a member that is not in the member list and moves its data aside, unless an earlier phase has planned that.
+pub(crate) fn clear(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut Draft<'_>) {
     let node = || key.clone();
     if is_up(desired, key, host) {
-        plan.push(Step::StopMember { node: node() });
+        plan.push_once(Step::StopMember { node: node() });
     }
     let is_populated = |path: &String| host.files.get(path).is_some_and(|data| data.populated);
     if disks_on(desired, host) != desired.disks {
-        plan.push(Step::ChangeDisks {
+        plan.push_once(Step::ChangeDisks {
             node: node(),
             to: desired.disks.to_string(),
         });
     } else if desired.paths(key).directories().iter().any(is_populated) {
-        plan.push(Step::SetDataAside { node: node() });
+        plan.push_once(Step::SetDataAside { node: node() });
     }
-    plan.extend(join(key));
 }
 
 /// The steps from an empty data directory to a voter.

@@ -11,7 +11,7 @@ use crate::{
         change::{Desired, former::Former},
         phases::{
             draft::{Draft, Flow},
-            join_members::first_lost,
+            join_members::{clear, first_lost},
         },
         state::{
             cluster::ClusterState,
@@ -69,6 +69,7 @@ pub(crate) fn dead(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     }
     match due_removals(state) {
         Ok(steps) => {
+            clear_removed_manually(state, steps.len(), plan);
             plan.extend(steps);
             Flow::Continue
         }
@@ -78,6 +79,23 @@ pub(crate) fn dead(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
                 plan.block(blocker);
             }
             Flow::RepairsOnly
+        }
+    }
+}
+
+/// Moves the data of manually removed members aside before `removals` leave a minority of the nodes in the member list.
+/// A minority beside nodes with data could not be distinguished from a split brain.
+fn clear_removed_manually(state: &ClusterState<'_>, removals: usize, plan: &mut Draft<'_>) {
+    let remaining = state.quorum().voters().saturating_sub(removals);
+    if removals == 0 || Quorum::of(state.desired.nodes.len()).is_met_by(remaining) {
+        return;
+    }
+    for key in state.nodes() {
+        if state.standing(key) == Standing::Absent
+            && state.has_data(key)
+            && let Some(host) = state.observed.host(key)
+        {
+            clear(state.desired, key, host, plan);
         }
     }
 }
