@@ -98,8 +98,25 @@ pub(super) fn are_valid(desired: &Desired, key: &NodeKey, host: &HostFacts) -> b
     })
 }
 
-/// The certificate of a role, if the member can load it and it is valid now. Its issuer is not checked.
+/// The certificate of a role, if it is [`loadable`] and has the name that others use after the member's next start.
 pub(super) fn intact<'a>(
+    desired: &Desired,
+    key: &NodeKey,
+    host: &'a HostFacts,
+    role: Role,
+) -> Option<&'a CertificateFact> {
+    loadable(desired, key, host, role).filter(|fact| {
+        let (names, addresses) = split_sans([desired.nodes[key].advertise.clone()]);
+        let is_named = names.iter().all(|name| fact.dns_names.contains(name))
+            && addresses
+                .iter()
+                .all(|name| fact.ip_addresses.contains(name));
+        is_named || role == Role::Client
+    })
+}
+
+/// The certificate of a role, if the member can load it and it is valid now. Its issuer is not checked.
+pub(super) fn loadable<'a>(
     desired: &Desired,
     key: &NodeKey,
     host: &'a HostFacts,
@@ -108,14 +125,7 @@ pub(super) fn intact<'a>(
     let stem = names::certificate_stem(&desired.name, key, role.as_str());
     let certificate = host.certificates.get(&format!("{stem}.crt"));
     certificate.filter(|fact| {
-        // After its next start, other members connect to it by this name.
-        let (names, addresses) = split_sans([desired.nodes[key].advertise.clone()]);
-        let is_named = names.iter().all(|name| fact.dns_names.contains(name))
-            && addresses
-                .iter()
-                .all(|name| fact.ip_addresses.contains(name));
-        (is_named || role == Role::Client)
-            && fact.present
+        fact.present
             && fact.error.is_empty()
             && fact.key_matches
             && fact.key_mode & KEY_MODE != 0

@@ -153,6 +153,17 @@ pub(crate) fn has_intact_certificate(
     host.is_some_and(|host| certificates::intact(&desired, key, host, role).is_some())
 }
 
+/// Whether a member can start with its peer certificate, whatever names it has.
+pub(crate) fn can_load_peer_certificate(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+) -> bool {
+    let desired = as_it_runs(desired, observed, key);
+    let host = observed.host(key);
+    host.is_some_and(|host| certificates::loadable(&desired, key, host, Role::Peer).is_some())
+}
+
 /// Whether any of the cluster's binaries needs to be installed on a host.
 pub(crate) fn lacks_binaries(desired: &Desired, host: &HostFacts) -> bool {
     let mut found = Vec::new();

@@ -4,7 +4,7 @@ use formats::role::Role;
 
 use crate::{
     etcd_cluster::{
-        findings::{Findings, Remedy, has_intact_certificate},
+        findings::{Findings, Remedy, can_load_peer_certificate, has_intact_certificate},
         names,
         phases::{
             draft::Draft,
@@ -63,6 +63,10 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         } else if !state.is_healthy(key) {
             // The member may be unresponsive because these are missing, and its peers never see them.
             issue_certificates(key, &[Role::Server, Role::Client], plan);
+            // It cannot start without a peer certificate. The new one also has its previous names.
+            if !can_load_peer_certificate(state.desired, &state.observed, key) {
+                issue_certificates(key, &[Role::Peer], plan);
+            }
         }
         if !defers_files(state, findings, key) {
             write_files(key, plan);
