@@ -10,6 +10,7 @@ use crate::{
             draft::Draft,
             join_members::{can_run, is_empty_without_quorum},
             move_data::replaces_start,
+            prepare_upgrade::change_format,
             restart_all,
         },
         render::{files::fingerprint, running::has_ownership_mismatch},
@@ -156,6 +157,11 @@ fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey
     let (desired, observed) = (state.desired, &*state.observed);
     if restart_all::is_needed(state) {
         return false;
+    }
+    // The older binary cannot read the member's data until the downgrade has taken effect.
+    let format = change_format(desired, observed);
+    if matches!(format, Some(Step::ChangeFormat { is_older: true, .. })) && can_run(state, key) {
+        return true;
     }
     // The file may be the only thing that identifies this member in the member list.
     if (findings.has(key, Remedy::Update) && findings.needs_restart(key))
