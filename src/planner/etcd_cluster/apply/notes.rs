@@ -54,6 +54,10 @@ impl Notes {
     /// The manifest to write next on the host of a node.
     pub fn manifest(&self, desired: &Desired, key: &NodeKey, note: Note) -> Manifest {
         let mut noted = self.0.get(key).cloned().unwrap_or_default();
+        // A host that is restored or rejoins may become the only one left, so it must know that the cluster exists.
+        if matches!(note, Note::Started | Note::Restored(_)) {
+            noted.bootstrapped |= self.is_bootstrapped();
+        }
         match note {
             Note::Nothing => {}
             Note::NeedsRestart => noted.started_with.clear(),
