@@ -52,7 +52,16 @@ impl ClusterWork<'_> {
                 file.content.push_str(cluster::FORGETS_OTHERS);
             }
         }
-        self.ensure(key, items).await?;
+        self.ensure(key, items.clone()).await?;
+        self.restart_until_healthy(key).await?;
+        // The file is rewritten next, which would hide an edit that the member has loaded in the meantime.
+        if self.ensure(key, items).await? != Ensure::NotNeeded {
+            self.restart_until_healthy(key).await?;
+        }
+        Ok(())
+    }
+
+    async fn restart_until_healthy(&self, key: &NodeKey) -> Result<(), HostError> {
         self.restart(key, false).await?;
         let node = [key.clone()];
         while let Err(error) = self.healthy(&node).await {
