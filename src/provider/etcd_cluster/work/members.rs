@@ -373,23 +373,8 @@ impl ClusterWork<'_> {
         let leads = |former: &&cluster::Former| former.key == *key && leader == member_id;
         let leaders: Vec<_> = self.desired.change.former.iter().filter(leads).collect();
         for former in leaders {
-            let request = MemberRequest {
-                etcd: Some(observe::remote_member(
-                    self.desired,
-                    &via,
-                    former.client_url.clone(),
-                )),
-                member_id: successor,
-                peer_urls: Vec::new(),
-            };
-            let moved = self
-                .hosts
-                .call(&via, "MoveLeader", |mut client| async move {
-                    client.move_leader(request).await
-                });
-            if let Err(error) = moved.await {
-                tracing::warn!(%error, "the departing member did not transfer leadership");
-            }
+            let query = observe::remote_member(self.desired, &via, former.client_url.clone());
+            self.hand_over((via.clone(), query), successor).await;
         }
         self.remove_member(key, member_id).await
     }

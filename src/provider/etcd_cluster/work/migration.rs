@@ -71,7 +71,7 @@ impl ClusterWork<'_> {
     }
 
     /// Transfers leadership, to avoid waiting for an election. A removal is safe without it.
-    async fn hand_over(&self, (via, query): Route, member_id: u64) {
+    pub(super) async fn hand_over(&self, (via, query): Route, member_id: u64) {
         let request = member_request(query, member_id);
         let moved = self
             .hosts
