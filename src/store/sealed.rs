@@ -183,32 +183,32 @@ impl Write for Parts {
 }
 
 /// A blocking reader over a channel of chunks. An error ends the stream.
-pub struct Pieces {
-    from: mpsc::Receiver<io::Result<Vec<u8>>>,
-    piece: Vec<u8>,
+pub struct Pieces<P = Vec<u8>> {
+    from: mpsc::Receiver<io::Result<P>>,
+    piece: P,
     read: usize,
 }
 
-impl Pieces {
+impl<P: Default> Pieces<P> {
     /// Wraps the receiving end of the channel.
-    pub fn new(pieces: mpsc::Receiver<io::Result<Vec<u8>>>) -> Self {
+    pub fn new(pieces: mpsc::Receiver<io::Result<P>>) -> Self {
         Self {
             from: pieces,
-            piece: Vec::new(),
+            piece: P::default(),
             read: 0,
         }
     }
 }
 
-impl Read for Pieces {
+impl<P: AsRef<[u8]>> Read for Pieces<P> {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
-        while self.read == self.piece.len() {
+        while self.read == self.piece.as_ref().len() {
             match self.from.blocking_recv() {
                 Some(piece) => (self.piece, self.read) = (piece?, 0),
                 None => return Ok(0),
             }
         }
-        let rest = &self.piece[self.read..];
+        let rest = &self.piece.as_ref()[self.read..];
         let taken = rest.len().min(bytes.len());
         bytes[..taken].copy_from_slice(&rest[..taken]);
         self.read += taken;

@@ -1,11 +1,8 @@
 //! Applies deltas to a staged snapshot, while the members are still running.
 
-use std::{
-    fs,
-    io::{self, BufReader, Read},
-};
+use std::{fs, io::BufReader};
 
-use prost::bytes::Bytes;
+use store::Pieces;
 
 use super::restore::{check_space, storage_version};
 use crate::{
@@ -17,25 +14,6 @@ use crate::{
     state::ledger::{Ledger, Ownership},
     system::account,
 };
-
-struct Incoming {
-    chunks: Chunks,
-    rest: Bytes,
-}
-
-impl Read for Incoming {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.rest.is_empty() {
-            match self.chunks.blocking_recv() {
-                Some(chunk) => self.rest = chunk?,
-                None => return Ok(0),
-            }
-        }
-        let count = buffer.len().min(self.rest.len());
-        buffer[..count].copy_from_slice(&self.rest.split_to(count));
-        Ok(count)
-    }
-}
 
 /// Keeps the snapshot only if it reaches the requested revision and passes verification.
 pub(crate) fn replay(
@@ -52,10 +30,7 @@ pub(crate) fn replay(
         return Err(Failed::unmanaged(&staged.path));
     }
     let ids = account::ids(root, &staged.user, &staged.group)?;
-    let deltas = BufReader::new(Incoming {
-        chunks,
-        rest: Bytes::new(),
-    });
+    let deltas = BufReader::new(Pieces::new(chunks));
     let replayed = delta::replay(&place, deltas, header.revision).map_err(|error| match error {
         ReplayError::Io(error) => Failed::io("applying the deltas to", &place, &error),
         other => Failed::new(Kind::ChecksumMismatch, &staged.path, format!("the deltas cannot be applied: {other}"))
