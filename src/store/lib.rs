@@ -36,4 +36,6 @@ pub use kms::{Kms, KmsCiphertext, default_region};
 pub use passphrase::{InvalidPassphrase, check_passphrase, protect_key, unlock_key};
 pub use proxy::check_proxy;
 pub use salted::Salted;
-pub use sealed::{InvalidRecipient, Opened, Pieces, Transient, check_recipients, seal};
+pub use sealed::{
+    InvalidRecipient, Opened, Pieces, Transient, check_recipients, copy_in_pieces, seal,
+};

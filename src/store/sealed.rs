@@ -216,6 +216,23 @@ impl<P: AsRef<[u8]>> Read for Pieces<P> {
     }
 }
 
+/// Passes `content` to `sink` in pieces, until it ends or `sink` returns `false`. Blocks.
+pub fn copy_in_pieces(
+    mut content: impl Read,
+    mut sink: impl FnMut(Vec<u8>) -> bool,
+) -> io::Result<()> {
+    const PIECE_BYTES: usize = 256 << 10;
+    loop {
+        let mut piece = Vec::with_capacity(PIECE_BYTES);
+        let count = (&mut content)
+            .take(PIECE_BYTES as u64)
+            .read_to_end(&mut piece)?;
+        if count == 0 || !sink(piece) {
+            return Ok(());
+        }
+    }
+}
+
 /// A blocking reader that decrypts a file as it arrives, and decompresses it if it is compressed.
 pub struct Opened(Box<dyn Read + Send>);
 

@@ -2,17 +2,14 @@
 
 mod file_key;
 
-use std::{
-    io::{self, Read},
-    time::Duration,
-};
+use std::time::Duration;
 
 use reqwest::Response;
 use tokio::{sync::mpsc, task::spawn_blocking};
 
 use crate::{
     error::{Error, Kind, chain},
-    sealed::Opened,
+    sealed::{Opened, copy_in_pieces},
     web,
 };
 
@@ -20,8 +17,6 @@ pub use file_key::FileKey;
 
 /// How long the store may send nothing.
 const SILENCE: Duration = Duration::from_secs(30);
-
-const CHUNK_BYTES: usize = 256 << 10;
 
 /// The temporary permission to read one object. It must never be printed.
 #[derive(Clone)]
@@ -70,7 +65,7 @@ impl Download {
             // Another service may answer at the store's address, so this proves no corruption.
             let opened = Opened::with_file_key(pieces, &key);
             let opened = opened.map_err(|error| unavailable(error.to_string()))?;
-            copy(opened, sink).map_err(|error| {
+            copy_in_pieces(opened, sink).map_err(|error| {
                 let kind = if has_length {
                     Kind::Damaged
                 } else {
@@ -91,18 +86,6 @@ impl Download {
         let decrypted = decrypting.await;
         received?;
         decrypted.unwrap_or_else(|error| Err(unavailable(error.to_string())))
-    }
-}
-
-fn copy(mut content: impl Read, mut sink: impl FnMut(Vec<u8>) -> bool) -> io::Result<()> {
-    loop {
-        let mut chunk = Vec::with_capacity(CHUNK_BYTES);
-        let count = (&mut content)
-            .take(CHUNK_BYTES as u64)
-            .read_to_end(&mut chunk)?;
-        if count == 0 || !sink(chunk) {
-            return Ok(());
-        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    io::{self, BufReader, Read},
+    io::{self, BufReader},
 };
 
 use formats::{
@@ -12,10 +12,10 @@ use formats::{
     },
     timestamp::rfc3339,
 };
-use store::{Bucket, Opened, Pieces};
+use store::{Bucket, Opened, Pieces, copy_in_pieces};
 use tokio::{sync::mpsc, task::spawn_blocking};
 
-use super::{CHUNK_BYTES, MAX_MANIFEST_BYTES, RestoreTest, compare, damaged, identity};
+use super::{MAX_MANIFEST_BYTES, RestoreTest, compare, damaged, identity};
 use crate::{
     backup::{chain, destination::store_failure, source},
     delta::replay,
@@ -125,7 +125,8 @@ impl RestoreTest<'_> {
             let copied = spawn_blocking(move || {
                 let identity = String::from_utf8_lossy(identity.expose());
                 let content = Opened::new(pieces, &identity).map_err(|error| error.to_string())?;
-                copy(content, &sender).map_err(|error| error.to_string())
+                copy_in_pieces(content, |piece| sender.blocking_send(Ok(piece)).is_ok())
+                    .map_err(|error| error.to_string())
             });
             let copied = copied
                 .await
@@ -133,15 +134,5 @@ impl RestoreTest<'_> {
             copied.map_err(|why| damaged(&path, &why))?;
         }
         Ok(())
-    }
-}
-
-fn copy(mut content: impl Read, sender: &Sender) -> io::Result<()> {
-    let mut chunk = vec![0; CHUNK_BYTES];
-    loop {
-        let count = content.read(&mut chunk)?;
-        if count == 0 || sender.blocking_send(Ok(chunk[..count].to_vec())).is_err() {
-            return Ok(());
-        }
     }
 }
