@@ -12,9 +12,7 @@ use futures::future::try_join_all;
 use tokio::{sync::mpsc, time::timeout};
 
 use super::line::{FORMAT, Key, Line};
-
-/// A key that is never written.
-const UNUSED_KEY: &str = "etcd-node/health";
+use crate::observe::PROBE_KEY;
 
 /// For every 1,000 revisions that it sends, a member reads all remaining ones while it blocks writes
 /// (`syncWatchers` in `watchable_store.go`). Beyond this backlog, a snapshot is cheaper.
@@ -77,7 +75,7 @@ impl Position {
     /// Reads it with quorum.
     pub async fn read(client: &mut Client) -> Result<Self, CaptureError> {
         let read = client
-            .get(UNUSED_KEY, Some(GetOptions::new().with_count_only()))
+            .get(PROBE_KEY, Some(GetOptions::new().with_count_only()))
             .await?;
         let header = read
             .header()
@@ -203,7 +201,7 @@ impl Capture<'_> {
             // The client hides whether more fragments follow. etcd sends them without interruption, so
             // the response to any other request marks their end.
             if last == self.to && !is_ending {
-                stream.watch(UNUSED_KEY, None).await?;
+                stream.watch(PROBE_KEY, None).await?;
                 is_ending = true;
             }
         }

@@ -28,7 +28,7 @@ const FIRST_TIMEOUT_MS: u32 = 2000;
 /// host.
 const HASH_TIMEOUT_MS: u32 = 25_000;
 /// A key that is never written. A linearizable read of it still requires quorum.
-const PROBE_KEY: &str = "etcd-node/health";
+pub(crate) const PROBE_KEY: &str = "etcd-node/health";
 
 /// Part of etcd's message for a request that has neither a token nor a certificate.
 const NO_USER: &str = "user name is empty";

@@ -31,8 +31,8 @@ use crate::{
 };
 
 pub(crate) use etcd::{
-    Client, authenticates_as_root, fact as member, failed as etcd_failed, has_authentication,
-    member as etcd_member,
+    Client, PROBE_KEY, authenticates_as_root, fact as member, failed as etcd_failed,
+    has_authentication, member as etcd_member,
 };
 pub(crate) use token::has_token_key;
 
