@@ -6,7 +6,7 @@ use planner::{
     observation::facts::EtcdFact,
 };
 
-use super::facts::{from_response, link_destination};
+use super::facts::{self, link_destination};
 
 /// Queries a member from its own host. Returns the first certificate that it accepts, with the answer. If it accepts none, the
 /// answer is the one to the preferred files.
@@ -47,17 +47,16 @@ where
     let others = attempts.split_off(attempts.len().min(1));
     let mut first = None;
     for round in [attempts, others] {
+        if round.is_empty() {
+            break;
+        }
         let request = ObserveRequest {
             etcd: round.clone(),
             ..ObserveRequest::default()
         };
         let answers = observe(request).await?.etcd;
         for (query, answer) in round.into_iter().zip(answers) {
-            let response = ObserveResponse {
-                etcd: vec![answer],
-                ..ObserveResponse::default()
-            };
-            let etcd = from_response(response, "").etcd.unwrap_or_default();
+            let etcd = facts::etcd(answer);
             if Credentials::were_accepted(&etcd) {
                 return Ok((Some([query.certificate_path, query.key_path].into()), etcd));
             }
