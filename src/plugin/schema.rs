@@ -196,23 +196,28 @@ impl Block {
 
     /// Sets write-only attributes to null, as plans and states require.
     pub fn nullify_write_only(&self, value: &mut Value) {
+        self.nullify(value, |attribute| attribute.write_only);
+    }
+
+    /// Sets the selected attributes to null, also in nested blocks.
+    pub(crate) fn nullify(&self, value: &mut Value, is_selected: fn(&Attribute) -> bool) {
         for attribute in &self.attributes {
-            if attribute.write_only {
+            if is_selected(attribute) {
                 value.set(attribute.name, Value::Null);
             }
         }
         if let Value::Map(members) = value {
             for nested in &self.blocks {
                 match (members.get_mut(nested.name), nested.nesting) {
-                    (Some(inner), Nesting::Single) => nested.block.nullify_write_only(inner),
+                    (Some(inner), Nesting::Single) => nested.block.nullify(inner, is_selected),
                     (Some(Value::List(inner)), Nesting::List) => {
                         for inner in inner {
-                            nested.block.nullify_write_only(inner);
+                            nested.block.nullify(inner, is_selected);
                         }
                     }
                     (Some(Value::Map(inner)), Nesting::Map) => {
                         for inner in inner.values_mut() {
-                            nested.block.nullify_write_only(inner);
+                            nested.block.nullify(inner, is_selected);
                         }
                     }
                     _ => {}

@@ -7,6 +7,7 @@
 mod catalog;
 mod data_source;
 mod function;
+mod generate;
 mod list_resource;
 mod resource;
 mod work;
@@ -290,10 +291,8 @@ impl Service for Rpc {
         &self,
         request: Request<wire::generate_resource_config::Request>,
     ) -> Answer<wire::generate_resource_config::Response> {
-        Ok(Response::new(wire::generate_resource_config::Response {
-            config: None,
-            diagnostics: unsupported(&request.into_inner().type_name).into_wire(),
-        }))
+        let request = request.into_inner();
+        Ok(Response::new(generate::config(self, &request)))
     }
 
     async fn validate_ephemeral_resource_config(
@@ -429,12 +428,4 @@ impl Service for Rpc {
         let error = self.work.stop().err().unwrap_or_default();
         Ok(Response::new(wire::stop::Response { error }))
     }
-}
-
-fn unsupported(name: &str) -> Diagnostics {
-    Diagnostic::error(
-        "Cannot generate the configuration",
-        format!("{name} does not support configuration generation by the provider."),
-    )
-    .into()
 }

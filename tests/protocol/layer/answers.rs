@@ -37,7 +37,7 @@ async fn metadata_and_schemas_are_consistent() -> Outcome {
     assert_eq!(tests::client::problems(&schemas), Vec::<String>::new());
     let capabilities = schemas.server_capabilities.ok_or("capabilities")?;
     assert!(capabilities.plan_destroy && capabilities.get_provider_schema_optional);
-    assert!(capabilities.move_resource_state && !capabilities.generate_resource_config);
+    assert!(capabilities.move_resource_state && capabilities.generate_resource_config);
     let metadata = calls
         .get_metadata(wire::get_metadata::Request {})
         .await?

@@ -2,7 +2,7 @@
 
 use tests::{
     Outcome,
-    client::{Lifecycle, List, errors, read},
+    client::{Lifecycle, List, errors, read, write},
 };
 use tf_plugin::{Value, tfplugin5 as wire};
 
@@ -91,6 +91,30 @@ async fn a_panic_in_a_listing_becomes_an_error() -> Outcome {
         reported.contains("ListResource of sample_thing panicked"),
         "{reported}"
     );
+    plugin.shutdown().await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_generated_configuration_keeps_every_argument_and_no_computed_value() -> Outcome {
+    let plugin = running().await?;
+    let thing = Lifecycle::new(&plugin, "sample_thing").await?;
+    let state = thing.config([
+        ("id", Value::string("a")),
+        ("name", Value::string("a")),
+        ("act", Value::string("")),
+        ("ratio", Value::integer(2_i64)),
+    ]);
+    let request = wire::generate_resource_config::Request {
+        type_name: "sample_thing".to_owned(),
+        state: Some(write(&state, &thing.ty)),
+    };
+    let answer = plugin.calls()?.generate_resource_config(request).await?;
+    let generated = read(answer.into_inner().config.as_ref(), &thing.ty)?;
+    assert!(generated.get("id").is_null(), "{generated:?}");
+    for name in ["name", "act", "ratio"] {
+        assert_eq!(generated.get(name), state.get(name), "{name}");
+    }
     plugin.shutdown().await?;
     Ok(())
 }
