@@ -7,7 +7,7 @@ use planner::{
 use store::Credentials;
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
 
-use super::kms;
+use super::{kms, passphrase};
 use crate::{
     config::values::{text, texts},
     lifecycle::diagnostics,
@@ -52,7 +52,7 @@ pub(crate) fn compression_attribute() -> Attribute {
 pub(crate) fn keys(values: &Value) -> Keys {
     Keys {
         recipients: texts(values, "recipients"),
-        has_passphrase: !values.get("passphrase").is_null(),
+        has_passphrase: !values.get(passphrase::NAME).is_null(),
         kms_key_id: text(values, "kms_key_id"),
         kms_endpoint: text(values, "kms_endpoint"),
         kms_region: text(values, "kms_region"),
