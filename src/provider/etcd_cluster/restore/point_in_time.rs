@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use futures::future::try_join_all;
 use planner::{
     backup::{
-        BackupName, Listed, complete,
+        BackupName, complete,
         delta::{Catalog, Entry, Target, select},
     },
     problem::Problems,
@@ -168,10 +168,11 @@ impl Search<'_> {
         let mut sentences = Vec::new();
         if let Some(recovery) = recovery {
             let folder = format!("{}{}", self.deltas, recovery.series);
+            let paths: BTreeSet<&str> = files.iter().map(|file| file.path.as_str()).collect();
             for entries in recovery.deltas.chunks(CONCURRENT_CHECKS) {
                 let opened = entries
                     .iter()
-                    .map(|entry| self.open(&files, &folder, entry));
+                    .map(|entry| self.open(&paths, &folder, entry));
                 replay.deltas.extend(try_join_all(opened).await?);
             }
             sentences.push(recovery.describe(target));
@@ -188,10 +189,15 @@ impl Search<'_> {
     }
 
     /// Checks that a delta can be decrypted.
-    async fn open(&self, files: &[Listed], folder: &str, entry: &Entry) -> Result<Backup, Error> {
+    async fn open(
+        &self,
+        paths: &BTreeSet<&str>,
+        folder: &str,
+        entry: &Entry,
+    ) -> Result<Backup, Error> {
         let (name, path) = (entry.path(), format!("{folder}{}", entry.manifest()));
         let listed = path.strip_prefix(&self.deltas);
-        let manifest = if files.iter().any(|file| Some(file.path.as_str()) == listed) {
+        let manifest = if listed.is_some_and(|path| paths.contains(path)) {
             Some(read_manifest(
                 &self.bucket.read(&path, MAX_MANIFEST_BYTES).await?,
                 &name,
