@@ -1,9 +1,10 @@
 //! Takes and lists the backups of an installed schedule for the CLI.
 
 use formats::{
-    backup::{BackupName, Job, Rehearsed, Secrets, complete, delta::Catalog, folder, rehearsed},
+    backup::{BackupName, Job, Rehearsed, complete, delta::Catalog, folder, rehearsed},
     name::Name,
 };
+use store::Bucket;
 use tokio::runtime::Handle;
 
 use super::{
@@ -52,9 +53,11 @@ pub(crate) async fn list(
     request: &ListBackupsRequest,
 ) -> Result<ListBackupsResponse, Failed> {
     let (job, secrets) = job::load(root, &parse(&request.schedule)?)?;
+    let mut bucket = None;
     let files = if request.in_bucket {
-        let bucket = open(&job, secrets.writing.as_ref()).await;
-        match bucket.map_err(store_failure)?.zip(job.s3.as_ref()) {
+        let opened = open(&job, secrets.writing.as_ref()).await;
+        bucket = opened.map_err(store_failure)?;
+        match bucket.as_ref().zip(job.s3.as_ref()) {
             Some((bucket, s3)) => Some(bucket.list(&folder(&s3.prefix, &job.cluster)).await),
             None => None,
         }
@@ -72,8 +75,8 @@ pub(crate) async fn list(
     let (mut backups, tests) = (complete(&files), rehearsed(&files));
     backups.retain(|(name, _)| name.cluster_id == job.cluster_id);
     let mut recovery_windows = Vec::new();
-    if request.in_bucket && job.deltas.is_some() {
-        recovery_windows = Box::pin(windows(&job, &secrets, &backups))
+    if let (Some(bucket), Some(_)) = (&bucket, job.deltas) {
+        recovery_windows = Box::pin(windows(bucket, &job, &backups))
             .await
             .map_err(store_failure)?;
         recovery_windows.truncate(request.limit as usize);
@@ -96,13 +99,10 @@ pub(crate) async fn list(
 
 /// The cluster's recovery windows, newest first.
 async fn windows(
+    bucket: &Bucket,
     job: &Job,
-    secrets: &Secrets,
     backups: &[(BackupName, u64)],
 ) -> Result<Vec<RecoveryWindow>, store::Error> {
-    let Some(bucket) = open(job, secrets.writing.as_ref()).await? else {
-        return Ok(Vec::new());
-    };
     let catalog = Catalog::read(&bucket.list(&chain::cluster_folder(job)).await?);
     let windows = catalog.windows(&backups.iter().map(|(name, _)| name.clone()).collect());
     let windows = windows.iter().rev().map(|window| RecoveryWindow {
