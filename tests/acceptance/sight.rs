@@ -2,7 +2,7 @@
 
 use std::{fs, io::Write as _, time::Instant};
 
-use lab::{HostSpec, Release};
+use lab::{Host, HostSpec, Release, provider::Cli};
 use serde_json::Value as Json;
 use tests::{Outcome, Run, Site, newcomer::Newcomer, page::code};
 
@@ -14,6 +14,18 @@ const TAKE_OVER: &str = "docs/guides/take-over-an-existing-cluster.md";
 /// Runs the commands of a page with the binary on `PATH`.
 fn follow(newcomer: &Newcomer<'_>, commands: &str) -> Result<Run, Box<dyn std::error::Error>> {
     newcomer.follow(&format!("export PATH=$PATH:$HOME/.local/bin\n{commands}"))
+}
+
+/// Installs a stopped etcd and a stopped step-ca, as another tool would.
+fn add_unmanaged_units(host: &Host) -> Outcome {
+    for (unit, program) in [("etcd-old", "etcd --name old"), ("step-other", "step-ca")] {
+        let path = format!("etc/systemd/system/{unit}.service");
+        fs::write(
+            host.root_directory().join(path),
+            format!("[Service]\nExecStart=/usr/bin/{program}\n"),
+        )?;
+    }
+    Ok(())
 }
 
 #[test]
@@ -93,13 +105,7 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
                  --listen-client-urls=http://127.0.0.1:12379 --advertise-client-urls=http://127.0.0.1:12379 \
                  --listen-peer-urls=http://127.0.0.1:12380";
     host.root_text(&["sh", "-c", other])?;
-    for (unit, program) in [("etcd-old", "etcd --name old"), ("step-other", "step-ca")] {
-        let path = format!("etc/systemd/system/{unit}.service");
-        fs::write(
-            host.root_directory().join(path),
-            format!("[Service]\nExecStart=/usr/bin/{program}\n"),
-        )?;
-    }
+    add_unmanaged_units(host)?;
     let commands = code(TAKE_OVER, "## 1.", "shell")?;
     follow(&newcomer, &commands[0])?.expect_ok();
     newcomer.follow("tofu fmt -check -diff")?.expect_ok();
@@ -133,5 +139,70 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
         .ok_or("a command for hosts")?;
     let nothing = follow(&newcomer, of_hosts)?;
     assert_eq!(nothing.code, 3, "{nothing}");
+    site.down()
+}
+
+#[test]
+fn terraform_query_generates_a_configuration_that_only_imports() -> Outcome {
+    if !lab::cli::has_newest_terraform_or_skip() {
+        return Ok(());
+    }
+    let mut site = Site::new("query", vec![HostSpec::new(Release::Bookworm); 3])?;
+    site.cli = Cli::NewestTerraform;
+    site.example("quickstart")?;
+    // Terraform's own generator would write null for it.
+    site.write("main.tf", &site.with("restart_trigger = \"\"")?)?;
+    site.set(&site.quickstart())?;
+    site.init()?;
+    site.apply()?.expect_ok();
+    let id = site.state("etcd_cluster.demo")?["id"].clone();
+
+    // The state and the resources are lost. The query names only a host that does not run the CA.
+    fs::remove_file(site.directory().join("terraform.tfstate"))?;
+    site.set(&serde_json::json!({}))?;
+    site.write("main.tf", &site.head())?;
+    let hosts = site.hosts();
+    let address = |index: usize| hosts[index].address().to_string();
+    add_unmanaged_units(&hosts[1])?;
+    let lists = code(TAKE_OVER, "### With terraform query", "hcl")?
+        .concat()
+        .replace("10.0.1.10", &address(2));
+    site.write("main.tfquery.hcl", &lists)?;
+    let query = site.run(&["query", "-no-color", "-generate-config-out=imported.tf"])?;
+    query.expect_ok();
+    for words in [
+        format!("hosts={},name=main", address(0)),
+        format!("hosts={},name=demo", [0, 1, 2].map(address).join(",")),
+        "Warning: Unmanaged clusters are not listed".to_owned(),
+        "Warning: Unmanaged CAs are not listed".to_owned(),
+        format!("terraform-provider-etcd discover {}", address(2)),
+    ] {
+        query.expect_says(&words);
+    }
+    let apply = site.apply()?;
+    apply.expect_ok();
+    apply.expect_says("2 imported, 0 added, 0 changed, 0 destroyed");
+    assert_eq!(site.state("etcd_cluster.found_0")?["id"], id);
+    site.expect_no_change()?;
+
+    // The guide advises replacing the issuer with a reference.
+    let generated = fs::read_to_string(site.directory().join("imported.tf"))?;
+    let parts = generated
+        .split_once("  issuer = {\n")
+        .and_then(|(before, rest)| Some((before, rest.split_once("\n  }\n")?.1)));
+    let (before, after) = parts.ok_or_else(|| generated.clone())?;
+    let reference = "  issuer = etcd_step_ca.found_0.issuer\n";
+    site.write("imported.tf", &[before, reference, after].concat())?;
+    site.expect_no_change()?;
+
+    // Names select results, and an unreachable host does not hide its cluster.
+    hosts[1].root_text(&["systemctl", "stop", "ssh"])?;
+    let selecting = lists.replace("config {", "config {\nnames = [\"demo\"]");
+    site.write("main.tfquery.hcl", &selecting)?;
+    let query = site.run(&["query", "-no-color"])?;
+    query.expect_ok();
+    query.expect_says("name=demo");
+    query.expect_says(&format!("{} is unreachable", address(1)));
+    assert!(!query.text.contains("name=main"), "{query}");
     site.down()
 }

@@ -94,6 +94,15 @@ pub fn has_terraform_or_skip() -> bool {
     is_available
 }
 
+/// Whether [`Cli::NewestTerraform`] is the version that the lab installs. If not, the test is counted as skipped.
+pub fn has_newest_terraform_or_skip() -> bool {
+    let is_available = prerequisite::is_there("micromamba");
+    if !is_available {
+        note::skip(&format!("installing {NEWEST_TERRAFORM} needs micromamba"));
+    }
+    is_available
+}
+
 /// Both CLIs print this key for `version -json`.
 #[derive(Deserialize)]
 struct Version {

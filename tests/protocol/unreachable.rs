@@ -2,13 +2,13 @@
 
 use tests::{
     Outcome,
-    client::{Lifecycle, errors},
+    client::{Lifecycle, List, errors},
 };
 use tf_plugin::Value;
 
 use crate::{
     plan::as_if_applied,
-    provider::{ca, cluster, running},
+    provider::{ca, closed_port, cluster, configure, running},
 };
 
 /// The state after an apply and a refresh that reached no host.
@@ -60,6 +60,42 @@ async fn settings_are_stored_without_hosts_and_allow_destroy() -> Outcome {
         );
         lifecycle.apply(&Value::Null).await?;
         assert!(lifecycle.stored.state.is_null());
+    }
+    plugin.shutdown().await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_query_refuses_invalid_hosts_and_fails_if_none_is_reachable() -> Outcome {
+    let plugin = running().await?;
+    configure(&plugin, [("port", closed_port()?)]).await?;
+    let config = |hosts: &[Value]| Value::object([("hosts", Value::List(hosts.to_vec()))]);
+    for type_name in ["etcd_cluster", "etcd_step_ca"] {
+        let list = List::new(&plugin, type_name).await?;
+        let host = Value::string("127.0.0.1");
+        let valid = config(&[host.clone(), Value::unknown()]);
+        assert_eq!(list.validate(&valid).await?, [""; 0]);
+        for (hosts, words) in [
+            (vec![], "at least one host"),
+            (vec![host.clone(), Value::Null], "must not contain null"),
+            (
+                vec![Value::string("root@a")],
+                "\"root@a\" is not a hostname",
+            ),
+        ] {
+            let refused = list.validate(&config(&hosts)).await?.concat();
+            assert!(
+                refused.starts_with(".config.hosts: Invalid hosts") && refused.contains(words),
+                "{refused}"
+            );
+        }
+        let events = list.events(&config(&[host])).await?;
+        assert_eq!(events.len(), 1, "{events:?}");
+        let failed = errors(&events[0].diagnostic).concat();
+        assert!(
+            failed.contains("no host is reachable: - 127.0.0.1 is unreachable"),
+            "{failed}"
+        );
     }
     plugin.shutdown().await?;
     Ok(())
