@@ -72,21 +72,26 @@ async fn deltas(
     };
     let snapshots = bucket.list(folder).await?;
     let mut found = decide(&bucket.list(&delta_folder).await?, &snapshots);
-    // A chain that delete markers have broken can still be repaired, so its versions are kept too.
-    let mut deletable = None;
-    if job.retention.deletes_versions {
+    let count = if job.retention.deletes_versions {
+        // A chain that delete markers have broken can still be repaired, so its versions are kept too.
         let deltas = bucket.list_with_hidden(&delta_folder).await?;
         let repaired = decide(&deltas, &bucket.list_with_hidden(folder).await?);
         found.needed.extend(repaired.needed);
-        deletable = Some(repaired.expired.into_iter().collect::<BTreeSet<String>>());
-    }
-    let select = |files: &[Listed]| {
-        let mut expired = decide(files, &snapshots).expired;
-        expired.retain(|path| deletable.as_ref().is_none_or(|paths| paths.contains(path)));
-        let names = expired.iter().filter_map(|path| path.strip_prefix(&series));
-        names.map(str::to_owned).collect::<Vec<_>>()
+        let deletable: BTreeSet<String> = repaired.expired.into_iter().collect();
+        let select = |files: &[Listed]| {
+            let mut expired = decide(files, &snapshots).expired;
+            expired.retain(|path| deletable.contains(path));
+            let names = expired.iter().filter_map(|path| path.strip_prefix(&series));
+            names.map(str::to_owned).collect::<Vec<_>>()
+        };
+        let deleted = bucket.delete_selected_versions(&delta_folder, select);
+        deleted.await?.count
+    } else {
+        let parent = chain::cluster_folder(job);
+        let paths = found.expired.iter().map(|path| format!("{parent}{path}"));
+        bucket.delete(&paths.collect::<Vec<_>>()).await?;
+        found.expired.len()
     };
-    let deleted = delete(bucket, job, &delta_folder, select).await?;
     let files = |name: &BackupName| {
         [
             name.snapshot(),
@@ -95,7 +100,7 @@ async fn deltas(
             name.unrestored(),
         ]
     };
-    Ok((found.needed.iter().flat_map(files).collect(), deleted.count))
+    Ok((found.needed.iter().flat_map(files).collect(), count))
 }
 
 /// Prunes the local directory. Blocks.
