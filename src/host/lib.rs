@@ -30,6 +30,7 @@ mod refusal;
 mod relay;
 mod resolve;
 mod session;
+mod short_scalar;
 mod text;
 
 /// Messages and client of the helper's interface, generated from `proto/node.proto`.

@@ -1,6 +1,6 @@
 //! Private keys in the forms that users have them in, and keys that are selected from an agent.
 
-use std::{fs, path::Path, process::Stdio};
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Stdio};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -83,6 +83,43 @@ async fn decrypts_pem_keys_that_openssl_encrypted_with_aes() {
         ] {
             let error = log_in(&sshd, pem, passphrase).await.expect_err(expected);
             assert!(error.to_string().contains(expected), "{error}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn accepts_an_ecdsa_key_whose_scalar_starts_with_a_zero_byte() {
+    const PUBLIC: &str = "ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBE1SlQ33KvymTA9xF47Nb2Gv\
+                          vHt9xwoPWDR4wkhODceOw6gmfSmaQgt57Dgu4v/i915SawsrpKc3RojicNjj+IY=\n";
+    let sshd = Sshd::start().await;
+    fs::write(sshd.path().join("authorized_keys"), PUBLIC).expect("a writable directory");
+    // The scalar 00 01 … 01 in SEC 1 format, which ssh-keygen converts to its own.
+    let der = format!(
+        "3031020101042000{}a00a06082a8648ce3d030107",
+        "01".repeat(31)
+    );
+    let der = STANDARD.encode(hex::decode(der).expect("hexadecimal"));
+    let sec1 = format!("-----BEGIN EC PRIVATE KEY-----\n{der}\n-----END EC PRIVATE KEY-----\n");
+    let path = sshd.path().join("short");
+    let file = path.to_str().expect("UTF-8");
+    for (passphrase, cipher) in [
+        (None, "aes256-ctr"),
+        (Some("invented"), "aes256-ctr"),
+        (Some("invented"), "aes256-gcm@openssh.com"),
+    ] {
+        fs::write(&path, &sec1).expect("a writable directory");
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).expect("our own file");
+        let new = passphrase.unwrap_or_default();
+        run(
+            "ssh-keygen",
+            &["-qp", "-a1", "-N", new, "-Z", cipher, "-f", file],
+        );
+        let pem = fs::read_to_string(&path).expect("a key");
+        assert!(pem.contains("BEGIN OPENSSH PRIVATE KEY"), "{pem}");
+        log_in(&sshd, &pem, passphrase).await.expect(&pem);
+        if passphrase.is_some() {
+            let error = log_in(&sshd, &pem, Some("wrong")).await.expect_err(cipher);
+            assert!(error.to_string().contains("may be wrong"), "{error}");
         }
     }
 }
