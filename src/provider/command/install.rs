@@ -5,6 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use serde_json::{Map, Value, json};
+
 use super::{VERSION, place};
 
 /// Part of the source address that configurations name.
@@ -30,9 +32,14 @@ pub(super) fn run() -> Result<String, Error> {
     let home = env::var_os("HOME").filter(|home| !home.is_empty());
     let home = PathBuf::from(home.ok_or(Error::NoHome)?);
     let plugins = home.join(PLUGINS);
+    let platform = platform(env::consts::OS, env::consts::ARCH);
     for registry in REGISTRIES {
-        let directory = plugins.join(registry).join(SOURCE).join(VERSION);
-        copy(&directory.join(platform(env::consts::OS, env::consts::ARCH)))?;
+        let directory = plugins.join(registry).join(SOURCE);
+        copy(&directory.join(VERSION).join(&platform))?;
+        write_index(&directory, &platform).map_err(|source| Error::File {
+            path: directory,
+            source,
+        })?;
     }
     let plugins = plugins.display();
     let override_hint = installation_override(&home).map_or_else(String::new, |file| {
@@ -69,6 +76,36 @@ fn copy(directory: &Path) -> Result<(), Error> {
         .map_err(|source| Error::File { path, source })
 }
 
+/// Lists the installed versions in the JSON files of a provider mirror.
+///
+/// The CLIs ignore these files, but Terragrunt's provider cache finds a mirror's versions only through them. It then
+/// links to the unpacked directory, so `url` needs no archive behind it.
+fn write_index(directory: &Path, platform: &str) -> io::Result<()> {
+    let mut versions = Map::new();
+    for entry in fs::read_dir(directory)? {
+        let version = entry?.file_name().to_string_lossy().into_owned();
+        let package = format!("{version}/{platform}");
+        if directory.join(&package).is_dir() {
+            let archives = json!({ "archives": { platform: { "url": package } } });
+            write_json(&directory.join(format!("{version}.json")), &archives)?;
+            versions.insert(version, json!({}));
+        }
+    }
+    write_json(
+        &directory.join("index.json"),
+        &json!({ "versions": versions }),
+    )
+}
+
+/// Leaves an unchanged file alone, because a concurrent `init` may be reading it.
+fn write_json(path: &Path, value: &Value) -> io::Result<()> {
+    let text = value.to_string();
+    if fs::read_to_string(path).is_ok_and(|current| current == text) {
+        return Ok(());
+    }
+    fs::write(path, text)
+}
+
 /// The CLI configuration file, if it configures provider installation. The CLI then ignores the default plugin
 /// directory.
 fn installation_override(home: &Path) -> Option<PathBuf> {
@@ -97,5 +134,29 @@ mod tests {
     fn names_platforms_as_the_clis_do() {
         assert_eq!(platform("linux", "x86_64"), "linux_amd64");
         assert_eq!(platform("macos", "aarch64"), "darwin_arm64");
+    }
+
+    #[test]
+    fn the_index_lists_every_version_of_this_platform() -> io::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let path = |name: &str| directory.path().join(name);
+        for package in [
+            "0.1.0/linux_amd64",
+            "0.2.0/linux_amd64",
+            "0.3.0/darwin_arm64",
+        ] {
+            fs::create_dir_all(path(package))?;
+        }
+        // The second run also finds the files of the first.
+        for _ in 0..2 {
+            write_index(directory.path(), "linux_amd64")?;
+        }
+        let index: Value = serde_json::from_slice(&fs::read(path("index.json"))?)?;
+        assert_eq!(index, json!({"versions": {"0.1.0": {}, "0.2.0": {}}}));
+        assert_eq!(
+            fs::read_to_string(path("0.1.0.json"))?,
+            r#"{"archives":{"linux_amd64":{"url":"0.1.0/linux_amd64"}}}"#
+        );
+        Ok(())
     }
 }
