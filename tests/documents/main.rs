@@ -6,6 +6,7 @@ mod cli;
 mod dependencies;
 mod layers;
 mod links;
+mod module_pages;
 mod modules;
 mod named;
 mod trees;

@@ -7,7 +7,9 @@
 mod cluster_file;
 mod controlplanes;
 mod credentials;
+mod delivery;
 mod etcd;
+mod extension;
 mod layout;
 mod soak;
 mod tree;

@@ -14,7 +14,7 @@ exclude {
 }
 
 terraform {
-  source = "${local.live}/../modules//talos-extension"
+  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-extension")
 }
 
 inputs = {

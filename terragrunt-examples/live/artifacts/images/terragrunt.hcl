@@ -15,7 +15,7 @@ locals {
 }
 
 terraform {
-  source = "${local.live}/../modules//talos-images"
+  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-images")
 }
 
 generate "provider" {

@@ -10,7 +10,7 @@ locals {
 }
 
 terraform {
-  source = "${local.live}/../modules//talos-registry"
+  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-registry")
 }
 
 generate "provider" {

@@ -15,7 +15,7 @@ exclude {
 }
 
 terraform {
-  source = "${local.live}/../modules//proxmox-vnets"
+  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "proxmox-vnets")
 
   before_hook "refusal" {
     commands = ["plan", "apply"]

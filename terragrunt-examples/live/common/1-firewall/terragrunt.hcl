@@ -10,7 +10,7 @@ locals {
 }
 
 terraform {
-  source = "${local.live}/../modules//proxmox-firewall"
+  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "proxmox-firewall")
 
   before_hook "refusal" {
     commands = ["plan", "apply"]

@@ -15,7 +15,7 @@ locals {
 }
 
 terraform {
-  source = "${local.live}/../modules//talos-bootstrap"
+  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-bootstrap")
 
   before_hook "refusal" {
     commands = ["plan", "apply"]

@@ -17,7 +17,7 @@ locals {
 }
 
 terraform {
-  source = "${local.live}/../modules//talos-compute"
+  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-compute")
 
   before_hook "refusal" {
     commands = ["plan", "apply"]

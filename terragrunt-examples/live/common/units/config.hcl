@@ -19,7 +19,7 @@ locals {
 }
 
 terraform {
-  source = "${local.live}/../modules//talos-config"
+  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-config")
 
   before_hook "refusal" {
     commands = ["plan", "apply"]
