@@ -249,34 +249,41 @@ impl HostKeyError {
         }
     }
 
+    /// How to verify an unknown key and make it known. `None` for any other error.
+    fn trust_hint(&self) -> Option<String> {
+        let Self::Unknown {
+            host,
+            line,
+            sources,
+            others,
+            ..
+        } = self
+        else {
+            return None;
+        };
+        let place = match sources.first() {
+            Some(source) => format!("{source} (searched: {})", sources.join(", ")),
+            None => "a known hosts file, and set known_hosts_file to it".to_owned(),
+        };
+        let others = if others.is_empty() {
+            String::new()
+        } else {
+            let others: Vec<_> = others.iter().map(ToString::to_string).collect();
+            format!(" Keys of other types are known ({}).", others.join("; "))
+        };
+        Some(format!(
+            "compare the fingerprint with what `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` prints on the console of {host} (`ssh-keyscan` uses the same network, so it does not verify the key). If they match, add this line to {place}: {line}{others}",
+            key_file(line),
+        ))
+    }
+
     /// The next step.
     pub fn hint(&self) -> String {
         match self {
-            Self::Unknown {
-                host,
-                line,
-                sources,
-                others,
-                ..
-            } => {
-                let place = match sources.first() {
-                    Some(source) => format!("{source} (searched: {})", sources.join(", ")),
-                    None => {
-                        "a known hosts file, and set known_hosts_file to it"
-                            .to_owned()
-                    }
-                };
-                let others = if others.is_empty() {
-                    String::new()
-                } else {
-                    let others: Vec<_> = others.iter().map(ToString::to_string).collect();
-                    format!(" Keys of other types are known ({}).", others.join("; "))
-                };
-                format!(
-                    "compare the fingerprint with what `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` prints on the console of {host} (`ssh-keyscan` uses the same network, so it does not verify the key). If they match, add this line to {place}: {line}{others}\nFor machines that this configuration creates, set host_key on the node, or trust_on_first_use = true in the ssh block. That setting applies only to the nodes of a resource that stores their keys, so the hosts of a CA are pinned by its etcd_step_ca",
-                    key_file(line),
-                )
-            }
+            Self::Unknown { .. } => format!(
+                "{}\nFor machines that this configuration creates, set host_key on the node, or trust_on_first_use = true in the ssh block. That setting applies only to the nodes of a resource that stores their keys, so the hosts of a CA are pinned by its etcd_step_ca",
+                self.trust_hint().unwrap_or_default(),
+            ),
             Self::Changed { place, line, .. } => format!(
                 "run `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` on the console of the host. If it prints this fingerprint, the host was reinstalled: replace {place} with: {line}\nIf it prints a different one, another machine answers at this address: do not change known hosts or apply until you know why",
                 key_file(line),
@@ -383,6 +390,15 @@ impl Error {
             Self::HostKey(error) => error.is_change(),
             Self::Bastion { source, .. } => source.is_wrong_key(),
             _ => false,
+        }
+    }
+
+    /// The hint for an unknown host key in one line, without the settings of resources.
+    pub fn unknown_key_hint(&self) -> Option<String> {
+        match self {
+            Self::HostKey(error) => error.trust_hint(),
+            Self::Bastion { source, .. } => source.unknown_key_hint(),
+            _ => None,
         }
     }
 

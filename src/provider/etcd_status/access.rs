@@ -95,7 +95,7 @@ impl HostAccess {
     pub(crate) async fn observe(&self, target: &Target, request: ObserveRequest) -> HostResult {
         let call = async {
             let node = self.pool.node(target).await;
-            let node = node.map_err(|error| chain(&error))?;
+            let node = node.map_err(|error| connection_failure(&error))?;
             let response = node.call_within(self.timeout, "Observe", |mut client| async move {
                 client.observe(request).await
             });
@@ -103,5 +103,38 @@ impl HostAccess {
         };
         let result = tokio::time::timeout(self.timeout, call).await;
         result.unwrap_or_else(|_| Err(format!("no response within {} s", self.timeout.as_secs())))
+    }
+}
+
+/// Why a host is unreachable. An unknown key gets its hint, because the user needs the line in it.
+fn connection_failure(error: &host::Error) -> String {
+    match error.unknown_key_hint() {
+        Some(hint) => format!("{}. Hint: {hint}", chain(error)),
+        None => chain(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use host::HostKeyError;
+
+    use super::*;
+
+    #[test]
+    fn an_unknown_host_key_is_reported_with_its_known_hosts_line() {
+        let unknown = HostKeyError::Unknown {
+            host: "etcd-1".to_owned(),
+            kind: "ssh-ed25519".to_owned(),
+            fingerprint: "SHA256:abc".to_owned(),
+            line: "etcd-1 ssh-ed25519 AAAA".to_owned(),
+            sources: vec!["known_hosts".to_owned()],
+            others: Vec::new(),
+        };
+        let text = connection_failure(&Arc::new(unknown).into());
+        assert!(
+            text.contains("SHA256:abc. Hint: compare the fingerprint")
+                && text.ends_with(": etcd-1 ssh-ed25519 AAAA"),
+            "{text}"
+        );
     }
 }
