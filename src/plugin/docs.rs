@@ -13,7 +13,7 @@ use crate::{
 pub struct Page<'a> {
     /// Full name of the resource, or of the provider.
     pub name: &'a str,
-    /// `Provider`, `Resource`, `Data Source`, `Ephemeral Resource` or `List Resource`.
+    /// `Provider`, `Resource`, `Data Source`, `Ephemeral Resource`, `List Resource` or `Action`.
     pub kind: &'a str,
     /// The page's group in the registry's navigation; empty for none.
     pub subcategory: &'a str,

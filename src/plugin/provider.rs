@@ -1,8 +1,9 @@
-//! The traits that a provider and its resources, data sources and functions implement.
+//! The traits that a provider and its resources, data sources, actions and functions implement.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use tokio::sync::mpsc;
 
 use crate::{
     diagnostic::{Diagnostic, Diagnostics},
@@ -27,6 +28,9 @@ pub trait Provider: Send + Sync + 'static {
         Vec::new()
     }
     fn list_resources(&self) -> Vec<Arc<dyn ListResource>> {
+        Vec::new()
+    }
+    fn actions(&self) -> Vec<Arc<dyn Action>> {
         Vec::new()
     }
 
@@ -226,6 +230,40 @@ pub struct Listed {
     pub identity: Value,
     /// A value of the resource's schema. Core generates the configuration from its arguments.
     pub state: Value,
+}
+
+/// A one-off operation, for Terraform 1.14 and later. It has no state, and nothing passes from its plan to its invocation.
+#[async_trait]
+pub trait Action: Send + Sync + 'static {
+    /// The full type name.
+    fn type_name(&self) -> &'static str;
+    /// The schema of the `config` block. Core stores write-only values in the plan unless they are ephemeral.
+    fn schema(&self) -> Schema;
+    /// Validates a configuration offline. Values may be unknown.
+    async fn validate(&self, _config: &Value) -> Diagnostics {
+        Diagnostics::new()
+    }
+    /// Checks the action during the plan, and not again during the apply. Values may be unknown.
+    async fn plan(&self, config: &Value) -> Diagnostics;
+    /// Performs the action. All values are known.
+    async fn invoke(&self, config: Value, progress: &Progress) -> Diagnostics;
+}
+
+/// Sends lines that the CLI prints while an action runs.
+#[derive(Debug)]
+pub struct Progress(mpsc::UnboundedSender<String>);
+
+impl Progress {
+    /// A sender, and the receiver of its lines.
+    pub fn channel() -> (Self, mpsc::UnboundedReceiver<String>) {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        (Self(sender), receiver)
+    }
+
+    pub fn report(&self, line: impl Into<String>) {
+        // An action continues when Core no longer listens.
+        let _ = self.0.send(line.into());
+    }
 }
 
 /// A provider function, called as `provider::NAME::FUNCTION(...)`.

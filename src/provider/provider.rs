@@ -10,7 +10,7 @@ use host::{Dial, Pool};
 use planner::release::checksums::Archives;
 use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, NestedBlock, Nesting, Path, Schema, Type, Value,
-    provider::{DataSource, Function, ListResource, Provider, Resource},
+    provider::{Action, DataSource, Function, ListResource, Provider, Resource},
 };
 use tokio::sync::watch;
 
@@ -25,7 +25,7 @@ use crate::{
     etcd_backup_schedule::EtcdBackupSchedule,
     etcd_backups::EtcdBackups,
     etcd_client_certificate::{EphemeralCertificate, EtcdClientCertificate},
-    etcd_cluster::EtcdCluster,
+    etcd_cluster::{EtcdCluster, actions},
     etcd_discovery::{EtcdDiscovery, ListOnHosts},
     etcd_rbac::EtcdRbac,
     etcd_signed_certificate::EtcdSignedCertificate,
@@ -315,6 +315,10 @@ impl Provider for EtcdProvider {
             Arc::new(ListOnHosts::clusters(&self.shared)),
             Arc::new(ListOnHosts::authorities(&self.shared)),
         ]
+    }
+
+    fn actions(&self) -> Vec<Arc<dyn Action>> {
+        actions::all(&self.shared)
     }
 
     fn functions(&self) -> Vec<Arc<dyn Function>> {

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use lab::{Access, Home, HostSpec, Release};
+use lab::{Access, Home, HostSpec, Release, provider::Cli};
 use tests::{Desk, Outcome, Site, newcomer::Newcomer, page::code};
 
 fn examples() -> PathBuf {
@@ -76,13 +76,37 @@ fn every_example_is_valid() -> Outcome {
         }
     }
     // `soak::new_vms` validates the two files of that example, which need the Proxmox provider.
-    let configured = count(&examples())? - 1 - count(&examples().join("new-vms"))?;
+    let elsewhere = count(&examples().join("new-vms"))? + count(&examples().join("actions"))?;
+    let configured = count(&examples())? - 1 - elsewhere;
     assert_eq!(
         configurations.len(),
         configured,
         "every example except the provider block is tested"
     );
-    let desk = Desk::new(Home::open()?)?;
+    validate(Cli::Tofu, configurations)
+}
+
+#[test]
+fn every_action_example_is_valid_in_terraform() -> Outcome {
+    if !lab::cli::has_newest_terraform_or_skip() {
+        return Ok(());
+    }
+    let mut text = fs::read_to_string(examples().join("provider/provider.tf"))?;
+    let mut paths = vec![examples().join("resources/etcd_cluster/resource.tf")];
+    for entry in fs::read_dir(examples().join("actions"))? {
+        paths.push(entry?.path().join("action.tf"));
+    }
+    for path in paths {
+        text.push('\n');
+        text.push_str(&fs::read_to_string(path)?);
+    }
+    validate(Cli::NewestTerraform, vec![("actions".to_owned(), text)])
+}
+
+/// Checks that each named configuration is valid and formatted.
+fn validate(cli: Cli, configurations: Vec<(String, String)>) -> Outcome {
+    let mut desk = Desk::new(Home::open()?)?;
+    desk.cli = cli;
     for (name, text) in configurations {
         desk.write("main.tf", &text)?;
         desk.init()?;

@@ -2,6 +2,7 @@
 //!
 //! Needs root and boots hosts; run by `cargo lab test acceptance`.
 
+mod actions;
 mod attacks;
 mod authority;
 mod backup_faults;

@@ -75,8 +75,9 @@ fn every_link_resolves() {
 }
 
 /// The parts of `docs` that the registries publish.
-const PUBLISHED: [&str; 7] = [
+const PUBLISHED: [&str; 8] = [
     "index.md",
+    "actions",
     "data-sources",
     "ephemeral-resources",
     "functions",

@@ -65,8 +65,12 @@ fn check(path: &str, text: &str) {
 /// The group of a page in the registry's navigation.
 fn subcategory(name: &str) -> &'static str {
     match name {
-        "etcd_cluster" | "etcd_discovery" | "etcd_rbac" | "etcd_status" => "Clusters",
-        "etcd_client_certificate" | "etcd_signed_certificate" | "etcd_step_ca" => "Certificates",
+        "etcd_cluster" | "etcd_compact" | "etcd_defragment" | "etcd_discovery" | "etcd_rbac"
+        | "etcd_restart" | "etcd_status" => "Clusters",
+        "etcd_client_certificate"
+        | "etcd_reissue_certificates"
+        | "etcd_signed_certificate"
+        | "etcd_step_ca" => "Certificates",
         "etcd_backup_key" | "etcd_backup_schedule" | "etcd_backups" | "etcd_snapshot" => "Backups",
         "schematic_id" | "talos_artifact" | "talos_artifact_copy" => "Talos",
         _ => panic!("{name} has no subcategory"),
@@ -167,6 +171,25 @@ fn every_list_resource_has_its_page_and_example() {
 }
 
 #[test]
+fn every_action_has_its_page_and_example() {
+    for action in EtcdProvider::new().actions() {
+        let name = action.type_name();
+        let about = Page {
+            name,
+            kind: "Action",
+            subcategory: subcategory(name),
+            examples: &[example(&format!("actions/{name}/action.tf"))],
+            import: "",
+        };
+        let short = name.strip_prefix("etcd_").unwrap_or(name);
+        check(
+            &format!("actions/{short}.md"),
+            &page(&about, &action.schema()),
+        );
+    }
+}
+
+#[test]
 fn every_function_has_its_page_and_example() {
     for function in EtcdProvider::new().functions() {
         let signature = function.signature();
@@ -207,6 +230,8 @@ fn every_schema_is_valid_and_described() {
     schemas.extend(sources.map(|one| (one.type_name().to_owned(), one.schema())));
     let lists = EtcdProvider::new().list_resources().into_iter();
     schemas.extend(lists.map(|one| (format!("list.{}", one.type_name()), one.schema())));
+    let actions = EtcdProvider::new().actions().into_iter();
+    schemas.extend(actions.map(|one| (format!("action.{}", one.type_name()), one.schema())));
     let mut missing = Vec::new();
     for (name, schema) in schemas {
         assert_eq!(schema.problems(), Vec::<String>::new(), "{name}");

@@ -4,7 +4,7 @@ use std::{fs, path::PathBuf};
 
 use lab::{
     Home,
-    cli::{Cli, has_terraform_or_skip},
+    cli::{Cli, has_newest_terraform_or_skip, has_terraform_or_skip},
 };
 use tests::{Outcome, client::Failure};
 use tokio::process::Command;
@@ -204,5 +204,54 @@ async fn every_cli_accepts_the_plans_and_results() -> Outcome {
             "no socket is left"
         );
     }
+    Ok(())
+}
+
+const ACTION: &str = r#"
+variable "secret" { ephemeral = true }
+action "sample_touch" "it" {
+  config {
+    name   = "touched-${sample_thing.all.size}"
+    secret = var.secret
+  }
+}
+resource "terraform_data" "trigger" {
+  input = sample_thing.all.id
+  lifecycle {
+    action_trigger {
+      events  = [after_create]
+      actions = [action.sample_touch.it]
+    }
+  }
+}
+"#;
+
+/// The test above shows that CLIs without actions accept a provider that has one.
+#[tokio::test]
+async fn terraform_triggers_and_invokes_an_action() -> Outcome {
+    if !has_newest_terraform_or_skip() {
+        return Ok(());
+    }
+    let site = Site::new(Cli::NewestTerraform.binary(&Home::open()?)?)?;
+    fs::write(site.path("action.tf"), ACTION)?;
+    let (file, secret) = (site.path("things/touched-2"), "-var=secret=ephemeral-word");
+    let triggered = site.run(&["apply", "-auto-approve", secret]).await?;
+    site.expect(0, &triggered);
+    for words in ["It is an unknown file.", "writing touched-2"] {
+        assert!(triggered.1.contains(words), "{}", triggered.1);
+    }
+    fs::remove_file(&file)?;
+
+    let invoke = "-invoke=action.sample_touch.it";
+    let planned = site.run(&["plan", invoke, secret, "-out=saved"]).await?;
+    site.expect(0, &planned);
+    assert!(planned.1.contains("It is touched-2."), "{}", planned.1);
+    assert!(!file.exists(), "a plan performs nothing");
+    let saved = site.run(&["show", "-json", "saved"]).await?;
+    site.expect(0, &saved);
+    assert!(saved.1.contains("action_invocations"), "{}", saved.1);
+    assert!(!saved.1.contains("ephemeral-word"), "{}", saved.1);
+    site.expect(0, &site.run(&["apply", secret, "saved"]).await?);
+    assert_eq!(fs::read_to_string(file)?, "has a secret: true");
     Ok(())
 }

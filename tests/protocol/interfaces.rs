@@ -156,6 +156,13 @@ async fn add_schemas(interface: &mut Interface) -> Outcome {
                 .map(|(name, schema)| (format!("{kind} {name}"), schema)),
         );
     }
+    for (name, action) in schemas.action_schemas {
+        all.extend(
+            action
+                .schema
+                .map(|schema| (format!("action {name}"), schema)),
+        );
+    }
     for (path, schema) in all {
         add_block(interface, &path, schema.block.as_ref())?;
         interface.insert(path, String::new());

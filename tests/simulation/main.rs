@@ -122,6 +122,16 @@ fn interrupted_changes_are_resumed() {
 }
 
 #[test]
+fn interrupted_actions_can_be_invoked_again() {
+    run_seeds(6, cluster::interrupt_actions);
+}
+
+#[test]
+fn actions_repair_no_drift() {
+    run_seeds(16, cluster::actions_meet_drift);
+}
+
+#[test]
 fn interrupted_scale_up_can_be_reverted() {
     run_seeds(10, cluster::revert_new_nodes);
 }

@@ -164,6 +164,11 @@ pub enum Blocker {
     #[error("the data of {node} cannot be moved: {why}")]
     CannotMoveData { node: Location, why: String },
 
+    #[error("{why}")]
+    CannotOperate { why: String },
+    #[error("{node} needs an apply first: {why}")]
+    NeedsApply { node: Location, why: String },
+
     #[error(
         "not all members are known to trust both CAs, which is required before certificates are reissued"
     )]

@@ -8,6 +8,7 @@ mod data;
 mod evidence;
 mod membership;
 mod migration;
+mod operation;
 mod recovery;
 
 use crate::{
@@ -41,6 +42,12 @@ pub(crate) fn lint(desired: &Desired, observed: &Observed, plan: &Plan) -> Vec<V
         if is_new && step.disrupts() {
             violations.push(Violation(format!(
                 "{step}: the cluster has never had quorum"
+            )));
+        }
+        let requested = desired.change.operation;
+        if requested.is_some_and(|requested| !operation::is_part_of(requested, step)) {
+            violations.push(Violation(format!(
+                "{step}: it is not part of the requested operation"
             )));
         }
         if let Some(why) = broken_rule(evidence, step) {
@@ -89,6 +96,9 @@ fn broken_rule(evidence: Evidence<'_>, step: &Step) -> Option<&'static str> {
         | Step::ChangeDisks { node, .. } => membership::discard(evidence, node),
 
         Step::StartMembers { nodes } => data::start(evidence, nodes),
+        Step::Compact { node } if desired.change.operation.is_some() => {
+            availability::rely_on(evidence, node)
+        }
         Step::Compact { node } => data::compact(evidence, node),
         Step::Disarm { node } => data::disarm(evidence, node),
         Step::DisarmCorrupt { .. } => data::disarm_corrupt(evidence),

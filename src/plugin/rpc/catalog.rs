@@ -6,7 +6,9 @@ use std::{
 };
 
 use crate::{
-    provider::{DataSource, Function, Identity, ListResource, Provider, Resource, Signature},
+    provider::{
+        Action, DataSource, Function, Identity, ListResource, Provider, Resource, Signature,
+    },
     schema::Schema,
     tfplugin5::{self as wire, StringKind},
     types::Type,
@@ -35,6 +37,7 @@ pub(super) struct Catalog {
     pub(super) data_sources: Sources,
     pub(super) ephemeral_resources: Sources,
     pub(super) list_resources: BTreeMap<String, Arc<Entry<dyn ListResource>>>,
+    pub(super) actions: BTreeMap<String, Entry<dyn Action>>,
     pub(super) functions: BTreeMap<String, Arc<Callable>>,
 }
 
@@ -69,6 +72,10 @@ impl Catalog {
             let (name, schema) = (object.type_name().to_owned(), object.schema());
             (name, Arc::new(Entry::new(object, schema, None)))
         });
+        let actions = provider.actions().into_iter().map(|object| {
+            let (name, schema) = (object.type_name().to_owned(), object.schema());
+            (name, Entry::new(object, schema, None))
+        });
         let functions = provider.functions().into_iter().map(|function| {
             let signature = function.signature();
             let name = signature.name.to_owned();
@@ -88,14 +95,15 @@ impl Catalog {
                 .map(source)
                 .collect(),
             list_resources: list_resources.collect(),
+            actions: actions.collect(),
             functions: functions.collect(),
         }
     }
 
     pub(super) fn metadata(&self) -> wire::get_metadata::Response {
         use wire::get_metadata::{
-            DataSourceMetadata, EphemeralResourceMetadata, FunctionMetadata, ListResourceMetadata,
-            ResourceMetadata,
+            ActionMetadata, DataSourceMetadata, EphemeralResourceMetadata, FunctionMetadata,
+            ListResourceMetadata, ResourceMetadata,
         };
         wire::get_metadata::Response {
             server_capabilities: Some(capabilities()),
@@ -117,6 +125,13 @@ impl Catalog {
                 .list_resources
                 .keys()
                 .map(|name| ListResourceMetadata {
+                    type_name: name.clone(),
+                })
+                .collect(),
+            actions: self
+                .actions
+                .keys()
+                .map(|name| ActionMetadata {
                     type_name: name.clone(),
                 })
                 .collect(),
@@ -154,6 +169,14 @@ impl Catalog {
                 .list_resources
                 .iter()
                 .map(|(name, entry)| (name.clone(), schemas(&entry.schema)))
+                .collect(),
+            action_schemas: self
+                .actions
+                .iter()
+                .map(|(name, entry)| {
+                    let schema = Some(schemas(&entry.schema));
+                    (name.clone(), wire::ActionSchema { schema })
+                })
                 .collect(),
             data_source_schemas: self
                 .data_sources

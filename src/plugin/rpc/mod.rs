@@ -4,6 +4,7 @@
 //! nothing on create. Every failure, including a panic, becomes a diagnostic that is returned with
 //! the previous state.
 
+mod action;
 mod catalog;
 mod data_source;
 mod function;
@@ -391,19 +392,16 @@ impl Service for Rpc {
         &self,
         request: Request<wire::validate_action_config::Request>,
     ) -> Answer<wire::validate_action_config::Response> {
-        Ok(Response::new(wire::validate_action_config::Response {
-            diagnostics: unknown_type(&request.into_inner().type_name).into_wire(),
-        }))
+        let request = request.into_inner();
+        Ok(Response::new(action::validate(self, request).await))
     }
 
     async fn plan_action(
         &self,
         request: Request<wire::plan_action::Request>,
     ) -> Answer<wire::plan_action::Response> {
-        Ok(Response::new(wire::plan_action::Response {
-            diagnostics: unknown_type(&request.into_inner().action_type).into_wire(),
-            deferred: None,
-        }))
+        let request = request.into_inner();
+        Ok(Response::new(action::plan(self, request).await))
     }
 
     type InvokeActionStream = Events<wire::invoke_action::Event>;
@@ -412,16 +410,7 @@ impl Service for Rpc {
         &self,
         request: Request<wire::invoke_action::Request>,
     ) -> Answer<Self::InvokeActionStream> {
-        use wire::invoke_action::{
-            Event,
-            event::{Completed, Type},
-        };
-        let event = Event {
-            r#type: Some(Type::Completed(Completed {
-                diagnostics: unknown_type(&request.into_inner().action_type).into_wire(),
-            })),
-        };
-        Ok(Response::new(Box::pin(futures::stream::iter([Ok(event)]))))
+        Ok(Response::new(action::invoke(self, request.into_inner())))
     }
 
     async fn stop(&self, _request: Request<wire::stop::Request>) -> Answer<wire::stop::Response> {

@@ -1,6 +1,7 @@
 //! `etcd_cluster`: a cluster on one or more hosts.
 
 mod abandoned;
+pub(crate) mod actions;
 mod ca_firewalls;
 mod certify;
 mod config;
@@ -142,7 +143,7 @@ impl Kind for EtcdCluster {
     }
 
     async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
-        work::run(job, limits).await
+        work::run(job, limits, None).await
     }
 
     fn failed_creation_hint(desired: &Desired) -> String {

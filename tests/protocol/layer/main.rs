@@ -1,5 +1,6 @@
 //! Tests of the protocol layer, using a small sample provider with injectable faults.
 
+mod action;
 mod answers;
 mod debug;
 mod end;

@@ -4,6 +4,7 @@ mod echo;
 mod functions;
 mod thing;
 mod things;
+mod touch;
 
 use std::{
     path::PathBuf,
@@ -17,7 +18,7 @@ use std::{
 use async_trait::async_trait;
 use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value,
-    provider::{DataSource, Function, ListResource, Provider, Resource},
+    provider::{Action, DataSource, Function, ListResource, Provider, Resource},
 };
 use tokio::sync::watch;
 
@@ -70,6 +71,10 @@ impl Provider for Sample {
 
     fn list_resources(&self) -> Vec<Arc<dyn ListResource>> {
         vec![Arc::new(things::Things)]
+    }
+
+    fn actions(&self) -> Vec<Arc<dyn Action>> {
+        vec![Arc::new(touch::Touch(Arc::clone(&self.0)))]
     }
 
     fn functions(&self) -> Vec<Arc<dyn Function>> {

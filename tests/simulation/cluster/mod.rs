@@ -1,5 +1,6 @@
 //! Simulation runs: the real provider talks to modelled helpers, on a clock that jumps to the next timer.
 
+mod action;
 mod change;
 mod config;
 mod effects;
@@ -38,6 +39,14 @@ pub(crate) fn interrupt_changes(seed: u64) -> Result<(), String> {
     simulate_seed(seed, &async |terraform| {
         generate::interrupt_changes(terraform).await
     })
+}
+
+pub(crate) fn interrupt_actions(seed: u64) -> Result<(), String> {
+    simulate_seed(seed, &async |terraform| action::interrupt(terraform).await)
+}
+
+pub(crate) fn actions_meet_drift(seed: u64) -> Result<(), String> {
+    simulate_seed(seed, &async |terraform| action::meet_drift(terraform).await)
 }
 
 /// Adds nodes, kills the apply, and reverts the configuration.

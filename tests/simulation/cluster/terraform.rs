@@ -18,8 +18,8 @@ use provider::EtcdProvider;
 use semver::Version;
 use tests::client::conforms_to_plan;
 use tf_plugin::{
-    Diagnostics, Severity, Value,
-    provider::{Change, Current, Outcome, Provider, Resource},
+    Diagnostics, Severity, Type, Value,
+    provider::{Change, Current, Outcome, Progress, Provider, Resource},
 };
 use tokio::time::timeout;
 
@@ -204,6 +204,33 @@ impl Terraform {
         };
         drop((provider, resource));
         self.store(outcome)
+    }
+
+    /// Plans and invokes an action on the cluster. The provider is killed after `kill_after` if it is still running.
+    pub(crate) async fn invoke(
+        &mut self,
+        name: &str,
+        kill_after: Duration,
+    ) -> Result<(), ApplyError> {
+        self.refresh().await?;
+        let (provider, _) = self.start().await;
+        let mut actions = provider.actions().into_iter();
+        let action = actions.find(|action| action.type_name() == name);
+        let action = action.expect("the action");
+        // Core drops the attributes that the argument's type does not have.
+        let schema = action.schema();
+        let Some(Type::Object(ty)) = schema.block.attribute("cluster").map(|found| &found.ty)
+        else {
+            panic!("{name} takes no cluster");
+        };
+        let members = ty.members.keys();
+        let cluster = Value::object(members.map(|key| (key.clone(), self.state.get(key).clone())));
+        let config = Value::object([("cluster", cluster)]);
+        errors(&action.plan(&config).await)?;
+        locked(&self.world).log(format!("invoke: {name}"));
+        let (progress, _lines) = Progress::channel();
+        let result = timeout(kill_after, action.invoke(config, &progress)).await;
+        errors(&result.map_err(|_| ApplyError::Killed)?)
     }
 
     /// Plans and applies. The provider is killed after `kill_after` if it is still running.

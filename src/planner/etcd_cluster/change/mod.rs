@@ -4,6 +4,7 @@ pub(crate) mod ca_rotation;
 pub(crate) mod diff;
 pub(crate) mod former;
 pub(crate) mod nodes;
+pub(crate) mod operation;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,6 +18,7 @@ use crate::{
         change::{
             ca_rotation::{Overlap, QuorumExceptions},
             former::{Former, FormerPlace},
+            operation::Operation,
         },
         spec::{
             Spec,
@@ -77,6 +79,10 @@ pub struct Change {
     pub overlap: Option<Overlap>,
     /// Quorum exceptions allowed during a CA rotation.
     pub exceptions: Option<QuorumExceptions>,
+    /// The operation of an action, which is then the only work.
+    pub operation: Option<Operation>,
+    /// The nodes on which this run has completed that operation.
+    pub completed_nodes: BTreeSet<NodeKey>,
 }
 
 impl Deref for Desired {

@@ -11,6 +11,7 @@ pub(crate) mod join_members;
 pub(crate) mod migrate;
 pub(crate) mod move_data;
 pub(crate) mod move_leader;
+pub(crate) mod operation;
 pub(crate) mod plan;
 pub(crate) mod prepare_hosts;
 pub(crate) mod prepare_upgrade;

@@ -5,7 +5,7 @@ use crate::{
         change::Desired,
         phases::{
             draft::{Ca, Draft, Flow, Phase, When},
-            table::{PHASES, REPAIRS, TRANSITIONS},
+            table::{OPERATION, PHASES, REPAIRS, TRANSITIONS},
             transitions::stage::{Stage, Stages},
         },
         plan::Plan,
@@ -35,7 +35,11 @@ pub(crate) fn plan_with(desired: &Desired, observed: &Observed, ca: Ca) -> Plan 
         return Plan::default();
     }
     let mut draft = Draft::new(state, ca);
-    if walk(PHASES, &mut draft) == Flow::RepairsOnly {
+    let phases = match desired.change.operation {
+        Some(_) => OPERATION,
+        None => PHASES,
+    };
+    if walk(phases, &mut draft) == Flow::RepairsOnly {
         walk(REPAIRS, &mut draft);
     }
     draft.finish()

@@ -3,7 +3,7 @@
 use crate::etcd_cluster::phases::{
     bootstrap, check_ports, compact, detect_split_brain, disarm_alarm,
     draft::{Phase, When},
-    join_members, migrate, move_data, prepare_hosts, prepare_upgrade, remove_members,
+    join_members, migrate, move_data, operation, prepare_hosts, prepare_upgrade, remove_members,
     repair_corruption, restart_all, restart_on_request, restore, rolling_restart, start_members,
     take_over,
     transitions::{
@@ -21,6 +21,7 @@ pub(crate) const SPLIT: Split = move_nodes::SPLIT;
 /// An update follows the first transition that applies. Each walks [`PHASES`] once for every configuration on its way.
 #[rustfmt::skip]
 pub(crate) const TRANSITIONS: &[Transition] = &[
+    operation::TRANSITION,            // an action: walks `OPERATION` instead
     rotate_ca::TRANSITION,            // trust both CAs, reissue all certificates, trust only the new CA
     migrate_certificates::TRANSITION, // after a takeover: present the CA's certificates, then accept only those
     reconfigure::TRANSITION,          // one version hop after the other
@@ -100,6 +101,25 @@ pub(crate) const REPAIRS: &[Phase] = &[
     Phase::Steps(When::Existing, start_members::plan),
     Phase::Steps(When::Existing, join_members::remove_lost),
     Phase::Steps(When::Existing, rolling_restart::unhealthy),
+];
+
+/// The phases of an action, in place of [`PHASES`].
+#[rustfmt::skip]
+pub(crate) const OPERATION: &[Phase] = &[
+    Phase::Gate(When::Always,    verify_hosts::check_machines),
+    Phase::Gate(When::Existing,  check_ports::plan),
+    Phase::Gate(When::Existing,  detect_split_brain::plan),
+    Phase::Gate(When::Always,    operation::admit),
+
+    // Hides all drift from the phases below.
+    Phase::Steps(When::Existing, operation::request),
+
+    Phase::Steps(When::Existing, prepare_hosts::plan),
+    Phase::Steps(When::Existing, start_members::plan),
+    Phase::Steps(When::Existing, rolling_restart::voters),
+
+    // Last, because it derives the findings again.
+    Phase::Steps(When::Existing, compact::plan),
 ];
 
 /// What is undone when a walk of the phases fails, in order. Everything else stays for the next apply to complete.

@@ -35,7 +35,7 @@ pub(super) fn enforce(logins: &Logins, node: &NodeConfig, key: &Value) {
 }
 
 /// Enforces all keys of a plan or state.
-pub(super) fn enforce_all(logins: &Logins, values: &Value) {
+pub(crate) fn enforce_all(logins: &Logins, values: &Value) {
     for (key, node) in &nodes_of(values).entries {
         enforce(logins, node, values.get(NAME).get(key));
     }

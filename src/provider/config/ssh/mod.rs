@@ -21,7 +21,7 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 pub(crate) use self::{
     cluster_handle::{extend_type as extend_cluster_type, member_nodes},
-    host_keys::apply_stored as apply_stored_host_keys,
+    host_keys::{apply_stored as apply_stored_host_keys, enforce_all as enforce_pinned_host_keys},
     resource::{Role, WithSsh},
     schema::blocks,
     settings::Settings,

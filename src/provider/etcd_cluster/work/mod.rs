@@ -11,6 +11,7 @@ mod restore;
 mod rollout;
 mod roots;
 mod signing;
+mod step_log;
 mod takeover;
 mod token_key;
 mod upgrade;
@@ -26,6 +27,7 @@ use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::W
 use planner::{
     etcd_cluster::{
         Desired, InitialState, Note, Notes, Observed, Removal, Run, Step, may_hold_data, names,
+        remaining_after,
     },
     host::item::Item,
     name::NodeKey,
@@ -35,6 +37,7 @@ use tf_plugin::Value;
 use tokio::{sync::OnceCell, time::Instant};
 
 pub(super) use rollout::{converge_once, run};
+use step_log::StepLog;
 
 use crate::{
     etcd_cluster::{ca_firewalls, observe},
@@ -87,6 +90,7 @@ struct ClusterWork<'a> {
     /// The certificates that were known to be revoked when the change began.
     revoked: BTreeSet<u64>,
     run: Run,
+    steps: StepLog<'a>,
     last: Mutex<Observed>,
     notes: Mutex<Notes>,
     archives: Mutex<BTreeMap<String, String>>,
@@ -115,6 +119,7 @@ impl<'a> ClusterWork<'a> {
             joining: &job.view.joining,
             revoked: &job.view.known.revoked() | &job.view.observed.revoked(),
             run,
+            steps: StepLog::default(),
             awaits: Mutex::default(),
             archives: Mutex::default(),
             last: Mutex::default(),
@@ -210,12 +215,13 @@ impl Work for ClusterWork<'_> {
             return Err(HostError::NotYet("no host responds".to_owned()));
         }
         let is_ca_unreachable = *held(&self.signs_last);
+        let remaining = remaining_after(self.desired, &self.steps.completed());
         let plan = if *held(&self.has_compacted) {
             self.run
                 .after_compaction()
-                .next(self.desired, &observed, is_ca_unreachable)?
+                .next(&remaining, &observed, is_ca_unreachable)?
         } else {
-            self.run.next(self.desired, &observed, is_ca_unreachable)?
+            self.run.next(&remaining, &observed, is_ca_unreachable)?
         };
         let wave = plan.wave();
         if wave.is_empty()
@@ -239,7 +245,9 @@ impl Work for ClusterWork<'_> {
     }
 
     async fn apply(&self, step: &Step) -> Result<Ensure, HostError> {
+        self.steps.start(step);
         let ensure = self.run_step(step).await?;
+        self.steps.complete(step);
         if ensure != Ensure::NotNeeded {
             *held(&self.changed) = Some(Instant::now());
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use futures::future::try_join_all;
 use planner::etcd_cluster::{Desired, Failure, Halt, Observed, Rollout, Run, Target, Task};
 use semver::Version;
-use tf_plugin::Value;
+use tf_plugin::{Value, provider::Progress};
 use tokio::time::Instant;
 
 use super::{ClusterWork, OBSERVE_TIMEOUT, roots, signing};
@@ -22,9 +22,13 @@ use crate::{
 type Error = executor::Error<String, HostError>;
 
 /// Performs tasks until the planner has none left. After a failure, those are its rollbacks.
-pub(crate) async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
+pub(crate) async fn run(
+    job: Job<'_, Desired>,
+    limits: Limits,
+    progress: Option<&Progress>,
+) -> RunResult {
     let mut rollout = Rollout::new(&job.view, job.desired, job.announced.clone());
-    let mut apply = Apply::new(&job, limits);
+    let mut apply = Apply::new(&job, limits, progress);
     let mut result = Ok(());
     while let Some(task) = rollout.next_task(&apply.observed) {
         let outcome = match task {
@@ -74,6 +78,7 @@ fn failure(error: &Error) -> Failure {
 struct Apply<'a, 'b> {
     job: &'a Job<'b, Desired>,
     limits: Limits,
+    progress: Option<&'a Progress>,
     started: Instant,
     /// The latest observation.
     observed: Observed,
@@ -86,10 +91,11 @@ struct Apply<'a, 'b> {
 }
 
 impl<'a, 'b> Apply<'a, 'b> {
-    fn new(job: &'a Job<'b, Desired>, limits: Limits) -> Self {
+    fn new(job: &'a Job<'b, Desired>, limits: Limits, progress: Option<&'a Progress>) -> Self {
         Self {
             job,
             limits,
+            progress,
             started: Instant::now(),
             observed: job.view.observed.clone(),
             converged: job.view.observed.clone(),
@@ -136,7 +142,8 @@ impl<'a, 'b> Apply<'a, 'b> {
     }
 
     async fn converge(&mut self, target: &Target, guards: Run) -> Result<(), Error> {
-        let work = ClusterWork::new(self.job, &target.desired, guards, &self.observed);
+        let mut work = ClusterWork::new(self.job, &target.desired, guards, &self.observed);
+        work.steps.progress = self.progress;
         held(&work.awaits).clone_from(&target.awaits);
         *held(&work.has_compacted) = self.has_compacted;
         let limits = Limits {

@@ -7,9 +7,9 @@ use crate::{
             remove_members::with_former_health,
             transitions::{
                 change_version,
-                renew_certificates::{VERIFICATION_STEP, renewing},
+                renew_certificates::{renewing, verification},
                 rotate_ca::clean_up,
-                stage::{Halt, Progress, Stage, Task, Transition},
+                stage::{Halt, Progress, Stage, Transition},
             },
         },
     },
@@ -26,12 +26,7 @@ pub(crate) const TRANSITION: Transition = Transition {
 fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
     let desired = &target(progress.view, desired, progress.observed);
     let mut stages = vec![Stage::decide(change_version::stages, desired)];
-    if !desired.change.replaced.is_empty() {
-        stages.push(Stage::Note(VERIFICATION_STEP.to_owned()));
-        stages.push(Stage::Perform(Task::VerifyCertificates(Box::new(
-            desired.clone(),
-        ))));
-    }
+    stages.extend(verification(desired));
     if desired.change.has_new_roots {
         stages.push(Stage::decide(update_links, desired));
     }

@@ -4,13 +4,16 @@ use std::collections::BTreeMap;
 
 use crate::{
     config::address::host_port,
-    etcd_cluster::change::Desired,
+    etcd_cluster::{
+        change::Desired,
+        phases::transitions::stage::{Stage, Task},
+    },
     name::NodeKey,
     observation::{facts::Fact, observed::Observed},
 };
 
 /// The check that ends the apply, as the plan announces it.
-pub(crate) const VERIFICATION_STEP: &str = "verify that every member presents its new certificates";
+const VERIFICATION_STEP: &str = "verify that every member presents its new certificates";
 
 /// The configuration that marks the current certificates for replacement, if this change reissues them.
 pub(crate) fn renewing(desired: &Desired, observed: &Observed) -> Desired {
@@ -20,6 +23,17 @@ pub(crate) fn renewing(desired: &Desired, observed: &Observed) -> Desired {
         .filter(|fact| desired.change.is_renewed && !fact.fingerprint.is_empty())
         .map(|fact| fact.fingerprint.clone());
     desired.with(|next| next.change.replaced = fingerprints.collect())
+}
+
+/// The stages that end a change that has replaced certificates.
+pub(crate) fn verification(desired: &Desired) -> Vec<Stage> {
+    if desired.change.replaced.is_empty() {
+        return Vec::new();
+    }
+    vec![
+        Stage::Note(VERIFICATION_STEP.to_owned()),
+        Stage::Perform(Task::VerifyCertificates(Box::new(desired.clone()))),
+    ]
 }
 
 /// The ports on which the member of a node presents a certificate.

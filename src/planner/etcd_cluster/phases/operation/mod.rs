@@ -1,0 +1,199 @@
+//! Performs a one-off operation through the phases that repairs use, without repairing anything.
+//!
+//! An action cannot store what its plan announced. So an operation needs all members, and waits for unhealthy ones before
+//! it disrupts a healthy one: it then never leaves less fault tolerance than any plan of it has stated.
+
+use std::borrow::Cow;
+
+use crate::{
+    etcd_cluster::{
+        blocker::{Blocker, Location},
+        change::{Desired, operation::Operation},
+        findings::{Finding, Remedy, has_intact_certificate, space::Relief},
+        phases::{
+            draft::{Draft, Flow},
+            restore,
+            transitions::{
+                renew_certificates::{renewing, verification},
+                stage::{Halt, Progress, Stage, Target, Task, Transition},
+            },
+        },
+        spec::trust::Trust,
+        state::{
+            cluster::ClusterState,
+            membership::{called, unknown_members},
+            permission::denied,
+            safety::{check_single_leader, is_unavailable},
+            unobserved::unobserved_hosts,
+        },
+        step::Step,
+    },
+    name::NodeKey,
+};
+
+pub(crate) const TRANSITION: Transition = Transition {
+    applies: |desired| desired.change.operation.is_some(),
+    stages,
+};
+
+#[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
+fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+    let desired = renewing(desired, progress.observed);
+    let verification = verification(&desired);
+    let mut stages = vec![Stage::Perform(Task::Converge(Box::new(Target {
+        desired,
+        awaits: None,
+        hop_of: None,
+        rollback: None,
+    })))];
+    stages.extend(verification);
+    Ok(stages)
+}
+
+/// What is left of an operation after the `completed` steps. No fact shows that a member was restarted or defragmented.
+pub fn remaining_after<'a>(desired: &'a Desired, completed: &[Step]) -> Cow<'a, Desired> {
+    if desired.change.operation.is_none() {
+        return Cow::Borrowed(desired);
+    }
+    let nodes = completed.iter().filter_map(|step| match step {
+        Step::RestartMember { node, .. }
+        | Step::Defragment { node, .. }
+        | Step::Compact { node } => Some(node.clone()),
+        _ => None,
+    });
+    Cow::Owned(desired.with(|next| next.change.completed_nodes.extend(nodes)))
+}
+
+/// Stops an operation that would skip a member, or would put drift or an unfinished change into effect.
+pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
+    let (desired, observed) = (state.desired, &*state.observed);
+    let Some(operation) = desired.change.operation else {
+        return Flow::Stop;
+    };
+    if let Some(why) = obstacle(state, operation) {
+        return plan.stop_if([Blocker::CannotOperate { why }]);
+    }
+    if operation == Operation::Compact {
+        // Any member can commit it.
+        return Flow::Continue;
+    }
+    let mut blockers = unobserved_hosts(desired, observed);
+    for (key, found) in plan.findings().by_node() {
+        let conflict = found
+            .iter()
+            .find(|finding| conflicts(state, operation, key, finding.remedy));
+        let is_other_version = operation == Operation::Restart && state.runs_other_version(key);
+        let why = conflict
+            .map(describe)
+            .or_else(|| is_other_version.then(|| "it runs another etcd version".to_owned()));
+        blockers.extend(why.map(|why| Blocker::NeedsApply {
+            node: Location::of(desired, key),
+            why,
+        }));
+    }
+    plan.stop_if(blockers)
+}
+
+fn describe(finding: &Finding) -> String {
+    let drift = finding.drift.clone();
+    drift.unwrap_or_else(|| "a change to it is unfinished".to_owned())
+}
+
+/// Why the cluster as a whole does not allow an operation.
+fn obstacle(state: &ClusterState<'_>, operation: Operation) -> Option<String> {
+    let (desired, observed) = (state.desired, &*state.observed);
+    let because = |why: &str| Some(why.to_owned());
+    if state.nodes().any(|key| observed.origin(key).is_some()) {
+        return because("another tool still runs members of the cluster; set `converge` and apply");
+    }
+    if !state.is_bootstrapped() {
+        return because("no reachable host has a record that the cluster was created");
+    }
+    if desired.is_migrating() {
+        return because("the migration is unfinished; set `clients_moved` and apply");
+    }
+    if restore::is_pending(state) {
+        return because("a restore is unfinished; apply to complete it");
+    }
+    if operation == Operation::ReissueCertificates && desired.trust != Trust::Issuer {
+        return because(
+            "members present the previous tool's certificates while `take_over` is set",
+        );
+    }
+    if matches!(operation, Operation::Compact | Operation::Defragment)
+        && let Some([why, commands]) = denied(desired, observed)
+    {
+        return Some(format!(
+            "{why}; as an etcd user with the root role, {commands}"
+        ));
+    }
+    if operation != Operation::Compact {
+        let unknown = unknown_members(desired, observed).into_iter().next();
+        return unknown.map(|member| format!("{} is not a node of this cluster", called(member)));
+    }
+    if is_unavailable(desired, observed) {
+        return because("no member is known to have quorum");
+    }
+    check_single_leader(state).err().map(|why| why.to_string())
+}
+
+/// Whether an apply must repair a finding before the operation.
+fn conflicts(
+    state: &ClusterState<'_>,
+    operation: Operation,
+    key: &NodeKey,
+    remedy: Remedy,
+) -> bool {
+    match remedy {
+        // The member is not a running voter.
+        Remedy::TakeOver
+        | Remedy::Start
+        | Remedy::Rejoin
+        | Remedy::Rebuild
+        | Remedy::Relocate
+        | Remedy::Update => true,
+        // A restart would load these files. They may also belong to an unfinished change that needs other certificates.
+        Remedy::Prepare
+        | Remedy::Install
+        | Remedy::Write
+        | Remedy::WriteAndRestart
+        | Remedy::Restart => operation != Operation::Defragment,
+        Remedy::Issue(role) => {
+            operation == Operation::Restart
+                && !has_intact_certificate(state.desired, &state.observed, key, role)
+        }
+        Remedy::InstallTmpfilesRule
+        | Remedy::Enable
+        | Remedy::Await
+        | Remedy::Relieve(_)
+        | Remedy::Finish
+        | Remedy::Claim => false,
+    }
+}
+
+/// Replaces the findings by the operation, so that the phases below plan nothing else.
+pub(crate) fn request(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let change = &state.desired.change;
+    let is_reissue = change.operation == Some(Operation::ReissueCertificates);
+    plan.retain_findings(|_, remedy| is_reissue && matches!(remedy, Remedy::Issue(_)));
+    let remedy = match change.operation {
+        Some(Operation::Restart) => Remedy::Restart,
+        Some(Operation::Defragment) => Remedy::Relieve(Relief::Defragment),
+        Some(Operation::Compact) if change.completed_nodes.is_empty() => {
+            Remedy::Relieve(Relief::Compact)
+        }
+        Some(Operation::Compact | Operation::ReissueCertificates) | None => return,
+    };
+    for key in state.nodes() {
+        if !change.completed_nodes.contains(key) {
+            plan.request(key, remedy);
+        }
+        if !state.is_healthy(key) && change.operation != Some(Operation::Compact) {
+            plan.request(key, Remedy::Await);
+        }
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests;

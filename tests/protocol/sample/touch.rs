@@ -1,0 +1,71 @@
+//! An action that writes a file, which shows whether the action received its secret.
+
+use std::{fs, sync::Arc};
+
+use async_trait::async_trait;
+use tf_plugin::{
+    Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value,
+    provider::{Action, Progress},
+};
+
+use crate::{Shared, fault};
+
+pub(crate) struct Touch(pub(crate) Arc<Shared>);
+
+#[async_trait]
+impl Action for Touch {
+    fn type_name(&self) -> &'static str {
+        "sample_touch"
+    }
+
+    fn schema(&self) -> Schema {
+        let act = "What goes wrong: `panic in plan`, `panic in invoke`, `wait for stop`.";
+        let secret = Attribute::optional("secret", Type::String, "A secret.");
+        Schema {
+            version: 0,
+            block: Block {
+                description: "Writes a file.".to_owned(),
+                attributes: vec![
+                    Attribute::required("name", Type::String, "The file."),
+                    secret.sensitive().write_only(),
+                    Attribute::optional("act", Type::String, act),
+                ],
+                blocks: Vec::new(),
+            },
+        }
+    }
+
+    async fn validate(&self, config: &Value) -> Diagnostics {
+        match config.get("name").as_str() {
+            Some("") => Diagnostic::error("No name", "It is empty.")
+                .at(Path::attribute("name"))
+                .into(),
+            _ => Diagnostics::new(),
+        }
+    }
+
+    async fn plan(&self, config: &Value) -> Diagnostics {
+        fault(config, "plan");
+        let name = config.get("name").as_str().unwrap_or("an unknown file");
+        Diagnostic::warning("A file is written", format!("It is {name}.")).into()
+    }
+
+    async fn invoke(&self, config: Value, progress: &Progress) -> Diagnostics {
+        let name = config.get("name").as_str().unwrap_or_default();
+        progress.report(format!("writing {name}"));
+        fault(&config, "invoke");
+        if config.get("act").as_str() == Some("wait for stop") {
+            let mut stopped = self.0.stopped.subscribe();
+            // The sender is not dropped while the provider lives.
+            let _ = stopped.wait_for(|stopped| *stopped).await;
+            return Diagnostic::error("Canceled", "Nothing was written.").into();
+        }
+        let path = self.0.directory().unwrap_or_default().join(name);
+        let text = format!("has a secret: {}", !config.get("secret").is_null());
+        match fs::write(path, text) {
+            Ok(()) => progress.report("written"),
+            Err(error) => return Diagnostic::error("Cannot write", error.to_string()).into(),
+        }
+        Diagnostics::new()
+    }
+}
