@@ -33,7 +33,7 @@ pub use error::{Error, Kind, chain};
 pub use formats::backup::Credentials;
 pub use identity::{InvalidIdentity, check_identity};
 pub use kms::{Kms, KmsCiphertext, default_region};
-pub use passphrase::{InvalidPassphrase, check_passphrase, protect_key, unlock_key};
+pub use passphrase::{InvalidPassphrase, check_passphrase, passphrase_id, protect_key, unlock_key};
 pub use proxy::check_proxy;
 pub use salted::Salted;
 pub use sealed::{

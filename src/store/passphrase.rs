@@ -72,7 +72,24 @@ fn protect(passphrase: String, work_factor: u8) -> Result<ProtectedKey, age::Enc
     Ok(ProtectedKey {
         recipient,
         identity: STANDARD.encode(sealed),
+        passphrase_id: None,
     })
+}
+
+/// Identifies a passphrase among those of the schedule `schedule_id`. Object names depend on the
+/// result, so testing a guess against it costs as much as against a manifest.
+pub async fn passphrase_id(passphrase: String, schedule_id: String) -> Result<String, Error> {
+    let id = spawn_blocking(move || identify(&passphrase, &schedule_id, WORK_FACTOR)).await;
+    id.map_err(|error| Error::new(Kind::Other, "hashing the passphrase", error.to_string()))
+}
+
+fn identify(passphrase: &str, schedule_id: &str, work_factor: u8) -> String {
+    let _exclusive = UNLOCKED.lock().unwrap_or_else(PoisonError::into_inner);
+    let parameters = ::scrypt::Params::new(work_factor, 8, 1).expect("age uses these parameters");
+    let (salt, mut id) = (format!("passphrase ID of {schedule_id}"), [0; 16]);
+    ::scrypt::scrypt(passphrase.as_bytes(), salt.as_bytes(), &parameters, &mut id)
+        .expect("the output is not empty");
+    hex::encode(id)
 }
 
 /// Decrypts the `identity` of a [`ProtectedKey`]. Returns the content of an identity file.
@@ -124,6 +141,14 @@ mod tests {
         assert_eq!(check_identity(&identity, &[key.recipient]), Ok(()));
         assert_eq!(unlock(&key.identity, "another"), Err(Kind::WrongKey));
         assert_eq!(unlock(&key.identity[..40], PASSPHRASE), Err(Kind::Damaged));
+    }
+
+    #[test]
+    fn an_id_depends_only_on_the_passphrase_and_the_schedule() {
+        let id = identify(PASSPHRASE, "a", 4);
+        assert_eq!(id, "33a7c6480391f0752df572a1ac299e2f");
+        assert_ne!(id, identify("another", "a", 4));
+        assert_ne!(id, identify(PASSPHRASE, "b", 4));
     }
 
     #[test]

@@ -101,6 +101,16 @@ impl Job {
         };
         sha256(&text.expect("plain data serializes to JSON"))
     }
+
+    /// The settings that a chain of deltas shares. Unlike [`Self::fingerprint`], they include the
+    /// passphrase, which a repaired host can receive without a new secrets version.
+    pub fn chain_settings(&self) -> String {
+        let passphrase_id = match &self.encryption {
+            Encryption::Passphrase(Some(key)) => key.passphrase_id.as_deref(),
+            _ => None,
+        };
+        self.fingerprint() + passphrase_id.unwrap_or_default()
+    }
 }
 
 /// The settings of point-in-time recovery.
@@ -146,6 +156,9 @@ pub struct ProtectedKey {
     pub recipient: String,
     /// A passphrase-encrypted age file, in base64.
     pub identity: String,
+    /// Equal on the hosts of a schedule that received the same passphrase, although their keys differ.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub passphrase_id: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

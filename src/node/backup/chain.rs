@@ -74,7 +74,7 @@ pub(super) fn capture_failure(query: &EtcdQuery, error: &CaptureError) -> Failed
 
 /// New keys also start a new timeline, so that one key decrypts a whole chain.
 fn with_settings(job: &Job, membership: &str) -> String {
-    sha256(format!("{membership} {}", job.fingerprint()).as_bytes())[..12].to_owned()
+    sha256(format!("{membership} {}", job.chain_settings()).as_bytes())[..12].to_owned()
 }
 
 /// The membership in the names of new entries.

@@ -73,7 +73,10 @@ async fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostErro
     }
     if matches!(job.desired.encryption, Encryption::Passphrase(_)) {
         let passphrase = secrets.passphrase.clone().unwrap_or_default();
-        secrets.protected_key = Some(store::protect_key(passphrase).await?);
+        let mut protected = store::protect_key(passphrase.clone()).await?;
+        protected.passphrase_id =
+            Some(store::passphrase_id(passphrase, job.desired.id.clone()).await?);
+        secrets.protected_key = Some(protected);
     }
     // Only one host gets the key that can delete, which limits what an attacker on another host can
     // do.

@@ -211,12 +211,47 @@ fn the_cli_takes_and_lists_backups_that_a_passphrase_restores() -> Outcome {
 }
 
 mod soak {
-    use super::*;
+    use super::{super::point_in_time::timelines, *};
 
     /// Writes 300 MiB that zstd cannot compress, so that every upload buffer fills.
     const FILL: &str = "for key in $(seq 300); do head -c 1048576 /dev/urandom | /opt/bin/etcdctl \
         --endpoints https://$1:2379 --cacert /etc/etcd/ssl/main-root_ca.crt --command-timeout 60s \
         --cert /etc/etcd/ssl/etcd-demo-1-client.crt --key /etc/etcd/ssl/etcd-demo-1-client.key put $key; done";
+
+    #[test]
+    fn a_repair_starts_a_new_chain_only_with_a_new_passphrase() -> Outcome {
+        let mut site = Site::prepared("passphrase-chain", vec![HostSpec::new(Release::Bookworm)])?;
+        let bucket = schedule(
+            &mut site,
+            "point_in_time_recovery {\n interval = \"15m\"\n }",
+        )?;
+        site.apply()?.expect_ok();
+        // Returns the number of chains. The repair generates a new key, under the same secrets_version.
+        let repair_and_write = |site: &Site, color: &str| -> Result<usize, Box<dyn Error>> {
+            let host = &site.hosts()[0];
+            host.root_text(&["rm", "/etc/etcd-node/secrets/backup-demo.json"])?;
+            site.apply()?.expect_ok();
+            site.member(1).etcdctl(&["put", "color", color])?;
+            host.root_text(&[TAKE[0], "delta", "demo", "--now"])?;
+            let mut chains = timelines(&bucket);
+            chains.dedup();
+            Ok(chains.len())
+        };
+        assert_eq!(repair_and_write(&site, "green")?, 1);
+        let changed = format!("another {PASSPHRASE}");
+        site.environment.push(("TF_VAR_passphrase", changed.into()));
+        assert_eq!(repair_and_write(&site, "red")?, 2);
+
+        // The plan decrypts the snapshot and every delta with the new passphrase.
+        let latest = guide("## 5. Restore", &bucket, &Age::new(site.directory())?)?;
+        let latest = latest.replace(
+            "identity = file(\"identity.txt\")",
+            "passphrase = var.passphrase",
+        );
+        site.write("main.tf", &site.with(&latest)?)?;
+        site.plan()?.expect_says("restored to exactly revision 3,");
+        site.down()
+    }
 
     #[test]
     #[expect(clippy::print_stdout, reason = "the test reports a measurement")]

@@ -7,7 +7,10 @@ use std::{
 };
 
 use lab::{HostSpec, Release, bucket::Bucket};
-use planner::{backup::delta::Target, timestamp::rfc3339};
+use planner::{
+    backup::delta::{Entry, Target},
+    timestamp::rfc3339,
+};
 use serde_json::Value as Json;
 use tests::{Outcome, Site, cluster::until, page::code};
 
@@ -19,6 +22,13 @@ pub(crate) const GUIDE: &str = "docs/guides/point-in-time-recovery.md";
 pub(crate) struct Point {
     pub(crate) revision: i64,
     pub(crate) time: String,
+}
+
+/// The timeline of each snapshot that deltas can be applied to, oldest first.
+pub(crate) fn timelines(bucket: &Bucket) -> Vec<String> {
+    let markers = found(&bucket.path("etcd/demo.deltas"), ".base").into_iter();
+    let entries = markers.filter_map(|path| Entry::parse(path.file_name()?.to_str()?));
+    entries.map(|entry| entry.timeline.to_string()).collect()
 }
 
 /// The quickstart with a schedule that saves deltas.
