@@ -11,7 +11,7 @@ use super::api_servers::{self, ask, prepare, serve, with_output};
 use crate::{
     backups::{
         TAKE, found,
-        point_in_time::{GUIDE, Scene},
+        point_in_time::{GUIDE, Scene, timelines},
     },
     nodes::on,
 };
@@ -331,6 +331,37 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
         ),
         (&6.into(), &5.into())
     );
+    scene.site.down()
+}
+
+#[test]
+fn a_snapshot_without_room_for_its_local_copy_stays_on_the_timeline() -> Outcome {
+    let scene = Scene::new("pitr-full", 1, "")?;
+    let (site, host) = (&scene.site, &scene.site.hosts()[0]);
+    site.write(
+        "schedule.tf",
+        &scene.schedule("15m", "directory = \"/srv/backups\"")?,
+    )?;
+    site.apply()?.expect_ok();
+    scene.point(1)?;
+    let mut expected = timelines(&scene.bucket);
+    expected.push(expected.last().ok_or("a marker")?.clone());
+
+    host.root_text(&[
+        "mount",
+        "-t",
+        "tmpfs",
+        "-o",
+        "size=1M",
+        "full",
+        "/srv/backups",
+    ])?;
+    // A later revision gives the marker a name of its own.
+    site.member(1).etcdctl(&["put", "color", "green"])?;
+    host.root_text(&TAKE)?;
+    let log = host.root_text(&["cat", "/var/log/etcd-backups/demo.log"])?;
+    assert!(log.contains("The local copy was skipped"), "{log}");
+    assert_eq!(timelines(&scene.bucket), expected, "{log}");
     scene.site.down()
 }
 
