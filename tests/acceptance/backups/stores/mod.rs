@@ -1,5 +1,6 @@
 //! Backups, retention and restores on real S3 servers of different makers.
 
+mod hidden_chain;
 mod proxy;
 
 use std::{error::Error, fs, net::IpAddr};
@@ -122,15 +123,7 @@ impl Scene {
 
     /// Retention in a versioned bucket, without and with `delete_versions`.
     fn expire_versions(&self, store: &Client, in_s3: &str) -> Outcome {
-        let enabled = "<VersioningConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">\
-             <Status>Enabled</Status></VersioningConfiguration>";
-        let options = [
-            "--header",
-            "content-type: application/xml",
-            "--data",
-            enabled,
-        ];
-        store.request("PUT", "?versioning=", &options)?;
+        enable_versioning(store)?;
         let versions = || store.request("GET", "?versions=", &[]);
         let host = &self.site.hosts()[0];
         let [hidden, _] = self.plant_expired(store, 1)?;
@@ -156,6 +149,19 @@ impl Scene {
         );
         Ok(())
     }
+}
+
+fn enable_versioning(store: &Client) -> Outcome {
+    let enabled = "<VersioningConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">\
+         <Status>Enabled</Status></VersioningConfiguration>";
+    let options = [
+        "--header",
+        "content-type: application/xml",
+        "--data",
+        enabled,
+    ];
+    store.request("PUT", "?versioning=", &options)?;
+    Ok(())
 }
 
 /// The key of the latest snapshot.
