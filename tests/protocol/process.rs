@@ -43,8 +43,8 @@ async fn it_serves_with_and_without_tls() -> Outcome {
 #[tokio::test]
 async fn accepts_only_the_callers_certificate() -> Outcome {
     let plugin = running().await?;
-    let stranger = ClientCertificate::new()?;
-    for client in [None, Some(&stranger)] {
+    let untrusted = ClientCertificate::new()?;
+    for client in [None, Some(&untrusted)] {
         if let Ok(channel) = Plugin::channel(&plugin.line()?, client).await {
             let request = wire::get_provider_schema::Request {};
             assert!(

@@ -166,7 +166,7 @@ impl Capture<'_> {
         };
         let mut watcher = self.client.watch_client().max_decoding_message_size(limit);
         let mut stream = watcher.watch("", Some(options)).await?;
-        let (wanted, mut is_ending) = (self.unsaved..=self.to, false);
+        let (revisions, mut is_ending) = (self.unsaved..=self.to, false);
         loop {
             let response = match timeout(IDLE_TIMEOUT, stream.message()).await {
                 Ok(response) => response?.ok_or_else(|| interrupted("the member closed it"))?,
@@ -184,7 +184,7 @@ impl Capture<'_> {
             }
             let events = response.events().iter();
             let events: Vec<&Event> = events
-                .filter(|event| wanted.contains(&revision(event)))
+                .filter(|event| revisions.contains(&revision(event)))
                 .collect();
             self.write_leases(&events).await?;
             for event in events {

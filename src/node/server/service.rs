@@ -137,7 +137,7 @@ mod tests {
                 })
                 .await
         });
-        has_started.await.expect("begun");
+        has_started.await.expect("it has started");
         call.abort();
         assert!(call.await.expect_err("the caller is gone").is_cancelled());
         proceed.send(()).expect("it waits");

@@ -30,7 +30,7 @@ etcdutl snapshot restore /root/plain.db --data-dir /root/restored > /dev/null 2>
 rm -r /root/plain.db /root/restored";
 /// Prints the duration of each of 200 writes, in milliseconds.
 const WRITE: &str = "for number in $(seq 200); do
-  begun=$(date +%s%N); etcdctl put small \"$number\" > /dev/null; echo $((($(date +%s%N) - begun) / 1000000))
+  started=$(date +%s%N); etcdctl put small \"$number\" > /dev/null; echo $((($(date +%s%N) - started) / 1000000))
 done";
 
 /// Runs the benchmark on dedicated hosts.

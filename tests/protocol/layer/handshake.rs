@@ -113,8 +113,8 @@ async fn it_speaks_plaintext_to_a_caller_without_certificate() -> Outcome {
 async fn accepts_only_the_callers_certificate() -> Outcome {
     let plugin = start()?.plugin().await?;
     let line = plugin.line()?;
-    let stranger = ClientCertificate::new()?;
-    for client in [None, Some(&stranger)] {
+    let untrusted = ClientCertificate::new()?;
+    for client in [None, Some(&untrusted)] {
         let refused = match Plugin::channel(&line, client).await {
             Err(_) => true,
             // With TLS 1.3 a client learns of the refusal only when it sends data.

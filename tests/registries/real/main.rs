@@ -95,13 +95,13 @@ async fn refuses_images_as_the_real_one_does() {
     let factory = Factory::start(&Catalog::default()).await;
     post(&factory, "customization: {}\n").await;
     let status = async |path: String| get(&factory, &format!("/image/{path}")).await;
-    let nobody = Digest::of(b"").hex();
-    let (is, text) = status(format!("{nobody}/v1.11.5/nocloud-amd64.iso")).await;
+    let unknown_id = Digest::of(b"").hex();
+    let (is, text) = status(format!("{unknown_id}/v1.11.5/nocloud-amd64.iso")).await;
     assert_eq!(
         (is, text.as_str()),
         (
             StatusCode::NOT_FOUND,
-            format!("schematic ID \"{nobody}\" not found\n").as_str()
+            format!("schematic ID \"{unknown_id}\" not found\n").as_str()
         )
     );
     let (is, text) = status(format!("{VANILLA}/v1.9.9/nocloud-amd64.iso")).await;
@@ -220,9 +220,9 @@ async fn serves_installers_that_its_key_has_signed() {
     );
     let wrong = registries.find(&at("wrong", VANILLA, "v1.11.5")).await;
     assert!(wrong.expect_err("a wrong name").to_string().contains("400"));
-    let nobody = Digest::of(b"").hex();
+    let unknown_id = Digest::of(b"").hex();
     let absent = registries
-        .find(&at("nocloud-installer", &nobody, "v1.11.5"))
+        .find(&at("nocloud-installer", &unknown_id, "v1.11.5"))
         .await;
     assert_eq!(absent.expect("it answers"), None);
 }

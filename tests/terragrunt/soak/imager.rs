@@ -12,7 +12,7 @@ use super::artifacts::Works;
 use crate::tree::{Tree, files};
 
 /// A mock container engine on the Terragrunt machine that records its arguments.
-const ENGINE: &str = "#!/bin/sh\necho \"$*\" >>\"$0.told\"\n";
+const ENGINE: &str = "#!/bin/sh\necho \"$*\" >>\"$0.arguments\"\n";
 /// The location of the mock imager.
 const IMAGER: &str = "ghcr.io/siderolabs/imager:v1.11.5";
 const IMAGE_MIB: u32 = 3;
@@ -77,7 +77,8 @@ impl Shop {
 
     /// The engine's invocations so far, one per line.
     fn reported(&self) -> Vec<String> {
-        let reported = fs::read_to_string(self.works.tree.live("podman.told")).unwrap_or_default();
+        let reported =
+            fs::read_to_string(self.works.tree.live("podman.arguments")).unwrap_or_default();
         reported.lines().map(str::to_owned).collect()
     }
 

@@ -10,7 +10,7 @@ async fn lists_nodes_and_storages() -> Outcome {
 data "proxmox_virtual_environment_nodes" "all" {}
 data "proxmox_virtual_environment_datastores" "all" { node_name = "pve03" }
 data "proxmox_virtual_environment_vms" "none" { node_name = "pve01" }
-output "told" {
+output "reported" {
   value = join(" ", [
     join(",", data.proxmox_virtual_environment_nodes.all.names),
     join(",", [for one in data.proxmox_virtual_environment_datastores.all.datastores :
@@ -23,6 +23,6 @@ output "told" {
     let applied = site.apply().await?;
     applied
         .expect(0)
-        .expect_output("told = \"pve01,pve02,pve03 resources 0\"");
+        .expect_output("reported = \"pve01,pve02,pve03 resources 0\"");
     Ok(())
 }

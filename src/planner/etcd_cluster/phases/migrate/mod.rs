@@ -142,7 +142,7 @@ fn check_withdrawal(state: &ClusterState<'_>) -> Result<(), String> {
     if is_removal_started(desired, observed) {
         return Err(
             "the member list has fewer old members than join_endpoints has URLs, so their removal \
-             has begun. Set clients_moved = true and apply to finish the migration. If you removed \
+             is in progress. Set clients_moved = true and apply to finish the migration. If you removed \
              an old member yourself, remove its URL from join_endpoints and apply"
                 .to_owned(),
         );

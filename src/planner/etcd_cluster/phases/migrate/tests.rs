@@ -301,17 +301,17 @@ fn a_destroy_withdraws_unhealthy_members_first_and_the_leader_last() {
 
 #[test]
 fn a_destroy_is_refused_unless_the_old_members_can_serve_alone() {
-    let (mut weak, mut begun, mut unknown) = (joined(), joined(), joined());
+    let (mut weak, mut shrunk, mut unknown) = (joined(), joined(), joined());
     stop_old(&mut weak, OLD[0]);
     stop_old(&mut weak, OLD[1]);
-    unlist(&mut begun, |id| id == OLD[0]);
+    unlist(&mut shrunk, |id| id == OLD[0]);
     for etcd in unknown.answers_mut() {
         (etcd.linearizable, etcd.leader_id) = (false, 0);
     }
-    let text = [weak, begun, unknown].map(|observed| planned(&withdrawal(), &observed));
+    let text = [weak, shrunk, unknown].map(|observed| planned(&withdrawal(), &observed));
     expect![[r#"
         blocked: the new members cannot leave the old cluster: 1 of the 3 old members are healthy, and on their own they need 2. Repair them first
-        blocked: the new members cannot leave the old cluster: the member list has fewer old members than join_endpoints has URLs, so their removal has begun. Set clients_moved = true and apply to finish the migration. If you removed an old member yourself, remove its URL from join_endpoints and apply
+        blocked: the new members cannot leave the old cluster: the member list has fewer old members than join_endpoints has URLs, so their removal is in progress. Set clients_moved = true and apply to finish the migration. If you removed an old member yourself, remove its URL from join_endpoints and apply
         blocked: the new members cannot leave the old cluster: no member with quorum returned the member list (0 of 3 members healthy; node 1 (10.0.1.11) has no leader; node 2 (10.0.1.12) has no leader; node 3 (10.0.1.13) has no leader). The quorum counts both old and new members, so start those that are down
     "#]].assert_eq(&text.concat());
 }
