@@ -21,6 +21,7 @@ mod launch;
 #[cfg(test)]
 mod loopback;
 mod node;
+mod node_error;
 mod pipe;
 mod pool;
 mod private_key;
@@ -51,7 +52,8 @@ pub use first_use::FirstUse;
 pub use helper::{Architecture, Error as HelperError, Helper, HelperSource};
 pub use host_key::{HostKey, ParseHostKeyError};
 pub use known_hosts::{Place, ReadError};
-pub use node::{Client, Node, NodeError, NodeErrorKind, Operator, failure};
+pub use node::{Client, Node, Operator, failure};
+pub use node_error::{NodeError, NodeErrorKind};
 pub use pipe::Ending;
 pub use pool::Pool;
 pub use profile::{Bastion, Identity, KnownHosts, Profile, Target, Timing};
