@@ -1,0 +1,179 @@
+//! Members that cannot be taken over.
+
+use expect_test::expect;
+
+use super::*;
+
+fn refused(change: impl Fn(&mut Process, &mut HostFacts), expected: &Expect) {
+    let desired = requested(1);
+    let mut observed = previous_tool(&desired);
+    let host = host_mut(&mut observed, "1");
+    let mut process = host.processes.remove(0);
+    change(&mut process, host);
+    host.processes.push(process);
+    expected.assert_eq(&diagnostics(&desired, &observed));
+}
+
+fn replaced(from: &str, to: &str, expected: &Expect) {
+    refused(
+        |process, _| process.configuration = process.configuration.replace(from, to),
+        expected,
+    );
+}
+
+#[test]
+fn refuses_unsupported_members_with_a_hint() {
+    refused(
+        |process, _| process.is_contained = true,
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member runs in a container, which its runtime would restart. Nothing was changed.
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
+        "#]],
+    );
+    refused(
+        |process, _| process.unit = "session-3.scope".to_owned(),
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member is not run by a systemd service, so the provider cannot stop it permanently. Nothing was changed.
+            Hint: Run it as a systemd service, and plan again.
+        "#]],
+    );
+    replaced(
+        "https:",
+        "http:",
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member uses peer connections without TLS, which this provider does not support. Nothing was changed.
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
+        "#]],
+    );
+    replaced(
+        ":2380",
+        ":12380",
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", no etcd process on the host has the peer URL https://10.0.1.11:2380 (found https://10.0.1.11:12380). Nothing was changed.
+            Hint: A takeover keeps the member's URLs. Set peer_port and the node's address or advertise to match them. If the member is down, start it.
+        "#]],
+    );
+    replaced(
+        ":2379",
+        ":12379",
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member advertises the client URLs https://10.0.1.11:12379, but the configuration would change them to https://10.0.1.11:2379. Nothing was changed.
+            Hint: Set client_port and the node's address or advertise to match the current URL.
+        "#]],
+    );
+    replaced(
+        "name: ",
+        "name: [",
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", an etcd runs on the host, but its configuration /etc/etcd/x.yaml cannot be parsed: line 2: invalid indentation. Nothing was changed.
+            Hint: Make it a regular file with the options that the member runs with, and plan again.
+        "#]],
+    );
+    replaced(
+        "advertise-client-urls: https",
+        "advertise-client-urls: http",
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member serves its clients without TLS. Nothing was changed.
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
+        "#]],
+    );
+    replaced(
+        "peer-transport-security:",
+        "peer-transport-security:\n  client-cert-file: /etc/other.crt",
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member connects to its peers with a separate certificate (peer-client-cert-file), but a converged member has one peer certificate. Nothing was changed.
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
+        "#]],
+    );
+    // A package as it is installed.
+    refused(
+        |process, _| *process = Process::default(),
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member uses peer connections without TLS, which this provider does not support. Nothing was changed.
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
+        "#]],
+    );
+    replaced(
+        "name: ",
+        "wal-dir: /wal\nname: ",
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member keeps its write-ahead log outside its data directory (wal-dir). Nothing was changed.
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
+        "#]],
+    );
+    let runs = |version: &'static str| {
+        move |_: &mut Process, host: &mut HostFacts| {
+            host.etcd.as_mut().expect("a member").version = version.to_owned();
+        }
+    };
+    refused(
+        runs("3.4.30"),
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member runs etcd 3.4.30, but this provider supports only 3.5, 3.6 and 3.7. Nothing was changed.
+            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it". That works from 3.4. Otherwise upgrade all members to 3.5 with the previous tool.
+        "#]],
+    );
+    refused(
+        runs("3.6.9"),
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member runs etcd 3.6.9, but version is 3.5.35. Nothing was changed.
+            Hint: Set version = "3.6.16". You can change the minor version after the takeover.
+        "#]],
+    );
+    refused(
+        |_, host| host.etcd.as_mut().expect("a member").database_size_bytes = 1 << 40,
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the database is 1048576 MiB, but the quota would be 2048 MiB. Nothing was changed.
+            Hint: Set quota_backend_bytes to the cluster's current quota.
+        "#]],
+    );
+    refused(
+        |_, host| {
+            let unit = UnitFact {
+                drop_ins: vec!["/etc/systemd/system/etcd-k8s-1.service.d/a.conf".to_owned()],
+                ..UnitFact::default()
+            };
+            host.units.insert("etcd-k8s-1.service".to_owned(), unit);
+        },
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the drop-in /etc/systemd/system/etcd-k8s-1.service.d/a.conf would also apply to the new unit, which has the same name as the current one. Nothing was changed.
+            Hint: Remove /etc/systemd/system/etcd-k8s-1.service.d/a.conf, and plan again.
+        "#]],
+    );
+}
+
+#[test]
+fn refuses_data_on_another_file_system() {
+    let desired = requested(1);
+    let mut observed = previous_tool(&desired);
+    let text = &mut host_mut(&mut observed, "1").processes[0].configuration;
+    *text = text.replace("/var/lib/etcd/etcd-k8s-1/", "/data/etcd");
+    for (device, is_refused) in [(1, false), (2, true), (0, false)] {
+        let space = &mut host_mut(&mut observed, "1").space;
+        space.entry("/data/etcd".to_owned()).or_default().device = device;
+        space
+            .entry("/var/lib/etcd/etcd-k8s-1".to_owned())
+            .or_default()
+            .device = 1;
+        let text = diagnostics(&desired, &observed);
+        assert_eq!(
+            text.contains("different file systems"),
+            is_refused,
+            "{text}"
+        );
+    }
+}
