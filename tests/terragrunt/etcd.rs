@@ -11,9 +11,16 @@ use crate::tree::{Tree, copy};
 /// No user has its identity.
 const RECIPIENT: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
 
+/// A tree for plans that are refused. The provider would refuse this address too, without connecting.
+fn without_hosts() -> Result<Tree, Box<dyn Error>> {
+    let mut tree = Tree::new()?;
+    tree.set("ETCD_HOSTS", "127.0.0.1");
+    Ok(tree)
+}
+
 #[test]
 fn an_input_that_no_module_has_is_refused() -> Outcome {
-    let tree = Tree::new()?;
+    let tree = without_hosts()?;
     for (unit, file, before, input) in [
         ("etcd/ca", "terragrunt.hcl", "  name ", "prot"),
         ("etcd/k8s", "cluster.hcl", "  client_port ", "metric_port"),
@@ -29,8 +36,34 @@ fn an_input_that_no_module_has_is_refused() -> Outcome {
 }
 
 #[test]
+fn no_part_of_a_cluster_file_is_ignored() -> Outcome {
+    let tree = without_hosts()?;
+    let restore = r#"restore = { from = "latest", s3 = { bucket = "acme", ca_cert = "PEM" } }"#;
+    for (content, error) in [
+        (
+            format!("locals {{\n{restore}\n}}\n"),
+            "restore.s3 must be an object with only these keys",
+        ),
+        (
+            "locals {}\ninputs = { metrics_port = 2381 }\n".to_owned(),
+            "has inputs, which would be ignored",
+        ),
+        (
+            "locals {\nclient_port = port(2379)\n}\n".to_owned(),
+            "There is no function named",
+        ),
+    ] {
+        fs::write(tree.live("etcd/k8s/cluster.hcl"), content)?;
+        let plan = tree.terragrunt("etcd/k8s", &["plan", "-no-color"])?;
+        assert_ne!(plan.code, 0, "{plan}");
+        plan.expect_says(error);
+    }
+    Ok(())
+}
+
+#[test]
 fn two_clusters_with_the_same_listen_address_are_refused_at_plan() -> Outcome {
-    let tree = Tree::new()?;
+    let tree = without_hosts()?;
     copy(&tree.live("etcd/k8s"), &tree.live("etcd/other"))?;
     tree.edit(
         "etcd/other/cluster.hcl",
@@ -92,6 +125,16 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
             "{cluster}: {health}"
         );
     }
+    second.root_text(&["systemctl", "is-active", "step-ca"])?;
+    let config = Member {
+        host: first,
+        cluster: "config",
+        key: "1",
+        port: 2579,
+        other_port: None,
+    };
+    let status = config.etcdctl(&["auth", "status"])?;
+    assert!(status.contains("Authentication Status: true"), "{status}");
     let backups = first.root_text(&["sh", "-c", "ls /var/lib/etcd/backups/*/*/*/*.db.age"])?;
     assert_eq!(backups.lines().count(), 3, "{backups}");
     let calendars = first.root_text(&[
@@ -147,11 +190,7 @@ fn a_shared_default_meets_one_member(site: &Site, tree: &Tree) -> Outcome {
     let good = fs::read_to_string(tree.live(shared))?;
     let option =
         format!("extra_options = {{ auth-token = \"jwt,sign-method=RS256,priv-key={KEY}\" }}");
-    tree.edit(
-        shared,
-        "    nodes  = ",
-        &format!("    {option}\n    nodes  = "),
-    )?;
+    tree.edit(shared, "    issuer ", &format!("    {option}\n    issuer "))?;
     // It has options of its own.
     tree.edit(
         "etcd/config/cluster.hcl",
@@ -182,6 +221,8 @@ fn a_shared_default_meets_one_member(site: &Site, tree: &Tree) -> Outcome {
 }
 
 mod soak {
+    mod recovery;
+
     use super::*;
 
     #[test]

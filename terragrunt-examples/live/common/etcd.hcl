@@ -3,7 +3,11 @@ locals {
   # Node keys are a permanent part of unit names and paths. Append new hosts, and never renumber existing ones.
   addresses = split(",", get_env("ETCD_HOSTS", "10.0.1.10,10.0.1.11,10.0.1.12"))
   nodes     = { for i, address in local.addresses : tostring(i + 1) => { host = address } }
-  ca_nodes  = { "1" = local.nodes["1"] }
+
+  # The CA runs on the first host, with a standby on the second.
+  ca_addresses   = split(",", get_env("ETCD_CA_HOSTS", join(",", slice(local.addresses, 0, min(2, length(local.addresses))))))
+  ca_nodes       = { for i, address in local.ca_addresses : tostring(i + 1) => { host = address } }
+  ca_active_node = get_env("ETCD_CA_ACTIVE_NODE", "1")
 
   # The canary: this cluster is applied first, and the others follow only if it succeeds.
   first = contains(keys(local.clusters), "events") ? "events" : try(keys(local.clusters)[0], "")
@@ -18,20 +22,67 @@ locals {
     delete_data         = get_env("ETCD_DELETE_DATA", "false") == "true"
   }
 
-  # Backups require a comma-separated list of age recipients. Without a bucket, each host stores its backups locally, and
-  # they are lost with the host.
-  recipients = compact(split(",", get_env("ETCD_BACKUP_RECIPIENTS", "")))
-  bucket     = get_env("ETCD_BACKUP_BUCKET", "")
-  backup = length(local.recipients) == 0 ? null : merge(
-    { recipients = local.recipients },
-    local.bucket == "" ? { directory = "/var/lib/etcd/backups" } : {},
-    local.bucket == "" ? {} : { s3 = { bucket = local.bucket, region = get_env("AWS_REGION", "eu-central-1") } },
-  )
+  # Backups require age recipients. Without a bucket, each host stores its backups locally, and they are lost with the host.
+  # etcd/README.md describes the variables.
+  recipients    = compact(split(",", get_env("ETCD_BACKUP_RECIPIENTS", "")))
+  ca_recipients = compact(split(",", get_env("ETCD_CA_BACKUP_RECIPIENTS", "")))
+  bucket        = get_env("ETCD_BACKUP_BUCKET", "")
+  endpoint      = get_env("ETCD_BACKUP_ENDPOINT", "")
+  has_bucket    = local.bucket != ""
+  s3 = { for name, value in {
+    bucket         = local.bucket
+    endpoint       = local.endpoint
+    region         = get_env("AWS_REGION", local.endpoint == "" ? "eu-central-1" : "")
+    prefix         = get_env("ETCD_BACKUP_PREFIX", "")
+    ca_certificate = get_env("ETCD_BACKUP_CA_CERTIFICATE", "")
+  } : name => value if value != "" }
+
+  # Access keys by the block that uses them. Without one, a block uses the key in s3, or else the host's instance role.
+  key_variables = { s3 = "ETCD_BACKUP", retention = "ETCD_RETENTION", rehearsal = "ETCD_RESTORE_TEST" }
+  key_ids       = { for block, prefix in local.key_variables : block => try(coalesce(get_env("${prefix}_ACCESS_KEY_ID", "")), null) }
+  backup_secrets = { for path, value in merge(
+    { for block, prefix in local.key_variables : "${block}.secret_access_key" => get_env("${prefix}_SECRET_ACCESS_KEY", "") },
+    { "rehearsal.identity" = get_env("ETCD_RESTORE_TEST_IDENTITY", "") },
+  ) : path => value if value != "" }
+
+  # Secrets are not stored in the state. Increase this number when one of them changes.
+  secrets_version = 1
+
+  backup = length(local.recipients) == 0 ? null : {
+    recipients  = local.recipients
+    compression = "zstd"
+    directory   = local.has_bucket ? null : "/var/lib/etcd/backups"
+    s3          = local.has_bucket ? merge(local.s3, { access_key_id = local.key_ids.s3 }) : null
+    retention = {
+      node          = local.has_bucket ? keys(local.nodes)[0] : null
+      access_key_id = local.key_ids.retention
+      days          = 7
+      daily         = 30
+      weekly        = 8
+      monthly       = 12
+    }
+    point_in_time_recovery = local.has_bucket ? { interval = "1m" } : null
+    rehearsal = !contains(keys(local.backup_secrets), "rehearsal.identity") ? null : {
+      node          = reverse(keys(local.nodes))[0]
+      schedule      = "Sun 04:00"
+      access_key_id = local.key_ids.rehearsal
+    }
+  }
+
+  final_snapshot = local.has_bucket && length(local.recipients) > 0 ? { recipients = local.recipients, compression = "zstd", s3 = local.s3 } : null
+
+  # Whoever can decrypt the CA's keys can access every cluster, so they have their own recipients.
+  ca_backup = length(local.ca_recipients) == 0 ? null : {
+    recipients      = local.ca_recipients
+    compression     = "zstd"
+    s3              = local.has_bucket ? merge(local.s3, { access_key_id = local.key_ids.s3 }) : null
+    secrets_version = local.key_ids.s3 == null ? null : local.secrets_version
+  }
 
   # The listen addresses of each unit. Hosts cannot detect a port conflict between two clusters that do not exist yet, so the
-  # layout checks for it.
+  # layout checks for it. An invalid cluster.hcl fails only its own unit.
   directory = "${get_terragrunt_dir()}/../etcd"
-  clusters  = { for file in fileset(local.directory, "*/cluster.hcl") : dirname(file) => try(read_terragrunt_config("${local.directory}/${file}").locals, {}) }
+  clusters  = { for file in fileset(local.directory, "*/cluster.hcl") : dirname(file) => try(merge({}, read_terragrunt_config("${local.directory}/${file}").locals), {}) }
   listens = merge({ ca = [for node in local.ca_nodes : "${node.host}:9000"] }, {
     for name, cluster in local.clusters : name => [
       for pair in setproduct(

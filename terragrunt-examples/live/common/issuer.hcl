@@ -15,7 +15,7 @@ dependency "ca" {
       port             = 9000
       provisioner      = "etcd-provisioner"
       root_fingerprint = "0000000000000000000000000000000000000000000000000000000000000000"
-      urls             = ["https://${local.etcd.ca_nodes["1"].host}:9000"]
+      urls             = [for node in local.etcd.ca_nodes : "https://${node.host}:9000"]
     }
   }
   mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "destroy"]

@@ -17,3 +17,13 @@ output "status" {
   description = "ready, or a description of the problem. The module has no postcondition on it, so that a failing CA never blocks the repair of a cluster."
   value       = etcd_step_ca.this.status
 }
+
+output "backup_location" {
+  description = "The s3:// URL or the directory of the backups. Null without backup."
+  value       = one(etcd_backup_schedule.this[*].location)
+}
+
+output "backup_key_arn" {
+  description = "ARN of the KMS key. Null without backup_key."
+  value       = one(etcd_backup_key.this[*].arn)
+}

@@ -5,6 +5,7 @@ resource "etcd_client_certificate" "api_servers" {
   name                = "${var.name}-api-servers"
   cluster             = etcd_cluster.this.cluster
   nodes               = var.api_servers
+  issuer_password     = var.issuer_password
   deletion_protection = local.deletion_protection
   delete_data         = var.delete_data
   forget_unreachable  = var.forget_unreachable

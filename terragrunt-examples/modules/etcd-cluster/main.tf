@@ -43,7 +43,7 @@ resource "etcd_cluster" "this" {
   renew_trigger             = var.renew_trigger
   restart_trigger           = var.restart_trigger
   trusted_roots             = var.trusted_roots
-  admin_user                = var.admin_user
+  admin_user                = var.admin_user == null && var.rbac != null ? "root" : var.admin_user
   user                      = var.user
   release_sha256            = var.release_sha256
   heartbeat_interval_ms     = var.heartbeat_interval_ms
@@ -60,25 +60,63 @@ resource "etcd_cluster" "this" {
   dynamic "restore" {
     for_each = var.restore[*]
     content {
-      from        = restore.value.from
-      to_time     = restore.value.to_time
-      to_revision = restore.value.to_revision
-      trigger     = restore.value.trigger
-      gone_nodes  = restore.value.gone_nodes
-      cluster     = restore.value.cluster
-      identity    = var.restore_identity
-      passphrase  = var.restore_passphrase
-
-      kms_region                = restore.value.kms_region
-      stream_through_controller = restore.value.stream_through_controller
+      from                      = restore.value.from
+      to_time                   = try(restore.value.to_time, null)
+      to_revision               = try(restore.value.to_revision, null)
+      trigger                   = try(restore.value.trigger, null)
+      gone_nodes                = try(restore.value.gone_nodes, null)
+      cluster                   = try(restore.value.cluster, null)
+      kms_region                = try(restore.value.kms_region, null)
+      kms_endpoint              = try(restore.value.kms_endpoint, null)
+      stream_through_controller = try(restore.value.stream_through_controller, null)
+      identity                  = var.restore_identity
+      passphrase                = var.restore_passphrase
 
       dynamic "s3" {
-        for_each = restore.value.s3[*]
+        for_each = try(restore.value.s3[*], [])
         content {
-          bucket   = s3.value.bucket
-          prefix   = lookup(s3.value, "prefix", null)
-          region   = lookup(s3.value, "region", null)
-          endpoint = lookup(s3.value, "endpoint", null)
+          bucket            = s3.value.bucket
+          prefix            = try(s3.value.prefix, null)
+          region            = try(s3.value.region, null)
+          endpoint          = try(s3.value.endpoint, null)
+          path_style        = try(s3.value.path_style, null)
+          ca_certificate    = try(s3.value.ca_certificate, null)
+          access_key_id     = try(s3.value.access_key_id, null)
+          secret_access_key = lookup(var.restore_secrets, "s3.secret_access_key", null)
+        }
+      }
+
+      dynamic "kms_credentials" {
+        for_each = try(restore.value.kms_credentials[*], [])
+        content {
+          access_key_id     = try(kms_credentials.value.access_key_id, null)
+          secret_access_key = lookup(var.restore_secrets, "kms_credentials.secret_access_key", null)
+        }
+      }
+    }
+  }
+
+  dynamic "final_snapshot" {
+    for_each = var.final_snapshot[*]
+    content {
+      recipients   = try(final_snapshot.value.recipients, null)
+      kms_key_id   = try(coalesce(final_snapshot.value.kms_key_id), can(final_snapshot.value.recipients[0]) ? null : one(etcd_backup_key.this[*].arn))
+      kms_region   = try(final_snapshot.value.kms_region, null)
+      kms_endpoint = try(final_snapshot.value.kms_endpoint, null)
+      compression  = try(coalesce(final_snapshot.value.compression), "zstd")
+      directory    = try(final_snapshot.value.directory, null)
+
+      dynamic "s3" {
+        for_each = try(final_snapshot.value.s3[*], [])
+        content {
+          bucket                 = s3.value.bucket
+          prefix                 = try(s3.value.prefix, null)
+          region                 = try(s3.value.region, null)
+          endpoint               = try(s3.value.endpoint, null)
+          path_style             = try(s3.value.path_style, null)
+          ca_certificate         = try(s3.value.ca_certificate, null)
+          server_side_encryption = try(s3.value.server_side_encryption, null)
+          sse_kms_key_id         = try(s3.value.sse_kms_key_id, null)
         }
       }
     }

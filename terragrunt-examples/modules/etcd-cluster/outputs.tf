@@ -27,3 +27,13 @@ output "status" {
   description = "ready, or a description of the problem."
   value       = etcd_cluster.this.status
 }
+
+output "backup_location" {
+  description = "The s3:// URL or the directory of the backups. Null without backup."
+  value       = one(etcd_backup_schedule.this[*].location)
+}
+
+output "backup_key_arn" {
+  description = "ARN of the KMS key. Null without backup_key."
+  value       = one(etcd_backup_key.this[*].arn)
+}

@@ -7,15 +7,15 @@ variable "name" {
 
 variable "issuer" {
   description = "The CA that issues the cluster's certificates: the issuer output of the CA's unit."
-  type = object({
-    directory        = string
-    name             = string
-    nodes            = list(any)
-    port             = number
-    provisioner      = string
-    root_fingerprint = string
-    urls             = list(string)
-  })
+  type        = any
+  validation {
+    condition     = try(length(setsubtract(keys(var.issuer), local.keys["issuer"])) == 0, var.issuer == null)
+    error_message = "issuer must be an object with only these keys: ${join(", ", local.keys["issuer"])}."
+  }
+  validation {
+    condition     = try(alltrue([for node in var.issuer.nodes : length(setsubtract(keys(node), local.keys["issuer.nodes"])) == 0]), false)
+    error_message = "issuer.nodes must be a list of objects with only these keys: ${join(", ", local.keys["issuer.nodes"])}."
+  }
 }
 
 variable "issuer_password" {
@@ -135,8 +135,12 @@ variable "retire" {
 
 variable "take_over_credentials" {
   description = "Paths, on every host, of a client certificate that the members of the previous tool accept."
-  type        = object({ certificate_file = string, key_file = string })
+  type        = any
   default     = null
+  validation {
+    condition     = try(length(setsubtract(keys(var.take_over_credentials), local.keys["take_over_credentials"])) == 0, var.take_over_credentials == null)
+    error_message = "take_over_credentials must be an object with only these keys: ${join(", ", local.keys["take_over_credentials"])}."
+  }
 }
 
 variable "accept_losses" {
@@ -176,7 +180,7 @@ variable "renewal_timers" {
 }
 
 variable "admin_user" {
-  description = "The etcd user of the provider, backups and timers. Set it to \"root\" to use authentication."
+  description = "The etcd user of the provider, backups and timers. Set it to \"root\" to use authentication. Default: \"root\" if rbac is set."
   type        = string
   default     = null
 }
@@ -279,74 +283,4 @@ variable "timeouts" {
     condition     = length(setsubtract(keys(var.timeouts), ["create", "read", "update", "delete"])) == 0
     error_message = "timeouts supports only the keys create, read, update and delete."
   }
-}
-
-variable "backup" {
-  description = "Arguments for etcd_backup_schedule: recipients, kms_key_id or passphrase_version, s3 or directory, schedule, retention, point_in_time_recovery, and compression (default: zstd). If null, no backups are scheduled."
-  type        = any
-  default     = null
-  validation {
-    condition = length(setsubtract(
-      try(keys(var.backup), []), ["recipients", "kms_key_id", "passphrase_version", "kms_region", "s3", "directory", "schedule", "retention", "point_in_time_recovery", "compression"]
-    )) == 0
-    error_message = "backup supports only the keys recipients, kms_key_id, passphrase_version, kms_region, s3, directory, schedule, retention, point_in_time_recovery and compression."
-  }
-  validation {
-    condition     = length(setsubtract(try(keys(var.backup.point_in_time_recovery), []), ["interval", "days"])) == 0
-    error_message = "backup.point_in_time_recovery supports only the keys interval and days."
-  }
-  validation {
-    condition = length(setsubtract(
-      try(keys(var.backup.retention), []), ["node", "days", "keep_last", "hourly", "daily", "weekly", "monthly", "delete_versions"]
-    )) == 0
-    error_message = "backup.retention supports only the keys node, days, keep_last, hourly, daily, weekly, monthly and delete_versions."
-  }
-  validation {
-    condition     = length(setsubtract(try(keys(var.backup.s3), []), ["bucket", "prefix", "region", "endpoint", "server_side_encryption", "sse_kms_key_id"])) == 0
-    error_message = "backup.s3 supports only the keys bucket, prefix, region, endpoint, server_side_encryption and sse_kms_key_id. For access keys, a proxy or a custom CA, use an etcd_backup_schedule resource directly."
-  }
-}
-
-variable "backup_schedule" {
-  description = "Backup schedule of this cluster. Overrides backup.schedule."
-  type        = string
-  default     = null
-}
-
-variable "restore" {
-  description = "Arguments of the resource's restore block. S3 credentials are read from the environment."
-  type = object({
-    from        = string
-    to_time     = optional(string)
-    to_revision = optional(number)
-    trigger     = optional(string)
-    gone_nodes  = optional(list(string))
-    cluster     = optional(string)
-    s3          = optional(map(string))
-
-    kms_region                = optional(string)
-    stream_through_controller = optional(bool)
-  })
-  default = null
-}
-
-variable "restore_passphrase" {
-  description = "The passphrase that decrypts the backup selected by restore."
-  type        = string
-  default     = null
-  ephemeral   = true
-}
-
-variable "backup_passphrase" {
-  description = "The passphrase that encrypts backups if backup.passphrase_version is set. Increase that number when it changes."
-  type        = string
-  default     = null
-  ephemeral   = true
-}
-
-variable "restore_identity" {
-  description = "The age private key that decrypts the backup selected by restore."
-  type        = string
-  default     = null
-  ephemeral   = true
 }

@@ -20,7 +20,9 @@ module "wave_1" {
   issuer_password    = var.issuer_password
   restore_identity   = var.restore_identity
   restore_passphrase = var.restore_passphrase
-  backup_passphrase  = var.backup_passphrase
+  backup_secrets     = var.backup_secrets
+  restore_secrets    = var.restore_secrets
+  rbac_passwords     = var.rbac_passwords
   clusters           = local.waves[1]
 }
 
@@ -30,7 +32,9 @@ module "wave_2" {
   issuer_password    = var.issuer_password
   restore_identity   = var.restore_identity
   restore_passphrase = var.restore_passphrase
-  backup_passphrase  = var.backup_passphrase
+  backup_secrets     = var.backup_secrets
+  restore_secrets    = var.restore_secrets
+  rbac_passwords     = var.rbac_passwords
   clusters           = local.waves[2]
   depends_on         = [module.wave_1]
 }
@@ -41,12 +45,14 @@ module "wave_3" {
   issuer_password    = var.issuer_password
   restore_identity   = var.restore_identity
   restore_passphrase = var.restore_passphrase
-  backup_passphrase  = var.backup_passphrase
+  backup_secrets     = var.backup_secrets
+  restore_secrets    = var.restore_secrets
+  rbac_passwords     = var.rbac_passwords
   clusters           = local.waves[3]
   depends_on         = [module.wave_1, module.wave_2]
 }
 
 output "clusters" {
-  description = "Outputs by cluster name: status, endpoints, members, client_certificate and apiserver_flags."
+  description = "Outputs of the etcd-cluster module, by cluster name."
   value       = merge(module.wave_1.clusters, module.wave_2.clusters, module.wave_3.clusters)
 }

@@ -17,18 +17,47 @@ variable "restore_passphrase" {
   ephemeral   = true
 }
 
-variable "backup_passphrase" {
-  description = "The passphrase that encrypts backups if backup.passphrase_version is set. Increase that number when it changes."
-  type        = string
-  default     = null
-  ephemeral   = true
-}
-
 variable "restore_identity" {
   description = "The age private key that decrypts the backup selected by restore."
   type        = string
   default     = null
   ephemeral   = true
+}
+
+variable "backup_secrets" {
+  description = "The backup_secrets of the etcd-cluster module, by cluster name."
+  type        = map(map(string))
+  default     = {}
+  nullable    = false
+  ephemeral   = true
+  validation {
+    condition     = length(setsubtract(keys(var.backup_secrets), keys(var.clusters))) == 0
+    error_message = "backup_secrets has a key that is not in clusters."
+  }
+}
+
+variable "restore_secrets" {
+  description = "The restore_secrets of the etcd-cluster module, by cluster name."
+  type        = map(map(string))
+  default     = {}
+  nullable    = false
+  ephemeral   = true
+  validation {
+    condition     = length(setsubtract(keys(var.restore_secrets), keys(var.clusters))) == 0
+    error_message = "restore_secrets has a key that is not in clusters."
+  }
+}
+
+variable "rbac_passwords" {
+  description = "The rbac_passwords of the etcd-cluster module, by cluster name."
+  type        = map(map(string))
+  default     = {}
+  nullable    = false
+  ephemeral   = true
+  validation {
+    condition     = length(setsubtract(keys(var.rbac_passwords), keys(var.clusters))) == 0
+    error_message = "rbac_passwords has a key that is not in clusters."
+  }
 }
 
 variable "defaults" {
@@ -66,5 +95,6 @@ locals {
     "delete_data", "forget_unreachable", "timeouts", "backup", "backup_schedule", "restore",
     "join_endpoints", "clients_moved", "plaintext_client_port",
     "converge", "retire", "accept_losses", "take_over_credentials", "verify_client_name", "trusted_roots", "restart_trigger", "admin_user", "password_only_clients",
+    "final_snapshot", "backup_key", "rbac", "client_certificates",
   ]
 }

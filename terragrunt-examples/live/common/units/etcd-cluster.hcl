@@ -6,6 +6,37 @@ locals {
   name    = basename(get_terragrunt_dir())
   command = get_terraform_command()
 
+  file = read_terragrunt_config("${get_terragrunt_dir()}/cluster.hcl")
+  own  = merge({}, local.file.locals)
+
+  # The cluster's backup is merged into the shared one, and so is each of its blocks. null removes a setting or a block. Other
+  # settings replace the shared ones as a whole.
+  own_backup = lookup(local.own, "backup", {})
+  merged_backup = try(merge(
+    local.etcd.backup,
+    local.own_backup,
+    { for name, block in local.own_backup : name => merge(local.etcd.backup[name], block) if can(keys(block)) && can(keys(local.etcd.backup[name])) },
+  ), local.own_backup)
+  is_encrypted = contains(keys(local.own), "backup_key") || anytrue([for name in ["recipients", "kms_key_id", "passphrase"] : can(local.merged_backup[name])])
+  lacks_key    = can(keys(local.merged_backup)) && !local.is_encrypted
+  backup_secrets = merge(
+    { for path, value in local.etcd.backup_secrets : path => value if !local.lacks_key && can(keys(local.merged_backup[split(".", path)[0]])) },
+    lookup(local.own, "backup_secrets", {}),
+  )
+  # Uses indexes, because a conditional would convert both values to one type.
+  backup = [
+    null,
+    local.merged_backup,
+    try(merge({ secrets_version = local.etcd.secrets_version }, local.merged_backup), local.merged_backup),
+  ][local.lacks_key ? 0 : length(local.backup_secrets) == 0 ? 1 : 2]
+
+  # A restore reads the cluster's bucket with the controller's AWS credentials. ETCD_RESTORE_LOST affects only clusters that
+  # are not in the state, because that restore has no trigger.
+  restore_s3 = try({ for name, value in local.backup.s3 : name => value if !contains(["access_key_id", "server_side_encryption", "sse_kms_key_id"], name) }, null)
+  lost       = get_env("ETCD_RESTORE_LOST", "false") == "true" ? { from = "latest", gone_nodes = keys(lookup(local.own, "nodes", local.etcd.nodes)) } : null
+  requested  = lookup(local.own, "restore", local.lost)
+  restore    = try(merge({ s3 = can(regex("^(latest$|[0-9]{4}/)", local.requested["from"])) ? local.restore_s3 : null, from = local.requested["from"] }, local.requested), local.requested)
+
   # Ports that other units use on the same hosts.
   shared     = { for other, places in local.etcd.listens : other => setintersection(places, local.etcd.listens[local.name]) if other != local.name }
   ports      = { for other, places in local.shared : other => distinct([for place in places : reverse(split(":", place))[0]]) }
@@ -30,6 +61,18 @@ terraform {
     ]
     if = length(local.collisions) > 0
   }
+
+  before_hook "misplaced" {
+    commands = ["plan", "apply"]
+    execute  = ["sh", "-c", "echo \"$0\" >&2; exit 1", "etcd/${local.name}/cluster.hcl has inputs, which would be ignored. Move them into its locals block."]
+    if       = can(keys(local.file.inputs))
+  }
+
+  before_hook "no_backups" {
+    commands = ["plan", "apply"]
+    execute  = ["sh", "-c", "echo \"$0\" >&2", "Warning: etcd/${local.name} has no backups, and its backup settings are unused. Set ETCD_BACKUP_RECIPIENTS."]
+    if       = local.lacks_key
+  }
 }
 
 # A plan does not wait for other units.
@@ -43,10 +86,12 @@ dependencies {
 inputs = merge(
   local.etcd.deletion,
   {
-    name   = local.name
-    nodes  = local.etcd.nodes
-    backup = local.etcd.backup
-    issuer = read_terragrunt_config("${local.live}/common/issuer.hcl").dependency.ca.outputs.issuer
+    name             = local.name
+    nodes            = local.etcd.nodes
+    issuer           = read_terragrunt_config("${local.live}/common/issuer.hcl").dependency.ca.outputs.issuer
+    final_snapshot   = local.etcd.final_snapshot
+    restore_identity = try(coalesce(get_env("ETCD_RESTORE_IDENTITY", "")), null)
   },
-  local.etcd.clusters[local.name],
+  local.own,
+  { backup = local.backup, backup_secrets = local.backup_secrets, restore = local.restore },
 )

@@ -16,6 +16,10 @@ terraform {
 }
 
 inputs = merge(local.etcd.deletion, {
-  name  = "main"
-  nodes = local.etcd.ca_nodes
+  name           = "main"
+  nodes          = local.etcd.ca_nodes
+  active_node    = local.etcd.ca_active_node
+  standbys_renew = true
+  backup         = local.etcd.ca_backup
+  backup_secrets = { for path, value in local.etcd.backup_secrets : path => value if local.etcd.ca_backup != null && startswith(path, "s3.") }
 })

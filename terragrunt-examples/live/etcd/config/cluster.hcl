@@ -1,4 +1,4 @@
-# Configuration data of in-house services: few writes, fast elections.
+# Configuration data of Patroni and in-house services: few writes, fast elections.
 locals {
   etcd_version          = "3.7.3"
   client_port           = 2579
@@ -6,4 +6,29 @@ locals {
   heartbeat_interval_ms = 100
   election_timeout_ms   = 1000
   extra_options         = { max-request-bytes = "3145728" }
+
+  backup = { retention = { monthly = 36 } }
+
+  # Patroni uses the HTTP gateway, which cannot pass on the identity of a certificate. It therefore gets a certificate without
+  # a common name, and logs in with a password.
+  http_gateway = true
+  client_certificates = get_env("ETCD_PATRONI_HOSTS", "") == "" ? {} : {
+    patroni = {
+      nodes       = { for i, address in split(",", get_env("ETCD_PATRONI_HOSTS", "")) : tostring(i + 1) => { host = address } }
+      common_name = ""
+      user        = "postgres"
+    }
+  }
+
+  rbac = {
+    role = {
+      patroni  = { permission = [{ prefix = "/service/", access = "readwrite" }] }
+      services = { permission = [{ prefix = "/config/", access = "read" }] }
+    }
+    user = merge(
+      { services = { roles = ["services"] } },
+      get_env("ETCD_PATRONI_HOSTS", "") == "" ? {} : { patroni = { roles = ["patroni"], password_version = "1" } },
+    )
+  }
+  rbac_passwords = get_env("ETCD_PATRONI_PASSWORD", "") == "" ? {} : { patroni = get_env("ETCD_PATRONI_PASSWORD", "") }
 }

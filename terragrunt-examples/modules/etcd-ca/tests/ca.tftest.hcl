@@ -44,3 +44,13 @@ run "rejects_hosts_together_with_nodes" {
   }
   expect_failures = [var.hosts]
 }
+
+run "rejects_an_unknown_key_in_a_nested_block" {
+  command = plan
+  variables {
+    name   = "main"
+    nodes  = { "1" = { host = "10.0.1.10" } }
+    backup = { recipients = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"], s3 = { bucket = "acme", regoin = "eu-central-1" } }
+  }
+  expect_failures = [var.backup]
+}

@@ -64,3 +64,12 @@ run "rejects_a_fourth_wave" {
   }
   expect_failures = [var.clusters]
 }
+
+run "rejects_secrets_of_an_unknown_cluster" {
+  command = plan
+  variables {
+    clusters       = { main = {} }
+    rbac_passwords = { other = { dashboard = "secret" } }
+  }
+  expect_failures = [var.rbac_passwords]
+}

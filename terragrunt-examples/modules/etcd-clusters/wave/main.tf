@@ -23,17 +23,34 @@ variable "restore_passphrase" {
   ephemeral   = true
 }
 
-variable "backup_passphrase" {
-  description = "The passphrase that encrypts backups if backup.passphrase_version is set. Increase that number when it changes."
+variable "restore_identity" {
+  description = "The age private key that decrypts the backup selected by restore."
   type        = string
   default     = null
   ephemeral   = true
 }
 
-variable "restore_identity" {
-  description = "The age private key that decrypts the backup selected by restore."
-  type        = string
-  default     = null
+variable "backup_secrets" {
+  description = "The backup_secrets of the etcd-cluster module, by cluster name."
+  type        = map(map(string))
+  default     = {}
+  nullable    = false
+  ephemeral   = true
+}
+
+variable "restore_secrets" {
+  description = "The restore_secrets of the etcd-cluster module, by cluster name."
+  type        = map(map(string))
+  default     = {}
+  nullable    = false
+  ephemeral   = true
+}
+
+variable "rbac_passwords" {
+  description = "The rbac_passwords of the etcd-cluster module, by cluster name."
+  type        = map(map(string))
+  default     = {}
+  nullable    = false
   ephemeral   = true
 }
 
@@ -46,7 +63,9 @@ module "cluster" {
   issuer_password           = var.issuer_password
   restore_identity          = var.restore_identity
   restore_passphrase        = var.restore_passphrase
-  backup_passphrase         = var.backup_passphrase
+  backup_secrets            = lookup(var.backup_secrets, each.key, {})
+  restore_secrets           = lookup(var.restore_secrets, each.key, {})
+  rbac_passwords            = lookup(var.rbac_passwords, each.key, {})
   restore                   = lookup(each.value, "restore", null)
   nodes                     = each.value.nodes
   api_servers               = lookup(each.value, "api_servers", {})
@@ -92,6 +111,10 @@ module "cluster" {
   timeouts                  = lookup(each.value, "timeouts", {})
   backup                    = lookup(each.value, "backup", null)
   backup_schedule           = lookup(each.value, "backup_schedule", null)
+  backup_key                = lookup(each.value, "backup_key", null)
+  final_snapshot            = lookup(each.value, "final_snapshot", null)
+  rbac                      = lookup(each.value, "rbac", null)
+  client_certificates       = lookup(each.value, "client_certificates", {})
 }
 
 output "clusters" {

@@ -1,0 +1,33 @@
+# The keys that each object variable accepts. These variables have the type any, because the conversion to an object type
+# drops unknown keys. A test compares the lists with the provider's schema.
+locals {
+  keys = {
+    "backup" = [
+      "name", "nodes", "enabled", "schedule", "recipients", "kms_key_id", "kms_region", "kms_endpoint", "compression", "directory",
+      "secrets_version", "deletion_protection", "delete_data", "forget_unreachable", "s3", "kms_credentials", "passphrase",
+      "retention", "rehearsal", "point_in_time_recovery", "ping", "proxy", "timeouts",
+    ]
+    "backup.s3" = [
+      "bucket", "prefix", "region", "endpoint", "path_style", "ca_certificate", "server_side_encryption", "sse_kms_key_id",
+      "access_key_id",
+    ]
+    "backup.kms_credentials"           = ["access_key_id"]
+    "backup.passphrase"                = []
+    "backup.retention"                 = ["node", "days", "keep_last", "hourly", "daily", "weekly", "monthly", "delete_versions", "access_key_id"]
+    "backup.rehearsal"                 = ["node", "schedule", "access_key_id", "kms_credentials"]
+    "backup.rehearsal.kms_credentials" = ["access_key_id"]
+    "backup.point_in_time_recovery"    = ["interval", "days"]
+    "backup.ping"                      = []
+    "backup.proxy"                     = []
+    "backup.timeouts"                  = ["create", "read", "update", "delete"]
+    "backup_secrets" = [
+      "s3.secret_access_key", "kms_credentials.secret_access_key", "passphrase.value", "retention.secret_access_key",
+      "rehearsal.identity", "rehearsal.secret_access_key", "rehearsal.kms_credentials.secret_access_key", "ping.success_url",
+      "ping.failure_url", "ping.rehearsal_url", "proxy.url", "proxy.no_proxy",
+    ]
+
+    "backup_key" = [
+      "alias", "encrypters", "decrypters", "region", "endpoint", "rotation_days", "deletion_days", "tags", "deletion_protection",
+    ]
+  }
+}

@@ -1,0 +1,53 @@
+variable "client_certificates" {
+  description = "Arguments and blocks of etcd_client_certificate, by key. name defaults to NAME-KEY. trusted_roots and the deletion settings default to the cluster's."
+  type        = any
+  default     = {}
+  nullable    = false
+  validation {
+    condition     = try(alltrue([for certificate in values(var.client_certificates) : length(setsubtract(keys(certificate), local.keys["client_certificates"])) == 0]), false)
+    error_message = "client_certificates must be a map of objects with only these keys: ${join(", ", local.keys["client_certificates"])}."
+  }
+  validation {
+    condition = alltrue([
+      for certificate in try(values(var.client_certificates), []) :
+      try(length(setsubtract(keys(certificate.timeouts), local.keys["client_certificates.timeouts"])) == 0, try(certificate.timeouts, null) == null)
+    ])
+    error_message = "The timeouts of a client certificate must be an object with only these keys: ${join(", ", local.keys["client_certificates.timeouts"])}."
+  }
+}
+
+resource "etcd_client_certificate" "this" {
+  for_each = var.client_certificates
+
+  cluster              = etcd_cluster.this.cluster
+  issuer_password      = var.issuer_password
+  name                 = try(coalesce(each.value.name), "${var.name}-${each.key}")
+  nodes                = try(each.value.nodes, null)
+  common_name          = try(each.value.common_name, null)
+  sans                 = try(each.value.sans, null)
+  user                 = try(each.value.user, null)
+  group                = try(each.value.group, null)
+  key_mode             = try(each.value.key_mode, null)
+  ca_file              = try(each.value.ca_file, null)
+  certificate_file     = try(each.value.certificate_file, null)
+  key_file             = try(each.value.key_file, null)
+  certificate_lifetime = try(each.value.certificate_lifetime, null)
+  renewal_timers       = try(each.value.renewal_timers, null)
+  renew_trigger        = try(each.value.renew_trigger, null)
+  reload_unit          = try(each.value.reload_unit, null)
+  revoke_on_destroy    = try(each.value.revoke_on_destroy, null)
+  trusted_roots        = try(each.value.trusted_roots, var.trusted_roots)
+  deletion_protection  = coalesce(try(each.value.deletion_protection, null), local.deletion_protection)
+  delete_data          = coalesce(try(each.value.delete_data, null), var.delete_data)
+  forget_unreachable   = coalesce(try(each.value.forget_unreachable, null), var.forget_unreachable)
+
+  dynamic "timeouts" {
+    for_each = try(each.value.timeouts[*], [])
+    content {
+      create = try(timeouts.value.create, null)
+      read   = try(timeouts.value.read, null)
+      update = try(timeouts.value.update, null)
+      delete = try(timeouts.value.delete, null)
+    }
+  }
+}

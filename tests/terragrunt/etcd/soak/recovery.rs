@@ -1,0 +1,189 @@
+//! The production example loses all of its hosts, and its README brings it back on new ones.
+
+use std::{error::Error, fs, path::Path, process::Command};
+
+use lab::{
+    Family, Home, Host, HostSpec, Release,
+    bucket::{self, Bucket, Server},
+    program::Program,
+};
+use tests::{Outcome, cluster::Member, page::code};
+
+use crate::{etcd::prepared, tree::Tree};
+
+const README: &str = "terragrunt-examples/live/etcd/README.md";
+const PASSWORD: &str = "password-of-patroni";
+
+/// The key that each cluster stores its own name in. Patroni may read it.
+const KEY: &str = "/service/name";
+
+/// Each cluster, its client port, and the helper's command that saves its latest writes.
+const CLUSTERS: [(&str, u16, &str); 3] = [
+    ("k8s", 2379, "delta"),
+    ("events", 2479, "backup"),
+    ("config", 2579, "delta"),
+];
+
+#[test]
+fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
+    if !Server::Minio2024.is_available_or_skip() {
+        return Ok(());
+    }
+    let (mut site, mut tree) = prepared("terragrunt-lost")?;
+    let network = site.lab.network().ok_or("a network")?;
+    let bucket = Bucket::start_on(Server::Minio2024, network.gateway(Family::V4))?;
+    let age = Program::newest("age")?.ensure(&Home::open()?)?;
+    configure(&mut tree, &bucket, &age)?;
+    add_patroni(&mut tree, &site.hosts()[2])?;
+    tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
+
+    let root = ["output", "-json", "root_certificate"];
+    let original = tree.json("etcd/ca", &root)?;
+    let first = &site.hosts()[0];
+    for (cluster, port, save) in CLUSTERS {
+        member(first, cluster, port).etcdctl(&["put", KEY, cluster])?;
+        on_host(first, &[save, cluster, "--now"])?;
+    }
+    on_host(&site.hosts()[2], &["rehearse", "config"])?;
+    // This backup lists the clusters, as the next scheduled one would.
+    on_host(first, &["backup", "ca-main", "--now"])?;
+
+    for host in site.hosts() {
+        host.kill()?;
+    }
+    site.lab.add(&vec![HostSpec::new(Release::Bookworm); 3])?;
+    let (old, new) = site.hosts().split_at(3);
+    new[2].root_text(&["useradd", "postgres"])?;
+    let saved = backups(&bucket, "ca-main", ".db.age")?.pop();
+    let saved = saved.ok_or("a backup of the CA")?;
+    let download = tree.live("../ca.db.age");
+    bucket.client().download(&saved, &download)?;
+    let steps = code(README, "## Disaster recovery", "shell")?.concat();
+    // What follows runs in the same shell, which has the new addresses.
+    let script = format!("{}../nightly.sh\n", with_hosts(&steps, old, new));
+    follow(&tree, &age, &script)?;
+
+    assert_eq!(tree.json("etcd/ca", &root)?, original);
+    for (cluster, port, _) in CLUSTERS {
+        let member = member(&new[0], cluster, port);
+        assert_eq!(
+            member.etcdctl(&["get", KEY, "--print-value-only"])?,
+            cluster
+        );
+        let health = member.etcdctl(&["endpoint", "health", "--cluster"])?;
+        assert_eq!(health.matches("is healthy").count(), 3, "{health}");
+    }
+    assert_eq!(as_patroni(&new[2], KEY)?, "config");
+    let denied = as_patroni(&new[2], "/config/key").expect_err("another role's key");
+    assert!(denied.to_string().contains("permission denied"), "{denied}");
+
+    let addresses: Vec<_> = new.iter().map(|host| host.address().to_string()).collect();
+    tree.set("ETCD_HOSTS", &addresses.join(","));
+    tree.set("ETCD_PATRONI_HOSTS", &addresses[2]);
+    let removal = code(README, "## Remove a cluster", "shell")?.concat();
+    follow(&tree, &age, &removal)?;
+    assert_eq!(backups(&bucket, "config", "-final.db.age")?.len(), 1);
+    site.down()
+}
+
+/// Keeps the state and the backups in the bucket, and the identities in the home directory.
+fn configure(tree: &mut Tree, bucket: &Bucket, age: &Path) -> Outcome {
+    let generate = |name: &str| -> Result<(String, String), Box<dyn Error>> {
+        let identity = String::from_utf8(Command::new(age.join("age-keygen")).output()?.stdout)?;
+        fs::write(tree.live("..").join(name), &identity)?;
+        let mut lines = identity.lines();
+        let recipient = lines.find_map(|line| line.strip_prefix("# public key: "));
+        Ok((recipient.ok_or("a recipient")?.to_owned(), identity.clone()))
+    };
+    let (of_restores, _) = generate("identity.txt")?;
+    let (of_ca, _) = generate("ca-identity.txt")?;
+    let (of_tests, test_identity) = generate("test-identity.txt")?;
+    tree.keep_state_in(bucket);
+    tree.set(
+        "ETCD_BACKUP_RECIPIENTS",
+        &format!("{of_restores},{of_tests}"),
+    );
+    tree.set("ETCD_CA_BACKUP_RECIPIENTS", &of_ca);
+    tree.set("ETCD_RESTORE_TEST_IDENTITY", &test_identity);
+    tree.set("ETCD_BACKUP_BUCKET", bucket.name());
+    tree.set("ETCD_BACKUP_ENDPOINT", &bucket.endpoint());
+    tree.set("ETCD_BACKUP_PREFIX", "backups");
+    tree.set("ETCD_BACKUP_ACCESS_KEY_ID", bucket::KEY);
+    tree.set("ETCD_BACKUP_SECRET_ACCESS_KEY", bucket::SECRET);
+    Ok(())
+}
+
+fn add_patroni(tree: &mut Tree, host: &Host) -> Outcome {
+    host.root_text(&["useradd", "postgres"])?;
+    tree.set("ETCD_PATRONI_HOSTS", &host.address().to_string());
+    tree.set("ETCD_PATRONI_PASSWORD", PASSWORD);
+    Ok(())
+}
+
+/// Replaces the addresses and the SSH login of the README with those of the lab.
+fn with_hosts(steps: &str, old: &[Host], new: &[Host]) -> String {
+    let login = format!(
+        "ssh -i {} -o UserKnownHostsFile={} {}@",
+        new[0].private_key_file().display(),
+        new[0].known_hosts_file().display(),
+        new[0].user()
+    );
+    let hosts = [
+        ("10.0.1.11", &old[1]),
+        ("10.0.2.10", &new[0]),
+        ("10.0.2.11", &new[1]),
+        ("10.0.2.12", &new[2]),
+        ("10.0.2.31", &new[2]),
+    ];
+    let mut steps = steps.replace("ssh root@", &login);
+    for (documented, host) in hosts {
+        steps = steps.replace(documented, &host.address().to_string());
+    }
+    steps
+}
+
+/// Runs commands of the README, and confirms each apply and destroy.
+fn follow(tree: &Tree, age: &Path, commands: &str) -> Outcome {
+    let script = format!(
+        "exec 2>&1\nexport PATH=\"{}:$PATH\" TF_CLI_ARGS_apply=-auto-approve TF_CLI_ARGS_destroy=-auto-approve\n\
+         set -ex\n{commands}",
+        age.display()
+    );
+    tree.shell("etcd", &script)?.expect_ok();
+    Ok(())
+}
+
+fn member<'a>(host: &'a Host, cluster: &'a str, port: u16) -> Member<'a> {
+    Member {
+        host,
+        cluster,
+        key: "1",
+        port,
+        other_port: None,
+    }
+}
+
+/// Runs the helper.
+fn on_host(host: &Host, arguments: &[&str]) -> Outcome {
+    host.root_text(&[&["/opt/etcd-node/current/etcd-node"], arguments].concat())?;
+    Ok(())
+}
+
+/// Reads a key of `config` with Patroni's certificate and password.
+fn as_patroni(host: &Host, key: &str) -> Result<String, Box<dyn Error>> {
+    let stem = "/etc/etcd-client/ssl/etcd-config";
+    let command = format!(
+        "/opt/bin/etcdctl --endpoints https://{}:2579 --cacert {stem}-ca.crt --cert {stem}-client.crt \
+         --key {stem}-client.key --user patroni:{PASSWORD} get {key} --print-value-only",
+        host.address()
+    );
+    Ok(host.root_text(&command.split(' ').collect::<Vec<_>>())?)
+}
+
+/// The keys of the objects in a folder of backups that have this ending, oldest first.
+fn backups(bucket: &Bucket, folder: &str, ending: &str) -> Result<Vec<String>, Box<dyn Error>> {
+    let mut keys = bucket.client().keys()?;
+    keys.retain(|key| key.starts_with(&format!("backups/{folder}/")) && key.ends_with(ending));
+    keys.sort();
+    Ok(keys)
+}
