@@ -59,5 +59,5 @@ jobs:
         with:
           go-version: "1.26"
           cache: false
-      - run: go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+      - run: go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yml terragrunt-examples/.github/workflows/*.yml
       - run: shellcheck tests/smoke/run
