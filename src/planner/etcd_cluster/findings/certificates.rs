@@ -134,6 +134,13 @@ pub(super) fn loadable<'a>(
     })
 }
 
+/// Whether the certificate of a role is [`intact`], and the other members accept it on a new connection.
+pub(super) fn is_accepted(desired: &Desired, key: &NodeKey, host: &HostFacts, role: Role) -> bool {
+    intact(desired, key, host, role).is_some_and(|fact| {
+        fact.chain_error.is_empty() && unlisted_sources(host, role, &fact.ip_addresses).is_empty()
+    })
+}
+
 /// Source addresses of the host's peer connections that the certificate does not list.
 fn unlisted_sources<'a>(host: &'a HostFacts, role: Role, named: &[String]) -> Vec<&'a str> {
     let sources = host.sources.iter().filter(|_| role == Role::Peer);

@@ -153,6 +153,18 @@ pub(crate) fn has_intact_certificate(
     host.is_some_and(|host| certificates::intact(&desired, key, host, role).is_some())
 }
 
+/// Whether a member's certificate of a role is intact, chains to a trusted root, and lists the host's source addresses.
+pub(crate) fn has_accepted_certificate(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+    role: Role,
+) -> bool {
+    let desired = as_it_runs(desired, observed, key);
+    let host = observed.host(key);
+    host.is_some_and(|host| certificates::is_accepted(&desired, key, host, role))
+}
+
 /// Whether a member can start with its peer certificate, whatever names it has.
 pub(crate) fn can_load_peer_certificate(
     desired: &Desired,

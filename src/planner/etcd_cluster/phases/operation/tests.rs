@@ -117,6 +117,30 @@ fn an_edited_configuration_blocks_a_restart() {
 }
 
 #[test]
+fn a_certificate_that_peers_reject_blocks_a_restart_but_not_a_reissue() {
+    let (restart, mut untrusted) = three(Operation::Restart);
+    let mut unlisted = untrusted.clone();
+    let stem = names::certificate_stem(&restart.name, &key("2"), "peer");
+    let certificates = &mut host_mut(&mut untrusted, "2").certificates;
+    let peer = certificates.get_mut(&format!("{stem}.crt"));
+    peer.expect("a certificate").chain_error = "unknown issuer".to_owned();
+    host_mut(&mut unlisted, "2").sources = vec!["10.9.9.2".to_owned()];
+    let reissue = desired(3).performing(Operation::ReissueCertificates);
+    for (facts, why) in [(untrusted, "was not issued by"), (unlisted, "10.9.9.2")] {
+        let plan = planned(&restart, &facts);
+        assert!(
+            plan.starts_with("blocked: node 2 (10.0.1.12) needs an apply first: "),
+            "{plan}"
+        );
+        assert!(plan.contains(why), "{plan}");
+        assert_eq!(
+            planned(&reissue, &facts),
+            "issue the peer certificate of node 2\n"
+        );
+    }
+}
+
+#[test]
 fn only_a_compaction_proceeds_without_a_member() {
     for fault in [lose, stop] {
         let mut facts = observed(&desired(5));
