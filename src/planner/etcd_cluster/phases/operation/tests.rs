@@ -70,8 +70,8 @@ fn waits_for_a_restarted_member_although_the_others_are_a_quorum() {
     );
 }
 
-#[test]
-fn reissues_every_certificate_and_restarts_nothing() {
+/// A reissue on three members whose certificates have distinct fingerprints.
+fn reissue_on_three() -> (Desired, Observed) {
     let (desired, mut facts) = three(Operation::ReissueCertificates);
     for node in ["1", "2", "3"] {
         let certificates = host_mut(&mut facts, node).certificates.values_mut();
@@ -79,6 +79,26 @@ fn reissues_every_certificate_and_restarts_nothing() {
             fact.fingerprint = format!("{} of {node}", fact.common_name);
         }
     }
+    (desired, facts)
+}
+
+#[test]
+fn a_reissue_does_not_wait_for_an_unhealthy_member() {
+    let (desired, mut facts) = reissue_on_three();
+    silence(&mut facts, "2");
+    let plan = planned(&renewing(&desired, &facts), &facts);
+    assert_eq!(plan.lines().count(), 9, "{plan}");
+    assert!(
+        plan.lines().all(|step| step.starts_with("issue ")),
+        "{plan}"
+    );
+    // The last wave, when no certificate is left to replace.
+    assert_eq!(planned(&desired, &facts), "");
+}
+
+#[test]
+fn reissues_every_certificate_and_restarts_nothing() {
+    let (desired, facts) = reissue_on_three();
     let steps = forecast(&desired, &facts).steps;
     let (last, issued) = steps.split_last().expect("steps");
     assert!(last.starts_with("verify "), "{steps:?}");
