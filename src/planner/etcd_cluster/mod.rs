@@ -25,6 +25,7 @@ mod takeover;
 pub use apply::creation::{is_abandoned, may_hold_data};
 pub use apply::final_snapshot::{earlier_final_snapshot, needs_new_final_snapshot};
 pub use apply::notes::{Note, Notes};
+pub use apply::records::updated_records;
 pub use apply::rollout::Rollout;
 pub use apply::run::Run;
 pub use blocker::{Blocker, Location, Unsafe};

@@ -3,5 +3,6 @@
 pub(crate) mod creation;
 pub(crate) mod final_snapshot;
 pub(crate) mod notes;
+pub(crate) mod records;
 pub(crate) mod rollout;
 pub(crate) mod run;

@@ -2,8 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use futures::future::try_join_all;
-use planner::etcd_cluster::{Desired, Failure, Halt, Observed, Rollout, Run, Target, Task};
+use futures::future::{join_all, try_join_all};
+use host::proto::EnsureRequest;
+use planner::etcd_cluster::{
+    Desired, Failure, Halt, Observed, Rollout, Run, Target, Task, names, updated_records,
+};
 use semver::Version;
 use tf_plugin::{Value, provider::Progress};
 use tokio::time::Instant;
@@ -17,6 +20,7 @@ use crate::{
     },
     mutex::held,
     on_hosts::{self, Job, RunResult},
+    remote::requests,
 };
 
 type Error = executor::Error<String, HostError>;
@@ -51,7 +55,34 @@ pub(crate) async fn run(
             }
         }
     }
+    if result.is_ok() {
+        Box::pin(update_records(&job, &apply.observed)).await;
+    }
     apply.finish(result)
+}
+
+/// Records a changed configuration on the hosts that no step has written it to. The cluster does not depend on that
+/// record, so a failure is only logged.
+async fn update_records(job: &Job<'_, Desired>, observed: &Observed) {
+    let Some(before) = &job.view.before else {
+        return;
+    };
+    let manifests = updated_records(before, job.desired, observed);
+    let writes = manifests.into_iter().map(|(key, manifest)| async move {
+        let request = EnsureRequest {
+            owner: names::owner(&job.desired.name),
+            id: job.desired.id.clone(),
+            manifest: Some(manifest.to_json()),
+            ..EnsureRequest::default()
+        };
+        if let Err(error) = requests::ensure(&job.target.hosts, &key, request).await {
+            tracing::warn!(
+                error = chain(&error),
+                "node {key} still records the previous configuration"
+            );
+        }
+    });
+    join_all(writes).await;
 }
 
 /// Walks the phases for the job's configuration as it is, without stages or rollbacks.
