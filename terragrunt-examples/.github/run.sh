@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Usage: run.sh COMMAND...
 #
-# Runs a command of a workflow with the SSH credentials in temporary files, and copies its output to the job summary. Exits
-# with the command's code.
+# Runs a command of a workflow with the SSH credentials and the etcd secrets in temporary files, and copies its output to the
+# job summary. Exits with the command's code.
 set -euo pipefail
 
 if ! command -v jq >/dev/null; then
@@ -35,6 +35,12 @@ if [ -n "${SSH_KNOWN_HOSTS:-}" ]; then
   printf '%s\n' "$SSH_KNOWN_HOSTS" >"$TG_SSH_KNOWN_HOSTS_FILE"
 fi
 unset SSH_PRIVATE_KEY SSH_KNOWN_HOSTS
+export ETCD_SECRETS_DIRECTORY=$scratch
+for name in $(compgen -e | grep '^TFVARS_'); do
+  unit=$(tr 'A-Z_' 'a-z-' <<<"${name#TFVARS_}")
+  (umask 077 && printf '%s\n' "${!name}" >"$scratch/$unit.tfvars")
+  unset "$name"
+done
 
 # Without a lock, a plan writes nothing to the bucket, and a cancelled job blocks no apply.
 export TF_CLI_ARGS_plan="-lock=false" TF_CLI_ARGS=-no-color TF_INPUT=false TG_NO_COLOR=true TG_NON_INTERACTIVE=true

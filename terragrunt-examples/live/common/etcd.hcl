@@ -40,10 +40,9 @@ locals {
   # Access keys by the block that uses them. Without one, a block uses the key in s3, or else the host's instance role.
   key_variables = { s3 = "ETCD_BACKUP", retention = "ETCD_RETENTION", rehearsal = "ETCD_RESTORE_TEST" }
   key_ids       = { for block, prefix in local.key_variables : block => try(coalesce(get_env("${prefix}_ACCESS_KEY_ID", "")), null) }
-  backup_secrets = { for path, value in merge(
-    { for block, prefix in local.key_variables : "${block}.secret_access_key" => get_env("${prefix}_SECRET_ACCESS_KEY", "") },
-    { "rehearsal.identity" = get_env("ETCD_RESTORE_TEST_IDENTITY", "") },
-  ) : path => value if value != "" }
+
+  # Each unit reads its secrets from UNIT.tfvars in this directory. Terragrunt would export inputs to the environment.
+  secrets_directory = get_env("ETCD_SECRETS_DIRECTORY", "${get_env("HOME", "")}/.config/etcd-secrets")
 
   # Secrets are not stored in the state. Increase this number when one of them changes.
   secrets_version = 1
@@ -62,7 +61,7 @@ locals {
       monthly       = 12
     }
     point_in_time_recovery = local.has_bucket ? { interval = "1m" } : null
-    rehearsal = !contains(keys(local.backup_secrets), "rehearsal.identity") ? null : {
+    rehearsal = get_env("ETCD_RESTORE_TEST", "false") != "true" ? null : {
       node          = reverse(keys(local.nodes))[0]
       schedule      = "Sun 04:00"
       access_key_id = local.key_ids.rehearsal

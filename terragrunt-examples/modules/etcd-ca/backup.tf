@@ -86,7 +86,7 @@ resource "etcd_backup_schedule" "this" {
   secrets_version     = try(var.backup.secrets_version, null)
   deletion_protection = coalesce(try(var.backup.deletion_protection, null), local.deletion_protection)
   delete_data         = try(var.backup.delete_data, null)
-  forget_unreachable  = coalesce(try(var.backup.forget_unreachable, null), var.forget_unreachable)
+  forget_unreachable  = try(coalesce(try(var.backup.forget_unreachable, null), var.forget_unreachable), null)
 
   dynamic "s3" {
     for_each = try(var.backup.s3[*], [])

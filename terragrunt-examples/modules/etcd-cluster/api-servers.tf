@@ -6,6 +6,7 @@ resource "etcd_client_certificate" "api_servers" {
   cluster             = etcd_cluster.this.cluster
   nodes               = var.api_servers
   issuer_password     = var.issuer_password
+  trusted_roots       = var.trusted_roots
   deletion_protection = local.deletion_protection
   delete_data         = var.delete_data
   forget_unreachable  = var.forget_unreachable

@@ -38,8 +38,8 @@ resource "etcd_client_certificate" "this" {
   revoke_on_destroy    = try(each.value.revoke_on_destroy, null)
   trusted_roots        = try(each.value.trusted_roots, var.trusted_roots)
   deletion_protection  = coalesce(try(each.value.deletion_protection, null), local.deletion_protection)
-  delete_data          = coalesce(try(each.value.delete_data, null), var.delete_data)
-  forget_unreachable   = coalesce(try(each.value.forget_unreachable, null), var.forget_unreachable)
+  delete_data          = try(coalesce(try(each.value.delete_data, null), var.delete_data), null)
+  forget_unreachable   = try(coalesce(try(each.value.forget_unreachable, null), var.forget_unreachable), null)
 
   dynamic "timeouts" {
     for_each = try(each.value.timeouts[*], [])

@@ -198,7 +198,7 @@ variable "renew_trigger" {
 }
 
 variable "trusted_roots" {
-  description = "Root certificates that the members trust during a CA rotation, including the root of issuer."
+  description = "Root certificates that the members and API servers trust during a CA rotation, including the root of issuer."
   type        = list(string)
   default     = null
 }

@@ -19,23 +19,26 @@ locals {
   ), local.own_backup)
   is_encrypted = contains(keys(local.own), "backup_key") || anytrue([for name in ["recipients", "kms_key_id", "passphrase"] : can(local.merged_backup[name])])
   lacks_key    = can(keys(local.merged_backup)) && !local.is_encrypted
-  backup_secrets = merge(
-    { for path, value in local.etcd.backup_secrets : path => value if !local.lacks_key && can(keys(local.merged_backup[split(".", path)[0]])) },
-    lookup(local.own, "backup_secrets", {}),
-  )
+  has_secrets = anytrue([
+    for name, block in try(merge(local.merged_backup, {}), {}) :
+    block != null && (contains(["passphrase", "ping", "proxy", "rehearsal"], name) || try(block.access_key_id != null, false))
+  ])
   # Uses indexes, because a conditional would convert both values to one type.
   backup = [
     null,
     local.merged_backup,
     try(merge({ secrets_version = local.etcd.secrets_version }, local.merged_backup), local.merged_backup),
-  ][local.lacks_key ? 0 : length(local.backup_secrets) == 0 ? 1 : 2]
+  ][local.lacks_key ? 0 : local.has_secrets ? 2 : 1]
 
   # A restore reads the cluster's bucket with the controller's AWS credentials. ETCD_RESTORE_LOST affects only clusters that
   # are not in the state, because that restore has no trigger.
   restore_s3 = try({ for name, value in local.backup.s3 : name => value if !contains(["access_key_id", "server_side_encryption", "sse_kms_key_id"], name) }, null)
   lost       = get_env("ETCD_RESTORE_LOST", "false") == "true" ? { from = "latest", gone_nodes = keys(lookup(local.own, "nodes", local.etcd.nodes)) } : null
   requested  = lookup(local.own, "restore", local.lost)
-  restore    = try(merge({ s3 = can(regex("^(latest$|[0-9]{4}/)", local.requested["from"])) ? local.restore_s3 : null, from = local.requested["from"] }, local.requested), local.requested)
+
+  # Matches a backup's path relative to the cluster's folder, its key and its URL, but not a path that starts with /, . or ~.
+  is_in_bucket = can(regex("^(latest$|s3://|([^/.~][^/]*/)*[0-9]{4}/)", local.requested["from"]))
+  restore      = try(merge({ s3 = local.is_in_bucket ? local.restore_s3 : null, from = local.requested["from"] }, local.requested), local.requested)
 
   # Ports that other units use on the same hosts.
   shared     = { for other, places in local.etcd.listens : other => setintersection(places, local.etcd.listens[local.name]) if other != local.name }
@@ -50,7 +53,7 @@ locals {
 }
 
 terraform {
-  source = "${local.live}/../modules//etcd-cluster"
+  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "etcd-cluster")
 
   # Checks new clusters only. Hosts reject ports that are in use, but cannot detect a conflict with another new cluster.
   before_hook "collision" {
@@ -86,12 +89,11 @@ dependencies {
 inputs = merge(
   local.etcd.deletion,
   {
-    name             = local.name
-    nodes            = local.etcd.nodes
-    issuer           = read_terragrunt_config("${local.live}/common/issuer.hcl").dependency.ca.outputs.issuer
-    final_snapshot   = local.etcd.final_snapshot
-    restore_identity = try(coalesce(get_env("ETCD_RESTORE_IDENTITY", "")), null)
+    name           = local.name
+    nodes          = local.etcd.nodes
+    issuer         = read_terragrunt_config("${local.live}/common/issuer.hcl").dependency.ca.outputs.issuer
+    final_snapshot = local.etcd.final_snapshot
   },
   local.own,
-  { backup = local.backup, backup_secrets = local.backup_secrets, restore = local.restore },
+  { backup = local.backup, restore = local.restore },
 )

@@ -4,9 +4,23 @@ locals {
   live = dirname(find_in_parent_folders("root.hcl"))
   etcd = read_terragrunt_config("${local.live}/common/etcd.hcl").locals
   ssh  = read_terragrunt_config("${local.live}/common/ssh.hcl").locals
+
+  # Only the paths of these files are passed on. restore.tfvars applies to all clusters.
+  unit         = basename(get_terragrunt_dir())
+  secret_files = [for name in concat(local.unit == "ca" ? [] : ["restore"], [local.unit]) : "${local.etcd.secrets_directory}/${name}.tfvars"]
 }
 
 terraform {
+  extra_arguments "secrets" {
+    commands           = get_terraform_commands_that_need_vars()
+    optional_var_files = local.secret_files
+  }
+
+  before_hook "secrets" {
+    commands = ["plan", "apply"]
+    execute  = concat(["${local.live}/common/check-secrets.sh"], local.secret_files)
+  }
+
   before_hook "inputs" {
     commands    = ["plan", "apply"]
     execute     = ["${local.live}/common/check-inputs.sh"]

@@ -12,7 +12,7 @@ locals {
 }
 
 terraform {
-  source = "${local.live}/../modules//etcd-ca"
+  source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "etcd-ca")
 }
 
 inputs = merge(local.etcd.deletion, {
@@ -21,5 +21,4 @@ inputs = merge(local.etcd.deletion, {
   active_node    = local.etcd.ca_active_node
   standbys_renew = true
   backup         = local.etcd.ca_backup
-  backup_secrets = { for path, value in local.etcd.backup_secrets : path => value if local.etcd.ca_backup != null && startswith(path, "s3.") }
 })

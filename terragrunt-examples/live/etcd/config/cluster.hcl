@@ -30,5 +30,4 @@ locals {
       get_env("ETCD_PATRONI_HOSTS", "") == "" ? {} : { patroni = { roles = ["patroni"], password_version = "1" } },
     )
   }
-  rbac_passwords = get_env("ETCD_PATRONI_PASSWORD", "") == "" ? {} : { patroni = get_env("ETCD_PATRONI_PASSWORD", "") }
 }

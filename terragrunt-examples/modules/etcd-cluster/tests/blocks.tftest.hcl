@@ -109,6 +109,54 @@ run "rbac_implies_the_admin_user" {
   }
 }
 
+run "deletion_settings_may_be_null" {
+  command = plan
+  variables {
+    delete_data         = null
+    forget_unreachable  = null
+    backup              = { recipients = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"], directory = "/backups" }
+    client_certificates = { app = { common_name = "app" }, own = { common_name = "own", delete_data = true } }
+  }
+  assert {
+    condition     = etcd_backup_schedule.this[0].forget_unreachable != true && etcd_client_certificate.this["app"].delete_data != true && etcd_client_certificate.this["own"].delete_data
+    error_message = "null must select the provider's default, unless the block has its own setting."
+  }
+}
+
+run "api_servers_follow_a_ca_rotation" {
+  command = plan
+  variables {
+    api_servers = { "1" = { host = "10.0.1.21" } }
+    issuer = {
+      directory        = "/etc/step-ca"
+      name             = "main"
+      nodes            = []
+      port             = 9000
+      provisioner      = "etcd-provisioner"
+      root_fingerprint = "b8ae151527982f885f9ad98334f258a37affcf57ddef18c397219e6a6ce4a63f"
+      urls             = ["https://10.0.1.10:9000"]
+    }
+    trusted_roots = [
+      <<-EOF
+        -----BEGIN CERTIFICATE-----
+        MIIBdTCCARugAwIBAgIUNPsWnbCew2Y6bcpcw2pHgewlNeswCgYIKoZIzj0EAwIw
+        DzENMAsGA1UEAwwEcm9vdDAgFw0yNjEyMjYxNjI0MjZaGA8yMTI2MTIwMjE2MjQy
+        NlowDzENMAsGA1UEAwwEcm9vdDBZMBMGByqGSM49AgEGCCqGSM49AwEHA0IABP/D
+        6x371A1QtH/DNMfMAE1L6s//Us9hlwMh5OYiKs/2yKtuAjtwDExQnLEbbTclvuHR
+        KcotDXgTTPKcWWsE/GajUzBRMB0GA1UdDgQWBBQ0ad9DhIcikOUgyNCIubso+I2e
+        rTAfBgNVHSMEGDAWgBQ0ad9DhIcikOUgyNCIubso+I2erTAPBgNVHRMBAf8EBTAD
+        AQH/MAoGCCqGSM49BAMCA0gAMEUCIQCOly2fTh79pagXFpIuqbmfRXWxKG0DhXsM
+        iLog4jQgpwIgPrPP0yQcAl7vbXWDSMn7yg/rgMjTYmwNnXYFoLs7vIQ=
+        -----END CERTIFICATE-----
+      EOF
+    ]
+  }
+  assert {
+    condition     = etcd_client_certificate.api_servers[0].trusted_roots == tolist(var.trusted_roots)
+    error_message = "The API servers must trust the same roots as the members."
+  }
+}
+
 run "rejects_an_unknown_key_in_a_nested_block" {
   command = plan
   variables {

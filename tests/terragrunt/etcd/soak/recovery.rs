@@ -1,6 +1,6 @@
 //! The production example loses all of its hosts, and its README brings it back on new ones.
 
-use std::{error::Error, fs, path::Path, process::Command};
+use std::{error::Error, fs, os::unix::fs::PermissionsExt, path::Path, process::Command};
 
 use lab::{
     Family, Home, Host, HostSpec, Release,
@@ -86,7 +86,7 @@ fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
     site.down()
 }
 
-/// Keeps the state and the backups in the bucket, and the identities in the home directory.
+/// Keeps the state and the backups in the bucket, and the identities and secrets in the home directory.
 fn configure(tree: &mut Tree, bucket: &Bucket, age: &Path) -> Outcome {
     let generate = |name: &str| -> Result<(String, String), Box<dyn Error>> {
         let identity = String::from_utf8(Command::new(age.join("age-keygen")).output()?.stdout)?;
@@ -104,19 +104,34 @@ fn configure(tree: &mut Tree, bucket: &Bucket, age: &Path) -> Outcome {
         &format!("{of_restores},{of_tests}"),
     );
     tree.set("ETCD_CA_BACKUP_RECIPIENTS", &of_ca);
-    tree.set("ETCD_RESTORE_TEST_IDENTITY", &test_identity);
+    tree.set("ETCD_RESTORE_TEST", "true");
     tree.set("ETCD_BACKUP_BUCKET", bucket.name());
     tree.set("ETCD_BACKUP_ENDPOINT", &bucket.endpoint());
     tree.set("ETCD_BACKUP_PREFIX", "backups");
     tree.set("ETCD_BACKUP_ACCESS_KEY_ID", bucket::KEY);
-    tree.set("ETCD_BACKUP_SECRET_ACCESS_KEY", bucket::SECRET);
+
+    let upload = format!("\"s3.secret_access_key\" = \"{}\"\n", bucket::SECRET);
+    let with_test = format!("{upload}\"rehearsal.identity\" = <<EOF\n{test_identity}EOF\n");
+    let passwords = format!("rbac_passwords = {{ patroni = \"{PASSWORD}\" }}\n");
+    let directory = tree.live("../.config/etcd-secrets");
+    fs::create_dir_all(&directory)?;
+    for (unit, of_backups, others) in [
+        ("ca", &upload, ""),
+        ("events", &upload, ""),
+        ("k8s", &with_test, ""),
+        ("config", &with_test, passwords.as_str()),
+    ] {
+        let file = directory.join(format!("{unit}.tfvars"));
+        let secrets = format!("backup_secrets = {{\n{of_backups}}}\n{others}");
+        fs::write(&file, secrets)?;
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o600))?;
+    }
     Ok(())
 }
 
 fn add_patroni(tree: &mut Tree, host: &Host) -> Outcome {
     host.root_text(&["useradd", "postgres"])?;
     tree.set("ETCD_PATRONI_HOSTS", &host.address().to_string());
-    tree.set("ETCD_PATRONI_PASSWORD", PASSWORD);
     Ok(())
 }
 
