@@ -65,7 +65,7 @@ pub(super) fn measure(
     let what = "A CA and 3 members on new hosts, with the data of that backup";
     figures.seconds(what, "15 s", seconds, None);
 
-    shell(host, &fill(0, 2))?;
+    shell(host, &fill(0, 2000))?;
     let plain = timed(|| shell(host, SAVE).map(drop))?;
     let helper = helper(host)?;
     let (large, peak) = memory::watched(&helper, take);
@@ -123,13 +123,12 @@ pub(super) fn variable(bucket: &Bucket, [identity, recipient]: &[String; 2]) -> 
     })
 }
 
-/// The commands that grow a cluster from one size in GB to another, with values of 1 MB.
+/// The commands that grow a cluster from one number of values to another. Each value has 1 MB.
 pub(super) fn fill(from: u32, to: u32) -> String {
     format!(
         "head -c 1000000 /dev/urandom > /root/value
-seq {} {} | xargs -P 4 -I% sh -c 'etcdctl --command-timeout=60s put large/% < /root/value > /dev/null'",
-        from * 1000 + 1,
-        to * 1000
+seq {} {to} | xargs -P 4 -I% sh -c 'etcdctl --command-timeout=60s put large/% < /root/value > /dev/null'",
+        from + 1
     )
 }
 

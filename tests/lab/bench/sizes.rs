@@ -24,7 +24,10 @@ rm -r /root/plain.db /root/restored";
 /// Deletes the objects of the baseline.
 const DISCARD: &str = "$CURL --request DELETE $URL/plain.1 $URL/plain.2";
 
-/// Each size in GB, with the names of its figures: the backup, its memory, the restore, its memory.
+/// How many values of 1 MB fill 1 GB of the database, in which each takes about 1.27 MB.
+const VALUES_PER_GB: u32 = 790;
+
+/// Each size of the database in GB, with the names of its figures: the backup, its memory, the restore, its memory.
 const SIZES: [(u32, [&str; 4]); 2] = [
     (
         2,
@@ -72,8 +75,9 @@ pub(super) fn measure(
         let helper = backup::helper(host)?;
         let path = bucket.path("first");
         fs::remove_dir_all(&path).map_err(|source| Error::File { path, source })?;
-        shell(&backup::fill(filled, gigabytes))?;
-        filled = gigabytes;
+        let values = gigabytes * VALUES_PER_GB;
+        shell(&backup::fill(filled, values))?;
+        filled = values;
 
         let saved_by_hand = timed(|| shell(SAVE))?;
         let restored_by_hand = timed(|| shell(FETCH))?;
