@@ -394,3 +394,13 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     })?;
     site.down()
 }
+
+/// Runs a command on a host, and returns the peak of its anonymous resident memory, sampled every 50 ms.
+pub(crate) fn peak_heap_kib(host: &Host, command: &[&str]) -> Result<u64, Box<dyn Error>> {
+    let script = "\"$@\" >&2 &
+        while grep RssAnon /proc/$!/status; do sleep 0.05; done > /root/memory
+        wait $!
+        tr -dc '0-9\\n' < /root/memory | sort -n | tail -1";
+    let words = [&["sh", "-ec", script, "sh"][..], command].concat();
+    Ok(host.root_text(&words)?.parse()?)
+}

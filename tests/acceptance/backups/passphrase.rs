@@ -211,7 +211,10 @@ fn the_cli_takes_and_lists_backups_that_a_passphrase_restores() -> Outcome {
 }
 
 mod soak {
-    use super::{super::point_in_time::timelines, *};
+    use super::{
+        super::{peak_heap_kib, point_in_time::timelines},
+        *,
+    };
 
     /// Writes 300 MiB that zstd cannot compress, so that every upload buffer fills.
     const FILL: &str = "for key in $(seq 300); do head -c 1048576 /dev/urandom | /opt/bin/etcdctl \
@@ -253,22 +256,20 @@ mod soak {
         site.down()
     }
 
+    /// The code of the unoptimised helper is larger than that of a release, so only the heap and the stacks are
+    /// counted. Of the 64 MiB that a backup may use, 16 are left for the code.
     #[test]
-    #[expect(clippy::print_stdout, reason = "the test reports a measurement")]
-    fn compression_and_a_passphrase_keep_the_helper_under_64_mib() -> Outcome {
-        let host = HostSpec::new(Release::Bookworm).with_packages(&["time"]);
+    fn compression_and_a_passphrase_keep_the_helper_under_48_mib_of_heap() -> Outcome {
+        let host = HostSpec::new(Release::Bookworm);
         let mut site = Site::prepared("backup-memory", vec![host])?;
         let bucket = schedule(&mut site, "")?;
         site.apply()?.expect_ok();
         let host = &site.hosts()[0];
         host.root_text(&["sh", "-ec", FILL, "sh", &host.address().to_string()])?;
-        let timed = ["/usr/bin/time", "--format=%M", "--output=/root/peak"];
-        host.root_text(&[&timed[..], &TAKE[..]].concat())?;
+        let peak_kib = peak_heap_kib(host, &TAKE)?;
         let backup = backups(&bucket, ".db.age").pop().ok_or("a backup")?;
         assert!(fs::metadata(backup)?.len() > 300 << 20);
-        let peak_kib: u64 = host.root_text(&["cat", "/root/peak"])?.parse()?;
-        println!("the helper's peak resident memory was {peak_kib} KiB");
-        assert!(peak_kib < 64 << 10, "{peak_kib} KiB");
+        assert!(peak_kib < 48 << 10, "{peak_kib} KiB");
         site.down()
     }
 }

@@ -10,7 +10,7 @@ use tests::{Outcome, cluster::until, page::code};
 use super::api_servers::{self, ask, prepare, serve, with_output};
 use crate::{
     backups::{
-        TAKE, found,
+        TAKE, found, peak_heap_kib,
         point_in_time::{GUIDE, Scene, timelines},
     },
     nodes::on,
@@ -375,12 +375,10 @@ fn a_large_delta_needs_little_memory() -> Outcome {
         for key in $(seq 120); do
           head -c 1000000 /dev/urandom | /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert main-root_ca.crt \\
             --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key put $key > /dev/null
-        done
-        /opt/etcd-node/current/etcd-node delta demo --now >&2 &
-        while grep RssAnon /proc/$!/status; do sleep 0.05; done > /root/memory
-        wait $!
-        tr -dc '0-9\\n' < /root/memory | sort -n | tail -1";
-    let peak_kib: u64 = member.host.root_text(&["sh", "-ec", script])?.parse()?;
+        done";
+    member.host.root_text(&["sh", "-ec", script])?;
+    let delta = ["/opt/etcd-node/current/etcd-node", "delta", "demo", "--now"];
+    let peak_kib = peak_heap_kib(member.host, &delta)?;
     assert!(peak_kib < 64 << 10, "{peak_kib} KiB");
     scene.restore("large", "to_revision = 100")?;
     site.apply()?.expect_ok();
