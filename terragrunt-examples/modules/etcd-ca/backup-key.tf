@@ -4,7 +4,7 @@ variable "backup_key" {
   default     = null
   validation {
     condition     = try(length(setsubtract(keys(var.backup_key), local.keys["backup_key"])) == 0, var.backup_key == null)
-    error_message = "backup_key must be an object with only these keys: ${join(", ", local.keys["backup_key"])}."
+    error_message = "backup_key must be an object with only these keys: ${join(", ", local.keys["backup_key"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup_key), local.keys["backup_key"]))}.", "")}"
   }
 }
 

@@ -4,15 +4,15 @@ variable "backup" {
   default     = null
   validation {
     condition     = try(length(setsubtract(keys(var.backup), local.keys["backup"])) == 0, var.backup == null)
-    error_message = "backup must be an object with only these keys: ${join(", ", local.keys["backup"])}."
+    error_message = "backup must be an object with only these keys: ${join(", ", local.keys["backup"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup), local.keys["backup"]))}.", "")}"
   }
   validation {
     condition     = try(length(setsubtract(keys(var.backup.s3), local.keys["backup.s3"])) == 0, try(var.backup.s3, null) == null)
-    error_message = "backup.s3 must be an object with only these keys: ${join(", ", local.keys["backup.s3"])}. Set its secrets in backup_secrets."
+    error_message = "backup.s3 must be an object with only these keys: ${join(", ", local.keys["backup.s3"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.s3), local.keys["backup.s3"]))}.", "")} Set its secrets in backup_secrets."
   }
   validation {
     condition     = try(length(setsubtract(keys(var.backup.kms_credentials), local.keys["backup.kms_credentials"])) == 0, try(var.backup.kms_credentials, null) == null)
-    error_message = "backup.kms_credentials must be an object with only these keys: ${join(", ", local.keys["backup.kms_credentials"])}. Set its secrets in backup_secrets."
+    error_message = "backup.kms_credentials must be an object with only these keys: ${join(", ", local.keys["backup.kms_credentials"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.kms_credentials), local.keys["backup.kms_credentials"]))}.", "")} Set its secrets in backup_secrets."
   }
   validation {
     condition     = try(length(setsubtract(keys(var.backup.passphrase), local.keys["backup.passphrase"])) == 0, try(var.backup.passphrase, null) == null)
@@ -20,19 +20,19 @@ variable "backup" {
   }
   validation {
     condition     = try(length(setsubtract(keys(var.backup.retention), local.keys["backup.retention"])) == 0, try(var.backup.retention, null) == null)
-    error_message = "backup.retention must be an object with only these keys: ${join(", ", local.keys["backup.retention"])}. Set its secrets in backup_secrets."
+    error_message = "backup.retention must be an object with only these keys: ${join(", ", local.keys["backup.retention"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.retention), local.keys["backup.retention"]))}.", "")} Set its secrets in backup_secrets."
   }
   validation {
     condition     = try(length(setsubtract(keys(var.backup.rehearsal), local.keys["backup.rehearsal"])) == 0, try(var.backup.rehearsal, null) == null)
-    error_message = "backup.rehearsal must be an object with only these keys: ${join(", ", local.keys["backup.rehearsal"])}. Set its secrets in backup_secrets."
+    error_message = "backup.rehearsal must be an object with only these keys: ${join(", ", local.keys["backup.rehearsal"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.rehearsal), local.keys["backup.rehearsal"]))}.", "")} Set its secrets in backup_secrets."
   }
   validation {
     condition     = try(length(setsubtract(keys(var.backup.rehearsal.kms_credentials), local.keys["backup.rehearsal.kms_credentials"])) == 0, try(var.backup.rehearsal.kms_credentials, null) == null)
-    error_message = "backup.rehearsal.kms_credentials must be an object with only these keys: ${join(", ", local.keys["backup.rehearsal.kms_credentials"])}. Set its secrets in backup_secrets."
+    error_message = "backup.rehearsal.kms_credentials must be an object with only these keys: ${join(", ", local.keys["backup.rehearsal.kms_credentials"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.rehearsal.kms_credentials), local.keys["backup.rehearsal.kms_credentials"]))}.", "")} Set its secrets in backup_secrets."
   }
   validation {
     condition     = try(length(setsubtract(keys(var.backup.point_in_time_recovery), local.keys["backup.point_in_time_recovery"])) == 0, try(var.backup.point_in_time_recovery, null) == null)
-    error_message = "backup.point_in_time_recovery must be an object with only these keys: ${join(", ", local.keys["backup.point_in_time_recovery"])}."
+    error_message = "backup.point_in_time_recovery must be an object with only these keys: ${join(", ", local.keys["backup.point_in_time_recovery"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.point_in_time_recovery), local.keys["backup.point_in_time_recovery"]))}.", "")}"
   }
   validation {
     condition     = try(length(setsubtract(keys(var.backup.ping), local.keys["backup.ping"])) == 0, try(var.backup.ping, null) == null)
@@ -44,7 +44,7 @@ variable "backup" {
   }
   validation {
     condition     = try(length(setsubtract(keys(var.backup.timeouts), local.keys["backup.timeouts"])) == 0, try(var.backup.timeouts, null) == null)
-    error_message = "backup.timeouts must be an object with only these keys: ${join(", ", local.keys["backup.timeouts"])}."
+    error_message = "backup.timeouts must be an object with only these keys: ${join(", ", local.keys["backup.timeouts"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.backup.timeouts), local.keys["backup.timeouts"]))}.", "")}"
   }
 }
 

@@ -4,7 +4,7 @@ variable "rbac" {
   default     = null
   validation {
     condition     = try(length(setsubtract(keys(var.rbac), local.keys["rbac"])) == 0, var.rbac == null)
-    error_message = "rbac must be an object with only these keys: ${join(", ", local.keys["rbac"])}."
+    error_message = "rbac must be an object with only these keys: ${join(", ", local.keys["rbac"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.rbac), local.keys["rbac"]))}.", "")}"
   }
   validation {
     condition = try(
@@ -31,7 +31,7 @@ variable "rbac" {
   }
   validation {
     condition     = try(length(setsubtract(keys(var.rbac.timeouts), local.keys["rbac.timeouts"])) == 0, try(var.rbac.timeouts, null) == null)
-    error_message = "rbac.timeouts must be an object with only these keys: ${join(", ", local.keys["rbac.timeouts"])}."
+    error_message = "rbac.timeouts must be an object with only these keys: ${join(", ", local.keys["rbac.timeouts"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.rbac.timeouts), local.keys["rbac.timeouts"]))}.", "")}"
   }
 }
 

@@ -6,15 +6,15 @@ variable "restore" {
   default     = null
   validation {
     condition     = try(length(setsubtract(keys(var.restore), local.keys["restore"])) == 0, var.restore == null)
-    error_message = "restore must be an object with only these keys: ${join(", ", local.keys["restore"])}."
+    error_message = "restore must be an object with only these keys: ${join(", ", local.keys["restore"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.restore), local.keys["restore"]))}.", "")}"
   }
   validation {
     condition     = try(length(setsubtract(keys(var.restore.s3), local.keys["restore.s3"])) == 0, try(var.restore.s3, null) == null)
-    error_message = "restore.s3 must be an object with only these keys: ${join(", ", local.keys["restore.s3"])}. Set its secrets in restore_secrets."
+    error_message = "restore.s3 must be an object with only these keys: ${join(", ", local.keys["restore.s3"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.restore.s3), local.keys["restore.s3"]))}.", "")} Set its secrets in restore_secrets."
   }
   validation {
     condition     = try(length(setsubtract(keys(var.restore.kms_credentials), local.keys["restore.kms_credentials"])) == 0, try(var.restore.kms_credentials, null) == null)
-    error_message = "restore.kms_credentials must be an object with only these keys: ${join(", ", local.keys["restore.kms_credentials"])}. Set its secrets in restore_secrets."
+    error_message = "restore.kms_credentials must be an object with only these keys: ${join(", ", local.keys["restore.kms_credentials"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.restore.kms_credentials), local.keys["restore.kms_credentials"]))}.", "")} Set its secrets in restore_secrets."
   }
 }
 
@@ -59,10 +59,10 @@ variable "final_snapshot" {
   default     = null
   validation {
     condition     = try(length(setsubtract(keys(var.final_snapshot), local.keys["final_snapshot"])) == 0, var.final_snapshot == null)
-    error_message = "final_snapshot must be an object with only these keys: ${join(", ", local.keys["final_snapshot"])}."
+    error_message = "final_snapshot must be an object with only these keys: ${join(", ", local.keys["final_snapshot"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.final_snapshot), local.keys["final_snapshot"]))}.", "")}"
   }
   validation {
     condition     = try(length(setsubtract(keys(var.final_snapshot.s3), local.keys["final_snapshot.s3"])) == 0, try(var.final_snapshot.s3, null) == null)
-    error_message = "final_snapshot.s3 must be an object with only these keys: ${join(", ", local.keys["final_snapshot.s3"])}."
+    error_message = "final_snapshot.s3 must be an object with only these keys: ${join(", ", local.keys["final_snapshot.s3"])}.${try(" Unknown: ${join(", ", setsubtract(keys(var.final_snapshot.s3), local.keys["final_snapshot.s3"]))}.", "")}"
   }
 }
