@@ -81,19 +81,29 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     sentences
 }
 
-/// `ready`, or the hosts without a valid certificate.
+/// `ready`, or the hosts without a valid certificate and those that were not observed.
 pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
-    let keys = desired.nodes.keys();
-    let refused = keys.filter(|key| {
-        !observed
-            .host(key)
-            .is_some_and(|host| is_valid(desired, host))
-    });
-    let refused: Vec<String> = refused.map(|key| desired.called(key)).collect();
-    if refused.is_empty() {
+    let (mut refused, mut unobserved) = (Vec::new(), Vec::new());
+    for key in desired.nodes.keys() {
+        match observed.host(key) {
+            Some(host) if is_valid(desired, host) => {}
+            Some(_) => refused.push(desired.called(key)),
+            None => unobserved.push(desired.called(key)),
+        }
+    }
+    let mut parts = Vec::new();
+    if !refused.is_empty() {
+        let hosts = refused.join(", ");
+        parts.push(format!("no valid certificate was found on {hosts}"));
+    }
+    if !unobserved.is_empty() {
+        let hosts = unobserved.join(", ");
+        parts.push(format!("the certificate could not be checked on {hosts}"));
+    }
+    if parts.is_empty() {
         "ready".to_owned()
     } else {
-        format!("no valid certificate was found on {}", refused.join(", "))
+        parts.join("; ")
     }
 }
 
@@ -125,6 +135,15 @@ mod tests {
     #[test]
     fn nothing_is_left_to_do_after_an_apply() {
         assert_eq!(steps(|_| {}), "ready");
+    }
+
+    #[test]
+    fn the_certificate_of_an_unobserved_host_is_not_reported_as_missing() {
+        let observed = Observed::of(std::collections::BTreeMap::new());
+        assert_eq!(
+            status(&desired(), &observed),
+            "the certificate could not be checked on node 1 (10.0.2.11)"
+        );
     }
 
     #[test]

@@ -158,9 +158,12 @@ impl UnmanagedMember {
             let [ca, certificate, key] = [ca, certificate, key].map(|path| shell::quote(path));
             format!(" --cacert {ca} --cert {certificate} --key {key}")
         });
+        // A wildcard is an address to listen on, and includes loopback.
+        let endpoint = self.endpoint.replace("//0.0.0.0:", "//127.0.0.1:");
+        let endpoint = endpoint.replace("//[::]:", "//[::1]:");
         format!(
             "  ETCDCTL_API=3 etcdctl --endpoints {}{} snapshot save snapshot.db",
-            shell::quote(&self.endpoint),
+            shell::quote(&endpoint),
             tls.unwrap_or_default()
         )
     }
@@ -232,6 +235,22 @@ mod tests {
             "  ETCDCTL_API=3 etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/ssl/etcd/ssl/ca.pem --cert \
              /etc/ssl/etcd/ssl/member-node1.pem --key /etc/ssl/etcd/ssl/member-node1-key.pem snapshot save snapshot.db"
         );
+    }
+
+    #[test]
+    fn the_snapshot_command_replaces_a_wildcard_address_with_loopback() {
+        for (listen, expected) in [
+            ("http://0.0.0.0:2379", "http://127.0.0.1:2379"),
+            ("http://[::]:2379", "http://[::1]:2379"),
+            ("http://10.0.0.0:2379", "http://10.0.0.0:2379"),
+        ] {
+            let process = Process {
+                arguments: words(&format!("etcd --listen-client-urls {listen}")),
+                ..Process::default()
+            };
+            let command = UnmanagedMember::new(&process).snapshot_command();
+            assert!(command.contains(expected), "{command}");
+        }
     }
 
     #[test]

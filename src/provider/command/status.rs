@@ -32,8 +32,8 @@ const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J\x1b[3J";
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     #[error(
-        "no {DEFAULT_STATE} in the current directory. Pass --state PATH or --host HOST. For a remote backend, run \
-         `{} state pull | terraform-provider-etcd status --state -`",
+        "no {DEFAULT_STATE} in the current directory. Pass --state PATH or --host HOST. For a remote backend, pipe \
+         `{} state pull` into this command, and add `--state -`",
         Cli::current().command()
     )]
     NoState,

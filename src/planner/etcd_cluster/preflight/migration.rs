@@ -217,7 +217,8 @@ fn check_plaintext_port(before: Option<&Desired>, desired: &Desired, problems: &
     }
 }
 
-/// Warns, at every refresh, about each stage that is still to come.
+/// Warns, at every refresh, about each stage that is still to come. A refresh sees only the state, so each
+/// text must also be true when the configuration already has the next stage.
 pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let (what, migration) = (format!("Cluster {}", desired.name), &desired.migration);
     if desired.is_migrating() {
@@ -228,25 +229,27 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
                 .to_owned()
         } else if may_have_old_members(desired, observed) {
             format!(
-                "The old members remain, and count toward the quorum.\nHint: Give all clients these \
-                 endpoints, then set clients_moved = true:\n  {}",
+                "The old members remain, and count toward the quorum.\nHint: An apply with \
+                 clients_moved = true removes them. Before that apply, all clients must use these \
+                 endpoints:\n  {}",
                 desired.endpoints_for_old_clients().join(",")
             )
         } else {
-            "No old member is left.\nHint: Set clients_moved = true.".to_owned()
+            "No old member is left.\nHint: An apply with clients_moved = true completes this stage."
+                .to_owned()
         };
-        let awaited = if has_joined {
-            "clients_moved"
+        let stage = if has_joined {
+            "is in progress"
         } else {
-            "nodes to join"
+            "waits for nodes to join"
         };
-        let summary = format!("{what}: the migration waits for {awaited}");
+        let summary = format!("{what}: the migration {stage}");
         problems.warning(&["join_endpoints"], summary, detail);
     } else if migration.is_plaintext() {
         problems.warning(
             &["join_endpoints"],
             format!("{what}: peer traffic is not encrypted"),
-            "Hint: Remove join_endpoints and clients_moved to switch the peers to TLS.",
+            "Hint: An apply without join_endpoints and clients_moved switches the peers to TLS.",
         );
     }
     if let Some(port) = migration.plaintext_client_port {
@@ -255,7 +258,8 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
             format!("{what} serves clients without TLS on port {port}"),
             "That port requires no certificate. While it is open, the HTTP gateway of a restarting \
              member can return errors for several seconds, so pause Patroni during restarts.\nHint: \
-             Move the clients to `endpoints`, then remove plaintext_client_port.",
+             An apply without plaintext_client_port closes the port. Before that apply, all clients must use \
+             `endpoints`.",
         );
     }
 }
