@@ -66,6 +66,11 @@ impl Voters {
             Step::PromoteLearner { node, .. } => {
                 self.nodes.insert(node.clone(), true);
             }
+            // The step ends when the member serves on its own.
+            Step::ForceNewCluster { node } => {
+                self.nodes = BTreeMap::from([(node.clone(), true)]);
+                self.others.clear();
+            }
             Step::RemoveMember { node, .. } => {
                 self.nodes.remove(node);
             }
