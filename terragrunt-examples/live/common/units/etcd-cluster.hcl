@@ -91,8 +91,14 @@ inputs = merge(
   {
     name           = local.name
     nodes          = local.etcd.nodes
-    issuer         = read_terragrunt_config("${local.live}/common/issuer.hcl").dependency.ca.outputs.issuer
     final_snapshot = local.etcd.final_snapshot
+
+    # The second read is a retry. The CA's unit may start at the same time, and its outputs cannot be read while Terragrunt
+    # regenerates its backend.tf.
+    issuer = try(
+      read_terragrunt_config("${local.live}/common/issuer.hcl"),
+      read_terragrunt_config("${local.live}/common/issuer.hcl"),
+    ).dependency.ca.outputs.issuer
   },
   local.own,
   { backup = local.backup, restore = local.restore },
