@@ -1,5 +1,5 @@
 variable "backup_key" {
-  description = "Arguments of etcd_backup_key. The key encrypts backup and final_snapshot, unless another encryption is set there. If null, no KMS key is created."
+  description = "Arguments of etcd_backup_key. The key encrypts backup, snapshot and final_snapshot, unless another encryption is set there. If null, no KMS key is created."
   type        = any
   default     = null
   validation {

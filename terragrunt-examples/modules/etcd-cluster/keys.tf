@@ -59,5 +59,20 @@ locals {
       "deletion_protection", "delete_data", "forget_unreachable", "timeouts",
     ]
     "client_certificates.timeouts" = ["create", "read", "update", "delete"]
+
+    "signed_certificates" = ["csr", "common_name", "certificate_lifetime", "renew_trigger", "revoke_on_destroy"]
+
+    "snapshot" = [
+      "triggers", "nodes", "recipients", "kms_key_id", "kms_region", "kms_endpoint", "compression", "directory", "node", "s3",
+      "kms_credentials", "passphrase",
+    ]
+    "snapshot.nodes" = ["host", "port", "user", "ssh_profile", "host_key", "address", "advertise", "server_sans", "machine"]
+    "snapshot.s3" = [
+      "bucket", "prefix", "region", "endpoint", "path_style", "ca_certificate", "server_side_encryption", "sse_kms_key_id",
+      "access_key_id",
+    ]
+    "snapshot.kms_credentials" = ["access_key_id"]
+    "snapshot.passphrase"      = []
+    "snapshot_secrets"         = ["s3.secret_access_key", "kms_credentials.secret_access_key", "passphrase.value"]
   }
 }

@@ -37,3 +37,22 @@ output "backup_key_arn" {
   description = "ARN of the KMS key. Null without backup_key."
   value       = one(etcd_backup_key.this[*].arn)
 }
+
+# An empty map would be a planned change for a unit that has no signed certificates. A null output is not.
+output "signed_certificates" {
+  description = "certificate, root_certificate, renew_at, expires_at and status of each signed certificate, by key. Null without signed_certificates."
+  value = length(etcd_signed_certificate.this) == 0 ? null : {
+    for key, signed in etcd_signed_certificate.this : key => {
+      certificate      = signed.certificate
+      root_certificate = signed.root_certificate
+      renew_at         = signed.renew_at
+      expires_at       = signed.expires_at
+      status           = signed.status
+    }
+  }
+}
+
+output "snapshot_location" {
+  description = "The s3:// URL or the path of the snapshot. Null without snapshot."
+  value       = one(etcd_snapshot.this[*].location)
+}

@@ -22,6 +22,7 @@ module "wave_1" {
   restore_passphrase = var.restore_passphrase
   backup_secrets     = var.backup_secrets
   restore_secrets    = var.restore_secrets
+  snapshot_secrets   = var.snapshot_secrets
   rbac_passwords     = var.rbac_passwords
   clusters           = local.waves[1]
 }
@@ -34,6 +35,7 @@ module "wave_2" {
   restore_passphrase = var.restore_passphrase
   backup_secrets     = var.backup_secrets
   restore_secrets    = var.restore_secrets
+  snapshot_secrets   = var.snapshot_secrets
   rbac_passwords     = var.rbac_passwords
   clusters           = local.waves[2]
   depends_on         = [module.wave_1]
@@ -47,6 +49,7 @@ module "wave_3" {
   restore_passphrase = var.restore_passphrase
   backup_secrets     = var.backup_secrets
   restore_secrets    = var.restore_secrets
+  snapshot_secrets   = var.snapshot_secrets
   rbac_passwords     = var.rbac_passwords
   clusters           = local.waves[3]
   depends_on         = [module.wave_1, module.wave_2]

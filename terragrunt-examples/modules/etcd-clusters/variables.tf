@@ -48,6 +48,18 @@ variable "restore_secrets" {
   }
 }
 
+variable "snapshot_secrets" {
+  description = "The snapshot_secrets of the etcd-cluster module, by cluster name."
+  type        = map(map(string))
+  default     = {}
+  nullable    = false
+  ephemeral   = true
+  validation {
+    condition     = length(setsubtract(keys(var.snapshot_secrets), keys(var.clusters))) == 0
+    error_message = "snapshot_secrets has a key that is not in clusters."
+  }
+}
+
 variable "rbac_passwords" {
   description = "The rbac_passwords of the etcd-cluster module, by cluster name."
   type        = map(map(string))
@@ -95,6 +107,6 @@ locals {
     "delete_data", "forget_unreachable", "timeouts", "backup", "backup_schedule", "restore",
     "join_endpoints", "clients_moved", "plaintext_client_port",
     "converge", "retire", "accept_losses", "take_over_credentials", "verify_client_name", "trusted_roots", "restart_trigger", "admin_user", "password_only_clients",
-    "final_snapshot", "backup_key", "rbac", "client_certificates",
+    "final_snapshot", "backup_key", "rbac", "client_certificates", "signed_certificates", "snapshot",
   ]
 }

@@ -212,3 +212,50 @@ run "rejects_an_unknown_key_in_a_client_certificate" {
   }
   expect_failures = [var.client_certificates]
 }
+
+run "signed_certificates_reach_the_output" {
+  command = plan
+  variables {
+    signed_certificates = {
+      app = {
+        common_name = "app"
+        csr         = <<-EOT
+          -----BEGIN CERTIFICATE REQUEST-----
+          MIGNMEECAQAwDjEMMAoGA1UEAwwDYXBwMCowBQYDK2VwAyEAj7rGU9ZOrwkPfEeh
+          z0kH69LU6etV9O/57U1gL8l7/f2gADAFBgMrZXADQQA6Z+Fu9meUrktGAkgBJQWq
+          dManYdTXUUUhQgkU7oO6Wb9i2gmLtyZi/9YamcD8SI5YB+Bo47UKxN4nOZo2YKsC
+          -----END CERTIFICATE REQUEST-----
+        EOT
+      }
+    }
+  }
+  assert {
+    condition     = etcd_signed_certificate.this["app"].common_name == "app" && keys(output.signed_certificates) == ["app"]
+    error_message = "common_name or the certificate was dropped."
+  }
+  assert {
+    condition     = length(etcd_snapshot.this) == 0 && output.snapshot_location == null
+    error_message = "A snapshot must be opt-in."
+  }
+}
+
+run "a_snapshot_keeps_its_own_encryption" {
+  command = plan
+  variables {
+    backup_key = { alias = "etcd", decrypters = ["arn:aws:iam::111122223333:role/ci"] }
+    snapshot = {
+      triggers   = { reason = "migration" }
+      passphrase = {}
+      s3         = { bucket = "acme", region = "eu-central-1", access_key_id = "writer" }
+    }
+    snapshot_secrets = { "s3.secret_access_key" = "secret", "passphrase.value" = "correct horse battery staple" }
+  }
+  assert {
+    condition     = etcd_snapshot.this[0].kms_key_id == null && etcd_snapshot.this[0].compression == "zstd" && etcd_snapshot.this[0].triggers.reason == "migration"
+    error_message = "A snapshot must compress, and keep its passphrase and triggers."
+  }
+  assert {
+    condition     = output.snapshot_location == etcd_snapshot.this[0].location && output.signed_certificates == null
+    error_message = "Only the snapshot must have an output."
+  }
+}

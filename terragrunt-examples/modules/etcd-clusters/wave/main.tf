@@ -46,6 +46,14 @@ variable "restore_secrets" {
   ephemeral   = true
 }
 
+variable "snapshot_secrets" {
+  description = "The snapshot_secrets of the etcd-cluster module, by cluster name."
+  type        = map(map(string))
+  default     = {}
+  nullable    = false
+  ephemeral   = true
+}
+
 variable "rbac_passwords" {
   description = "The rbac_passwords of the etcd-cluster module, by cluster name."
   type        = map(map(string))
@@ -65,6 +73,7 @@ module "cluster" {
   restore_passphrase        = var.restore_passphrase
   backup_secrets            = lookup(var.backup_secrets, each.key, {})
   restore_secrets           = lookup(var.restore_secrets, each.key, {})
+  snapshot_secrets          = lookup(var.snapshot_secrets, each.key, {})
   rbac_passwords            = lookup(var.rbac_passwords, each.key, {})
   restore                   = lookup(each.value, "restore", null)
   nodes                     = each.value.nodes
@@ -115,6 +124,8 @@ module "cluster" {
   final_snapshot            = lookup(each.value, "final_snapshot", null)
   rbac                      = lookup(each.value, "rbac", null)
   client_certificates       = lookup(each.value, "client_certificates", {})
+  signed_certificates       = lookup(each.value, "signed_certificates", {})
+  snapshot                  = lookup(each.value, "snapshot", null)
 }
 
 output "clusters" {
