@@ -89,7 +89,7 @@ pub enum Part {
     Fleet,
     /// Backups and restores, on dedicated clusters.
     Backups,
-    /// Backups and restores of one member with 2 and 8 GB. Needs 35 GB of disk, and runs only if it is named.
+    /// Backups and restores of one member with 2 and 8 GB. Needs about 45 GB of disk, and runs only if it is named.
     Sizes,
     /// Talos images.
     Images,

@@ -49,7 +49,7 @@ const SIZES: [(u32, [&str; 4]); 2] = [
     ),
 ];
 
-/// Runs the benchmark on a dedicated host. At its peak, the disk holds four copies of the database.
+/// Runs the benchmark on a dedicated host. At its peak, the disk holds four copies of the database and earlier backups.
 pub(super) fn measure(
     home: &Home,
     provider: &Provider,
