@@ -345,7 +345,8 @@ fn replace(
         return;
     }
     let mut others = state.nodes().filter(|other| *other != key);
-    if !others.any(|other| state.is_healthy(other)) {
+    let has_old_member = state.observed.serving_old_members().next().is_some();
+    if !has_old_member && !others.any(|other| state.is_healthy(other)) {
         plan.block(Blocker::LastCopyInMemory {
             node: Location::of(state.desired, key),
         });
