@@ -9,10 +9,14 @@ use etcd_client::{
     AlarmAction, AlarmType, Certificate, ConnectOptions, GetOptions, Identity, TlsOptions,
 };
 use formats::role::ROOT_USER;
-use serde::Deserialize;
 use tonic::transport::{Channel, Endpoint};
 
-use super::{auth_status, token::Signer, unresponsive};
+use super::{
+    auth_status,
+    token::Signer,
+    unresponsive,
+    version::{self, Version},
+};
 use crate::{
     failure::{Failed, chain},
     files::{bounded, root::Root},
@@ -35,16 +39,6 @@ const NO_USER: &str = "user name is empty";
 
 pub(crate) struct Client(pub(crate) etcd_client::Client);
 
-#[derive(Deserialize)]
-struct Version {
-    etcdserver: String,
-    #[serde(default)]
-    etcdcluster: String,
-    /// Since 3.6.
-    #[serde(default)]
-    storage: String,
-}
-
 impl Client {
     /// Connects with the identity of the query's certificate, or with tokens if the member ignores certificates.
     pub(crate) async fn connect(root: &Root, query: &EtcdQuery) -> Result<Self, Failed> {
@@ -66,12 +60,21 @@ impl Client {
 
     async fn connect_with(root: &Root, query: &EtcdQuery, signer: Signer) -> Result<Self, Failed> {
         let channel = open(root, query).await?;
-        let channel = if needs_token(query, &channel).await? {
-            signer.wrap(channel)
-        } else {
-            etcd_client::Channel::Tonic(channel)
-        };
-        Self::over(query, channel).await
+        Self::authenticated(query, channel, Some(signer)).await
+    }
+
+    /// Uses an open connection, with tokens if the member needs them.
+    async fn authenticated(
+        query: &EtcdQuery,
+        channel: Channel,
+        signer: Option<Signer>,
+    ) -> Result<Self, Failed> {
+        if let Some(signer) = signer
+            && Box::pin(needs_token(query, &channel)).await?
+        {
+            return Self::over(query, signer.wrap(channel)).await;
+        }
+        Self::over(query, etcd_client::Channel::Tonic(channel)).await
     }
 
     async fn over(query: &EtcdQuery, channel: etcd_client::Channel) -> Result<Self, Failed> {
@@ -141,6 +144,14 @@ fn common_name(root: &Root, query: &EtcdQuery) -> String {
 
 pub(crate) async fn has_authentication(root: &Root, query: &EtcdQuery) -> Result<bool, Failed> {
     let channel = open(root, query).await?;
+    has_authentication_over(root, query, channel).await
+}
+
+async fn has_authentication_over(
+    root: &Root,
+    query: &EtcdQuery,
+    channel: Channel,
+) -> Result<bool, Failed> {
     let denied = |status: tonic::Status| failed(query, &status.into());
     let mut token = None;
     if let Some(signer) = Signer::load(root, query)
@@ -325,9 +336,7 @@ async fn attempt(root: &Root, query: &EtcdQuery) -> EtcdFact {
 }
 
 async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<(), String> {
-    // Request /version first. Plain HTTP fails immediately, with a specific TLS error if there is
-    // one, whereas gRPC would retry until the timeout.
-    let version = version(root, query).await?;
+    let (version, channel) = Box::pin(contact(root, query)).await?;
     fact.version = version.etcdserver;
     if version.etcdcluster != "not_decided" {
         fact.cluster_version = version.etcdcluster;
@@ -338,10 +347,11 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
         let metrics = get(root, query, "metrics").await.unwrap_or_default();
         fact.disk_ms = disk_ms(&metrics).unwrap_or_default();
     }
-    let mut client = Client::connect(root, query)
-        .await
-        .map_err(|failed| failed.0.message)?
-        .0;
+    let client = match channel.clone() {
+        Some(channel) => Client::authenticated(query, channel, Signer::load(root, query)).await,
+        None => Client::connect(root, query).await,
+    };
+    let mut client = client.map_err(|failed| failed.0.message)?.0;
     let (mut lister, mut alarmer, mut reader) = (client.clone(), client.clone(), client.clone());
     let mut hasher = client.clone();
     let options = GetOptions::new().with_limit(1).with_count_only();
@@ -394,7 +404,10 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
         fact.data_hash = data_hash(root, query).await.unwrap_or_default();
     }
     if fact.linearizable && authenticates_as_root(root, query) {
-        let is_enabled = has_authentication(root, query).await.ok();
+        let is_enabled = match channel {
+            Some(channel) => has_authentication_over(root, query, channel).await.ok(),
+            None => has_authentication(root, query).await.ok(),
+        };
         fact.is_authentication_off = is_enabled == Some(false);
         fact.is_authentication_on = is_enabled == Some(true);
     }
@@ -421,7 +434,28 @@ async fn data_hash(root: &Root, query: &EtcdQuery) -> Option<String> {
     ))
 }
 
-async fn version(root: &Root, query: &EtcdQuery) -> Result<Version, String> {
+/// Reads the member's version. Also returns the connection, if it can carry gRPC calls.
+async fn contact(root: &Root, query: &EtcdQuery) -> Result<(Version, Option<Channel>), String> {
+    // Without TLS, etcd takes every HTTP/2 connection for gRPC.
+    if query.ca_path.is_empty() {
+        return Ok((version_alone(root, query).await?, None));
+    }
+    let attempts = async {
+        if let Ok(channel) = open(root, query).await
+            && let Some(version) = version::read(channel.clone()).await
+        {
+            return Ok((version, Some(channel)));
+        }
+        version_alone(root, query)
+            .await
+            .map(|version| (version, None))
+    };
+    let result = tokio::time::timeout(limit(query), attempts).await;
+    result.map_err(|_| format!("the request for {}/version timed out", query.endpoint))?
+}
+
+/// Requests the version on a connection of its own. Unlike gRPC, this names the cause if the member rejects the certificate.
+async fn version_alone(root: &Root, query: &EtcdQuery) -> Result<Version, String> {
     let text = get(root, query, "version").await?;
     serde_json::from_str(&text)
         .map_err(|error| format!("the /version response cannot be parsed: {error}"))

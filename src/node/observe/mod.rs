@@ -14,6 +14,7 @@ mod served_certificate;
 mod space;
 mod token;
 mod unresponsive;
+mod version;
 
 use tokio::task::{self, JoinError};
 
