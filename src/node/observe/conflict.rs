@@ -23,13 +23,14 @@ const LISTEN_OPTIONS: [(&str, u16); 2] = [("listen-client-urls", 2379), ("listen
 /// The conflicts of each member. `active` lists the units that systemd reports as active.
 pub(super) fn all(
     root: &Root,
+    ledger: &Ledger,
     queries: &[ListenerQuery],
     active: &[String],
 ) -> Result<Vec<PortConflict>, Failed> {
     if queries.is_empty() {
         return Ok(Vec::new());
     }
-    let enabled = enabled_etcd(root)?;
+    let enabled = enabled_etcd(root, ledger)?;
     let mut conflicts = Vec::new();
     for query in queries {
         let addresses = query.addresses.iter();
@@ -73,8 +74,7 @@ fn overlaps(own: SocketAddr, other: SocketAddr) -> bool {
 }
 
 /// Enabled services that start an etcd server, are not running, and are not in the ledger, each with the addresses that it would listen on.
-fn enabled_etcd(root: &Root) -> Result<Vec<(String, Vec<SocketAddr>)>, Failed> {
-    let ledger = Ledger::load(root)?;
+fn enabled_etcd(root: &Root, ledger: &Ledger) -> Result<Vec<(String, Vec<SocketAddr>)>, Failed> {
     let is_candidate = |unit: &String| {
         let commands = || unit_file::values(root, unit, "ExecStart");
         has_extension(unit, "service")

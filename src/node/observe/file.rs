@@ -20,6 +20,7 @@ pub(super) fn fact(
     query: &FileQuery,
     ledger: &Ledger,
     owners: &[String],
+    names: &mut account::Names,
 ) -> Result<FileFact, Failed> {
     let path = root.checked_path(&query.path)?;
     let (owner, recorded, pending) = ledger.find(&query.path, owners).unwrap_or_default();
@@ -39,8 +40,8 @@ pub(super) fn fact(
         install::linked_directory(root, &query.path).filter(|_| !ledger.is_data(&query.path));
     let access = target.as_ref().map_or(&found, |(_, target)| target);
     fact.mode = access.mode() & 0o7777;
-    fact.user = account::user_name(root, access.uid());
-    fact.group = account::group_name(root, access.gid());
+    fact.user = names.user(root, access.uid());
+    fact.group = names.group(root, access.gid());
     fact.size_bytes = found.len();
     fact.modified_ms = found.mtime() * 1000 + found.mtime_nsec() / 1_000_000;
     let kind = if found.is_file() {

@@ -16,6 +16,8 @@ mod token;
 mod unresponsive;
 mod version;
 
+use std::sync::Arc;
+
 use tokio::task::{self, JoinError};
 
 use crate::{
@@ -42,7 +44,7 @@ pub(crate) async fn observe(
     root: &Root,
     request: ObserveRequest,
 ) -> Result<ObserveResponse, Failed> {
-    let ledger = Ledger::load(root)?;
+    let ledger = Ledger::current(root)?;
     ledger.seed_hash_cache();
     let members =
         futures::future::join_all(request.etcd.iter().map(|query| etcd::fact(root, query)));
@@ -60,12 +62,13 @@ pub(crate) async fn observe(
     let units = task::spawn_blocking({
         let (names, reasons) = (request.units.clone(), request.reasons.clone());
         let (root, listeners) = (root.clone(), request.listeners.clone());
+        let ledger = Arc::clone(&ledger);
         move || {
             let mut facts = unit::facts(&names)?;
             unit::explain(&mut facts, &reasons);
             let active = facts.iter().filter(|fact| fact.active_state == "active");
             let active: Vec<String> = active.map(|fact| fact.name.clone()).collect();
-            let conflicts = conflict::all(&root, &listeners, &active)?;
+            let conflicts = conflict::all(&root, &ledger, &listeners, &active)?;
             Ok::<_, Failed>((facts, conflicts))
         }
     });
@@ -129,11 +132,12 @@ fn local_facts(
     } else {
         ObserveResponse::default()
     };
+    let mut names = account::Names::default();
     Ok(ObserveResponse {
         files: request
             .files
             .iter()
-            .map(|query| file::fact(root, query, ledger, &request.owners))
+            .map(|query| file::fact(root, query, ledger, &request.owners, &mut names))
             .collect::<Result<_, _>>()?,
         certificates: request
             .certificates

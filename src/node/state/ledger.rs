@@ -4,9 +4,12 @@
 //! Writers hold the host lock. A change is recorded as `pending` before it is made and confirmed
 //! afterwards, so the files of a killed run are still recognized as managed.
 
+mod reuse;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
+    sync::Arc,
 };
 
 use serde::{Deserialize, Serialize};
@@ -139,13 +142,18 @@ impl Ledger {
     /// Loads the ledger, or an empty one on a new host. The copy is used if it is newer, as when an
     /// operator has restored an old ledger.
     pub(crate) fn load(root: &Root) -> Result<Self, Failed> {
+        Self::current(root).map(Arc::unwrap_or_clone)
+    }
+
+    /// Like [`Self::load`], for a caller that changes nothing.
+    pub(crate) fn current(root: &Root) -> Result<Arc<Self>, Failed> {
+        reuse::intact(root).map_or_else(|| Self::recover(root).map(Arc::new), Ok)
+    }
+
+    /// Reads a ledger that is missing, invalid, or differs from its copy.
+    fn recover(root: &Root) -> Result<Self, Failed> {
         let copy = || record::read(&root.at(COPY), FORMAT);
         match record::read::<Self>(&root.at(FILE), FORMAT) {
-            Ok(Some(ledger))
-                if std::fs::read(root.at(FILE)).ok() == std::fs::read(root.at(COPY)).ok() =>
-            {
-                Ok(ledger)
-            }
             Ok(Some(ledger)) => {
                 let newer = copy().ok().flatten();
                 let newer = newer.filter(|copy: &Self| copy.serial > ledger.serial);

@@ -1,5 +1,7 @@
 //! The host's users and groups, from /etc or else from the name service.
 
+use std::collections::BTreeMap;
+
 use formats::system_user;
 
 use super::{command, name_service};
@@ -43,6 +45,27 @@ pub(crate) fn group_name(root: &Root, gid: u32) -> String {
         .map_or_else(|| gid.to_string(), |fields| fields[0].clone())
 }
 
+/// Looks up each UID and GID once. The files of an observation have few owners, and the value must not outlive it.
+#[derive(Default)]
+pub(crate) struct Names {
+    users: BTreeMap<u32, String>,
+    groups: BTreeMap<u32, String>,
+}
+
+impl Names {
+    /// See [`user_name`].
+    pub(crate) fn user(&mut self, root: &Root, uid: u32) -> String {
+        let name = self.users.entry(uid);
+        name.or_insert_with(|| user_name(root, uid)).clone()
+    }
+
+    /// See [`group_name`].
+    pub(crate) fn group(&mut self, root: &Root, gid: u32) -> String {
+        let name = self.groups.entry(gid);
+        name.or_insert_with(|| group_name(root, gid)).clone()
+    }
+}
+
 fn row(root: &Root, table: &str, column: usize, value: &str) -> Option<Vec<String>> {
     local_row(root, table, column, value).or_else(|| name_service::entry(root, table, value))
 }
@@ -50,11 +73,9 @@ fn row(root: &Root, table: &str, column: usize, value: &str) -> Option<Vec<Strin
 /// A row of a table in /etc. Only these accounts can be removed with the host's tools.
 fn local_row(root: &Root, table: &str, column: usize, value: &str) -> Option<Vec<String>> {
     let text = root.read_text(&format!("/etc/{table}")).ok()?;
-    text.lines().find_map(|line| {
-        let fields: Vec<&str> = line.split(':').collect();
-        (fields.get(column) == Some(&value))
-            .then(|| fields.iter().map(|field| (*field).to_owned()).collect())
-    })
+    let mut lines = text.lines();
+    let line = lines.find(|line| line.split(':').nth(column) == Some(value))?;
+    Some(line.split(':').map(str::to_owned).collect())
 }
 
 /// Resolves a user name and a group name.
