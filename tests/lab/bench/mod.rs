@@ -85,7 +85,7 @@ pub enum Part {
     Far,
     /// Upgrades and other changes, and many clusters on the same hosts.
     Changes,
-    /// Forty clusters on eight hosts.
+    /// Plans of 4, 10, 20 and 40 clusters on eight hosts.
     Fleet,
     /// Backups and restores, on dedicated clusters.
     Backups,
