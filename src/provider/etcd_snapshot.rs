@@ -219,6 +219,15 @@ fn is_due(prior: &Value, planned: &Value) -> bool {
             .any(|name| cause(prior, name) != cause(planned, name))
 }
 
+/// The errors in `nodes`, which only a new snapshot reads.
+fn check_nodes(config: &Value) -> Diagnostics {
+    let (configured, mut diagnostics) = (config.get("nodes"), Diagnostics::new());
+    if !configured.is_null() {
+        nodes::read(configured, &mut diagnostics);
+    }
+    diagnostics
+}
+
 #[async_trait]
 impl Resource for EtcdSnapshot {
     fn type_name(&self) -> &'static str {
@@ -305,6 +314,7 @@ impl Resource for EtcdSnapshot {
         let (mut planned, mut diagnostics) = (change.planned, Diagnostics::new());
         if is_due(&change.prior, &planned) {
             diagnostics = diagnostics::problems(passphrase::check(&change.config));
+            diagnostics.extend(check_nodes(&change.config));
             computed::unknown(&mut planned, &computed().map(|attribute| attribute.name));
         }
         Plan {
@@ -335,6 +345,19 @@ impl Resource for EtcdSnapshot {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn rejects_an_unknown_attribute_of_a_node() {
+        let is_rejected =
+            |nodes: Value| check_nodes(&Value::object([("nodes", nodes)])).has_errors();
+        let with = |name: &str| {
+            let node = [("host", Value::string("a")), (name, Value::string("b"))];
+            Value::object([("1", Value::object(node))])
+        };
+        assert!(is_rejected(with("username")));
+        assert!(!is_rejected(with("user")));
+        assert!(!is_rejected(Value::Null) && !is_rejected(Value::unknown()));
+    }
 
     #[test]
     fn takes_a_new_snapshot_only_when_a_trigger_changes() {

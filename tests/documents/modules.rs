@@ -11,7 +11,7 @@ use tf_plugin::{Attribute, Block, Mode, Type};
 use crate::{resources, root};
 
 /// Module, resource, and the variable that holds its arguments. Without one, each argument is a variable.
-const RESOURCES: [(&str, &str, &str); 8] = [
+const RESOURCES: [(&str, &str, &str); 10] = [
     ("etcd-ca", "etcd_step_ca", ""),
     ("etcd-ca", "etcd_backup_schedule", "backup"),
     ("etcd-ca", "etcd_backup_key", "backup_key"),
@@ -24,6 +24,12 @@ const RESOURCES: [(&str, &str, &str); 8] = [
         "etcd_client_certificate",
         "client_certificates",
     ),
+    (
+        "etcd-cluster",
+        "etcd_signed_certificate",
+        "signed_certificates",
+    ),
+    ("etcd-cluster", "etcd_snapshot", "snapshot"),
 ];
 
 /// References to the module's cluster or CA, which the module sets itself.

@@ -66,7 +66,6 @@ locals {
       "triggers", "nodes", "recipients", "kms_key_id", "kms_region", "kms_endpoint", "compression", "directory", "node", "s3",
       "kms_credentials", "passphrase",
     ]
-    "snapshot.nodes" = ["host", "port", "user", "ssh_profile", "host_key", "address", "advertise", "server_sans", "machine"]
     "snapshot.s3" = [
       "bucket", "prefix", "region", "endpoint", "path_style", "ca_certificate", "server_side_encryption", "sse_kms_key_id",
       "access_key_id",

@@ -18,13 +18,6 @@ variable "snapshot" {
     condition     = try(length(setsubtract(keys(var.snapshot.passphrase), local.keys["snapshot.passphrase"])) == 0, try(var.snapshot.passphrase, null) == null)
     error_message = "snapshot.passphrase must be an empty object. Set its secrets in snapshot_secrets."
   }
-  validation {
-    condition = try(
-      alltrue([for node in values(var.snapshot.nodes) : length(setsubtract(keys(node), local.keys["snapshot.nodes"])) == 0]),
-      try(var.snapshot.nodes, null) == null,
-    )
-    error_message = "snapshot.nodes must be a map of objects with only these keys: ${join(", ", local.keys["snapshot.nodes"])}."
-  }
 }
 
 variable "snapshot_secrets" {
