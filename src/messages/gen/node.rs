@@ -294,6 +294,10 @@ pub struct EtcdQuery {
     /// certificate exists. May be empty.
     #[prost(string, tag = "38")]
     pub preferred_stem: ::prost::alloc::string::String,
+    /// Request the alarms only if the member's status has errors, or the member is behind. That
+    /// request is a raft entry, which every member writes to disk, so it also tests their disks.
+    #[prost(bool, tag = "10")]
+    pub lazy_alarms: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -5,13 +5,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use etcd_client::{
-    AlarmAction, AlarmType, Certificate, ConnectOptions, GetOptions, Identity, TlsOptions,
-};
+use etcd_client::{Certificate, ConnectOptions, GetOptions, Identity, TlsOptions};
 use formats::role::ROOT_USER;
 use tonic::transport::{Channel, Endpoint};
 
 use super::{
+    alarms::status_and_alarms,
     auth_status,
     token::Signer,
     unresponsive,
@@ -21,7 +20,7 @@ use crate::{
     failure::{Failed, chain},
     files::{bounded, root::Root},
     pki::{ca, x509},
-    proto::{CertificateFact, EtcdAlarm, EtcdFact, EtcdMember, EtcdQuery, failure::Kind},
+    proto::{CertificateFact, EtcdFact, EtcdMember, EtcdQuery, failure::Kind},
     system::latency::{SLOW_TIMEOUT, accepts},
 };
 
@@ -352,14 +351,12 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
         None => Client::connect(root, query).await,
     };
     let mut client = client.map_err(|failed| failed.0.message)?.0;
-    let (mut lister, mut alarmer, mut reader) = (client.clone(), client.clone(), client.clone());
-    let mut hasher = client.clone();
+    let (mut lister, mut reader, mut hasher) = (client.clone(), client.clone(), client.clone());
     let options = GetOptions::new().with_limit(1).with_count_only();
     let read = reader.get(PROBE_KEY, Some(options));
-    let (status, members, alarms, read, hash) = tokio::join!(
-        client.status(),
+    let ((status, alarms), members, read, hash) = tokio::join!(
+        Box::pin(status_and_alarms(client.clone(), query.lazy_alarms)),
         lister.member_list(),
-        alarmer.alarm(AlarmAction::Get, AlarmType::None, None),
         read,
         // Like membership changes, this requires the root role in all versions. The future revision
         // means that nothing is hashed.
@@ -398,8 +395,7 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     }
     let members = members.map_err(|error| format!("member list: {}", text(&error)))?;
     fact.members = members.members().iter().map(member).collect();
-    let alarms = alarms.map_err(|error| format!("alarms: {}", text(&error)))?;
-    fact.alarms = alarms.alarms().iter().filter_map(alarm).collect();
+    fact.alarms = alarms.map_err(|error| format!("alarms: {}", text(&error)))?;
     if fact.linearizable && fact.alarms.iter().any(|alarm| alarm.kind == "CORRUPT") {
         fact.data_hash = data_hash(root, query).await.unwrap_or_default();
     }
@@ -518,18 +514,6 @@ pub(crate) fn member(member: &etcd_client::Member) -> EtcdMember {
         client_urls: member.client_urls().to_vec(),
         is_learner: member.is_learner(),
     }
-}
-
-fn alarm(alarm: &etcd_client::AlarmMember) -> Option<EtcdAlarm> {
-    let kind = match alarm.alarm() {
-        AlarmType::Nospace => "NOSPACE",
-        AlarmType::Corrupt => "CORRUPT",
-        AlarmType::None => return None,
-    };
-    Some(EtcdAlarm {
-        member_id: alarm.member_id(),
-        kind: kind.to_owned(),
-    })
 }
 
 #[cfg(test)]

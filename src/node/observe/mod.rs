@@ -1,5 +1,6 @@
 //! Collects facts about the host, without changing anything.
 
+mod alarms;
 mod auth_status;
 mod ca;
 mod conflict;

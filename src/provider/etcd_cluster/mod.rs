@@ -113,12 +113,11 @@ impl Kind for EtcdCluster {
         stage: Stage,
         limit: Duration,
     ) -> (Facts, Vec<HostError>) {
-        let (mut facts, failures) =
-            observe::all(&target.hosts, &target.desired, limit, stage == Stage::Read).await;
-        if stage == Stage::Read {
-            facts = observe::add_members_in_rotation(&target.hosts, &target.desired, facts, limit)
-                .await;
-        }
+        let (mut facts, failures) = if stage == Stage::Read {
+            observe::refresh(&target.hosts, &target.desired, limit).await
+        } else {
+            observe::all(&target.hosts, &target.desired, limit, false).await
+        };
         ca_firewalls::add(&target.ca, &mut facts).await;
         (facts, failures)
     }

@@ -26,6 +26,15 @@ use crate::{
     },
 };
 
+/// What an observation tests in addition.
+#[derive(Clone, Copy)]
+struct Probes {
+    /// Whether each host reaches the CA.
+    ca: bool,
+    /// Whether each member commits a raft entry.
+    commits: bool,
+}
+
 /// Observes all hosts concurrently, and again those whose data appears lost: it may have been created during the first
 /// round, or be in other directories than configured. With `tries_ca`, each host also probes the CA.
 pub(super) async fn all(
@@ -34,7 +43,37 @@ pub(super) async fn all(
     limit: Duration,
     tries_ca: bool,
 ) -> (Facts, Vec<HostError>) {
-    let (facts, troubles) = of_nodes(hosts, desired, limit, tries_ca).await;
+    let probes = Probes {
+        ca: tries_ca,
+        commits: true,
+    };
+    Box::pin(with_probes(hosts, desired, limit, probes)).await
+}
+
+/// Like [`all`], for a refresh, which disrupts no member and so need not make them write to disk.
+pub(super) async fn refresh(
+    hosts: &Hosts,
+    desired: &Desired,
+    limit: Duration,
+) -> (Facts, Vec<HostError>) {
+    let probes = Probes {
+        ca: true,
+        commits: false,
+    };
+    let (facts, troubles) = Box::pin(with_probes(hosts, desired, limit, probes)).await;
+    (
+        add_members_in_rotation(hosts, desired, facts, limit).await,
+        troubles,
+    )
+}
+
+async fn with_probes(
+    hosts: &Hosts,
+    desired: &Desired,
+    limit: Duration,
+    probes: Probes,
+) -> (Facts, Vec<HostError>) {
+    let (facts, troubles) = of_nodes(hosts, desired, limit, probes).await;
     let observed = Observed::of(facts);
     let added = added(desired, &observed);
     if added.is_empty() {
@@ -43,25 +82,29 @@ pub(super) async fn all(
     // Their removal depends on their health, which the first round did not query.
     let mut desired = desired.clone();
     desired.change.former.extend(added);
-    Box::pin(of_nodes(hosts, &desired, limit, tries_ca)).await
+    Box::pin(of_nodes(hosts, &desired, limit, probes)).await
 }
 
 async fn of_nodes(
     hosts: &Hosts,
     desired: &Desired,
     limit: Duration,
-    tries_ca: bool,
+    probes: Probes,
 ) -> (Facts, Vec<HostError>) {
     let owner = names::owner(&desired.name);
     // Probing an unreachable CA takes seconds, and steps that need no certificate must not wait for that.
-    let issuers = if tries_ca {
+    let issuers = if probes.ca {
         vec![desired.issuer.file_path()]
     } else {
         Vec::new()
     };
-    let request = |key: &NodeKey| ObserveRequest {
-        issuers: issuers.clone(),
-        ..request(desired, key)
+    let request = |key: &NodeKey| {
+        let mut request = request(desired, key);
+        request.issuers.clone_from(&issuers);
+        for query in &mut request.etcd {
+            query.lazy_alarms = !probes.commits;
+        }
+        request
     };
     let (facts, troubles) = hosts.observe_all(&owner, limit, request).await;
     let mut observed = Observed::of(facts);
@@ -101,7 +144,7 @@ async fn of_nodes(
 
 /// Queries members again that an unfinished CA rotation has moved to other roots. The plan that resumes the rotation needs
 /// their member list.
-pub(super) async fn add_members_in_rotation(
+async fn add_members_in_rotation(
     hosts: &Hosts,
     desired: &Desired,
     facts: Facts,
@@ -177,6 +220,7 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
         timeout_ms: 0,
         server_name: admitted(desired, Role::Server),
         disk: false,
+        lazy_alarms: false,
         configuration_path: names::configuration(&desired.name, key),
         former_endpoint: desired
             .change

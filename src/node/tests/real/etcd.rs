@@ -58,11 +58,36 @@ async fn lifecycle(name: &str, release: Release, version: &str) {
     assert_eq!(single.members[0].client_urls, [FIRST.client_url()]);
     assert_eq!(single.alarms, []);
 
+    count_raft_entries(&mut harness).await;
     let second = grow(&mut harness).await;
     shrink(&mut harness, single.member_id, second).await;
     fill(&mut harness, single.member_id).await;
     compact(&mut harness).await;
     harness.down();
+}
+
+/// Only an exact request for the alarms is a raft entry.
+async fn count_raft_entries(harness: &mut Harness) {
+    let status = format!(
+        "ETCDCTL_API=3 /opt/bin/etcdctl --endpoints {} endpoint status --write-out json",
+        FIRST.client_url()
+    );
+    let index = |harness: &Harness| {
+        let status: serde_json::Value =
+            serde_json::from_str(&harness.root(&["sh", "-c", &status])).expect("JSON");
+        status[0]["Status"]["raftIndex"].as_u64().expect("an index")
+    };
+    // A new member also commits entries of its own, such as the cluster version.
+    until("a lazy observation commits nothing", async || {
+        let before = index(harness);
+        let fact = FIRST.lazy_fact(harness).await;
+        assert!(fact.error.is_empty() && fact.alarms.is_empty(), "{fact:?}");
+        (index(harness) == before).then_some(())
+    })
+    .await;
+    let before = index(harness);
+    FIRST.fact(harness).await;
+    assert!(index(harness) > before);
 }
 
 /// Adds the second member, promotes it and makes it the leader. Returns its ID.
@@ -166,6 +191,7 @@ async fn fill(harness: &mut Harness, first: u64) {
         kind: "NOSPACE".to_owned(),
     };
     assert_eq!(full.alarms, [alarm]);
+    assert_eq!(FIRST.lazy_fact(harness).await.alarms, full.alarms);
     assert!(full.linearizable, "reads still succeed: {full:?}");
 }
 

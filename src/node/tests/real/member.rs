@@ -95,8 +95,20 @@ impl Member {
 
     /// Observes the member.
     pub(crate) async fn fact(self, harness: &mut Harness) -> EtcdFact {
+        self.observe(harness, false).await
+    }
+
+    /// Observes the member as a refresh does.
+    pub(crate) async fn lazy_fact(self, harness: &mut Harness) -> EtcdFact {
+        self.observe(harness, true).await
+    }
+
+    async fn observe(self, harness: &mut Harness, lazy_alarms: bool) -> EtcdFact {
         let request = ObserveRequest {
-            etcd: vec![self.query()],
+            etcd: vec![EtcdQuery {
+                lazy_alarms,
+                ..self.query()
+            }],
             ..ObserveRequest::default()
         };
         let observed = harness.node.observe(request).await.expect("facts");
