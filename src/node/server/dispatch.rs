@@ -4,9 +4,9 @@ use tonic::{Request, Response, Streaming};
 
 use super::{
     call::{Call, panicked},
-    locks,
+    image, locks,
     service::{Answer, Service},
-    upload::pump,
+    upload,
 };
 use crate::{
     backup, ensure,
@@ -61,28 +61,7 @@ impl Node for Service {
         &self,
         request: Request<Streaming<wire::InstallRequest>>,
     ) -> Answer<wire::InstallResponse> {
-        use wire::install_request::Part;
-        let call = Call::new("Install", &request);
-        let mut stream = request.into_inner();
-        let Some(Part::Header(header)) = stream.message().await?.and_then(|first| first.part)
-        else {
-            return Err(
-                Failed::invalid("Install", "the stream does not start with a header").into(),
-            );
-        };
-        let call = call.of(&header.owner, &header.directory);
-        let (sender, chunks) = install::channel();
-        let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
-            Some(Part::Chunk(chunk)) => Some(chunk),
-            _ => None,
-        }));
-        let answer = self
-            .change_async(call, |root, operator| {
-                install::transfer::install(root, header, chunks, operator)
-            })
-            .await;
-        pump.abort();
-        answer
+        upload::install(self, request).await
     }
 
     async fn share_helper(
@@ -546,59 +525,14 @@ impl Node for Service {
         &self,
         request: Request<Streaming<wire::StageSnapshotRequest>>,
     ) -> Answer<wire::StageSnapshotResponse> {
-        use wire::stage_snapshot_request::Part;
-        let call = Call::new("StageSnapshot", &request);
-        let mut stream = request.into_inner();
-        let Some(Part::Header(header)) = stream.message().await?.and_then(|first| first.part)
-        else {
-            return Err(Failed::invalid(
-                "StageSnapshot",
-                "the stream does not start with a header",
-            )
-            .into());
-        };
-        let call = call.of(&header.owner, &header.path);
-        let (sender, chunks) = install::channel();
-        let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
-            Some(Part::Chunk(chunk)) => Some(chunk),
-            _ => None,
-        }));
-        let answer = self
-            .change(call, move |root, operator| {
-                restore::stage(root, &header, chunks, operator)
-            })
-            .await;
-        pump.abort();
-        answer
+        upload::stage_snapshot(self, request).await
     }
 
     async fn replay_deltas(
         &self,
         request: Request<Streaming<wire::ReplayDeltasRequest>>,
     ) -> Answer<wire::ReplayDeltasResponse> {
-        use wire::replay_deltas_request::Part;
-        let call = Call::new("ReplayDeltas", &request);
-        let mut stream = request.into_inner();
-        let Some(Part::Header(header)) = stream.message().await?.and_then(|first| first.part)
-        else {
-            return Err(
-                Failed::invalid("ReplayDeltas", "the stream does not start with a header").into(),
-            );
-        };
-        let staged = header.staged.clone().unwrap_or_default();
-        let call = call.of(&staged.owner, &staged.path);
-        let (sender, chunks) = install::channel();
-        let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
-            Some(Part::Chunk(chunk)) => Some(chunk.into()),
-            _ => None,
-        }));
-        let answer = self
-            .change(call, move |root, _| {
-                crate::etcd::replay::replay(root, header, chunks)
-            })
-            .await;
-        pump.abort();
-        answer
+        upload::replay_deltas(self, request).await
     }
 
     async fn download_snapshot(
@@ -645,25 +579,6 @@ impl Node for Service {
         &self,
         request: Request<wire::BuildImageRequest>,
     ) -> Answer<Self::BuildImageStream> {
-        let call = Call::new("BuildImage", &request);
-        let request = request.into_inner();
-        let call = call.of("", &request.output);
-        let (events, stream) = imager::Events::channel();
-        let (root, progress) = (self.root.clone(), events.clone());
-        let guard = self.in_flight().begin(&call.owner);
-        let task = tokio::task::spawn_blocking(move || {
-            let _guard = guard;
-            let result = imager::build(&root, request, &call.operator, &progress);
-            call.log(&root, &result);
-            result
-        });
-        // Return the stream immediately, and send any failure through it.
-        tokio::spawn(async move {
-            let result = task.await;
-            if let Err(failed) = result.unwrap_or_else(|error| Err(panicked("BuildImage", error))) {
-                events.fail(failed).await;
-            }
-        });
-        Ok(Response::new(stream))
+        Ok(Response::new(image::build(self, request)))
     }
 }

@@ -2,6 +2,7 @@
 
 mod call;
 mod dispatch;
+mod image;
 mod in_flight;
 mod locks;
 mod serve;

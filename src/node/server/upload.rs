@@ -1,13 +1,99 @@
-//! Passes a client stream of bytes to a blocking task.
+//! The calls whose request is a stream: a header, then bytes for a blocking task.
 
 use prost::bytes::Bytes;
-use tonic::Streaming;
+use tonic::{Request, Streaming};
 
-use crate::install;
+use super::{
+    call::Call,
+    service::{Answer, Service},
+};
+use crate::{
+    etcd::{replay, restore},
+    failure::Failed,
+    install, proto as wire,
+};
+
+pub(super) async fn install(
+    service: &Service,
+    request: Request<Streaming<wire::InstallRequest>>,
+) -> Answer<wire::InstallResponse> {
+    use wire::install_request::Part;
+    let call = Call::new("Install", &request);
+    let mut stream = request.into_inner();
+    let Some(Part::Header(header)) = stream.message().await?.and_then(|first| first.part) else {
+        return Err(missing_header(&call).into());
+    };
+    let call = call.of(&header.owner, &header.directory);
+    let (sender, chunks) = install::channel();
+    let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
+        Some(Part::Chunk(chunk)) => Some(chunk),
+        _ => None,
+    }));
+    let answer = service
+        .change_async(call, |root, operator| {
+            install::transfer::install(root, header, chunks, operator)
+        })
+        .await;
+    pump.abort();
+    answer
+}
+
+pub(super) async fn stage_snapshot(
+    service: &Service,
+    request: Request<Streaming<wire::StageSnapshotRequest>>,
+) -> Answer<wire::StageSnapshotResponse> {
+    use wire::stage_snapshot_request::Part;
+    let call = Call::new("StageSnapshot", &request);
+    let mut stream = request.into_inner();
+    let Some(Part::Header(header)) = stream.message().await?.and_then(|first| first.part) else {
+        return Err(missing_header(&call).into());
+    };
+    let call = call.of(&header.owner, &header.path);
+    let (sender, chunks) = install::channel();
+    let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
+        Some(Part::Chunk(chunk)) => Some(chunk),
+        _ => None,
+    }));
+    let answer = service
+        .change(call, move |root, operator| {
+            restore::stage(root, &header, chunks, operator)
+        })
+        .await;
+    pump.abort();
+    answer
+}
+
+pub(super) async fn replay_deltas(
+    service: &Service,
+    request: Request<Streaming<wire::ReplayDeltasRequest>>,
+) -> Answer<wire::ReplayDeltasResponse> {
+    use wire::replay_deltas_request::Part;
+    let call = Call::new("ReplayDeltas", &request);
+    let mut stream = request.into_inner();
+    let Some(Part::Header(header)) = stream.message().await?.and_then(|first| first.part) else {
+        return Err(missing_header(&call).into());
+    };
+    let staged = header.staged.clone().unwrap_or_default();
+    let call = call.of(&staged.owner, &staged.path);
+    let (sender, chunks) = install::channel();
+    let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
+        Some(Part::Chunk(chunk)) => Some(chunk.into()),
+        _ => None,
+    }));
+    let answer = service
+        .change(call, move |root, _| replay::replay(root, header, chunks))
+        .await;
+    pump.abort();
+    answer
+}
+
+fn missing_header(call: &Call) -> Failed {
+    Failed::invalid(call.name, "the stream does not start with a header")
+}
 
 /// Forwards chunks until the stream ends. A broken stream is forwarded as an error, so that the
 /// receiver cannot mistake it for a complete upload.
-pub(super) async fn pump<M>(
+async fn pump<M>(
     mut stream: Streaming<M>,
     sender: install::Sender,
     chunk: impl Fn(M) -> Option<Bytes>,
