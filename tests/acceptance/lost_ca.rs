@@ -201,7 +201,7 @@ fn without_ca(
 
 #[test]
 fn a_ca_is_restored_on_another_host_from_its_backup() -> Outcome {
-    put_back("saved-ca", |site, ca, _| {
+    restore_ca_backup("saved-ca", |site, ca, _| {
         site.write("main.tf", ca)?;
         site.run(&["state", "rm", "etcd_backup_schedule.ca"])?
             .expect_ok();
@@ -211,7 +211,7 @@ fn a_ca_is_restored_on_another_host_from_its_backup() -> Outcome {
 }
 
 /// Loses a CA, and unpacks its backup on the second host. `apply` gets the CA with that host as active node, and its schedule.
-fn put_back(name: &str, apply: impl FnOnce(&Site, &str, &str) -> Outcome) -> Outcome {
+fn restore_ca_backup(name: &str, apply: impl FnOnce(&Site, &str, &str) -> Outcome) -> Outcome {
     let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 2])?;
     let [first, second] = site.hosts() else {
         return Err("two hosts".into());
@@ -348,7 +348,7 @@ mod soak {
 
     #[test]
     fn a_restored_ca_is_backed_up_again() -> Outcome {
-        put_back("saved-again", |site, ca, schedule| {
+        restore_ca_backup("saved-again", |site, ca, schedule| {
             let text = format!("{ca}{schedule}");
             site.write("main.tf", &text)?;
             site.run(&[

@@ -106,7 +106,7 @@ fn quickstart_works_over_ipv6_only_with_sudo_on_three_releases() -> Outcome {
     site.down()
 }
 
-fn life_with_terraform(cli: Cli) -> Outcome {
+fn check_lifecycle_with(cli: Cli) -> Outcome {
     if !lab::cli::has_terraform_or_skip() {
         return Ok(());
     }
@@ -118,7 +118,7 @@ fn life_with_terraform(cli: Cli) -> Outcome {
 
 #[test]
 fn quickstart_works_with_terraform() -> Outcome {
-    life_with_terraform(Cli::NewestTerraform)
+    check_lifecycle_with(Cli::NewestTerraform)
 }
 
 mod soak {
@@ -126,6 +126,6 @@ mod soak {
 
     #[test]
     fn quickstart_works_with_the_terraform_on_the_path() -> Outcome {
-        life_with_terraform(Cli::Terraform)
+        check_lifecycle_with(Cli::Terraform)
     }
 }

@@ -67,7 +67,7 @@ const DEFAULT_LINE: &str = "3.5.";
 pub fn ensure(home: &Home) -> Result<PathBuf, Error> {
     for name in RELEASED {
         for program in Program::named(name)? {
-            make(home, &program)?;
+            create(home, &program)?;
         }
     }
     Ok(home.archives())
@@ -76,7 +76,7 @@ pub fn ensure(home: &Home) -> Result<PathBuf, Error> {
 /// Packs only the archives of the default versions, and returns their directory.
 pub fn ensure_defaults(home: &Home) -> Result<PathBuf, Error> {
     for program in defaults()? {
-        make(home, &program)?;
+        create(home, &program)?;
     }
     Ok(home.archives())
 }
@@ -87,7 +87,7 @@ pub fn ensure_for_members(home: &Home, architecture: Architecture) -> Result<Pat
     for mut program in defaults()? {
         if program.name != "step-ca" {
             program.architecture = architecture;
-            make(home, &program)?;
+            create(home, &program)?;
         }
     }
     Ok(home.archives())
@@ -104,7 +104,7 @@ pub(crate) fn defaults() -> Result<Vec<Program>, program::Error> {
     Ok(programs)
 }
 
-fn make(home: &Home, program: &Program) -> Result<(), Error> {
+fn create(home: &Home, program: &Program) -> Result<(), Error> {
     let binaries = program.ensure(home)?;
     let release = home
         .archives()

@@ -70,7 +70,7 @@ impl Network {
             if network.exists() || network.is_routed() {
                 continue;
             }
-            match network.make(owner) {
+            match network.create(owner) {
                 Ok(()) => return Ok(network),
                 // Another process was faster.
                 Err(Error::Make { .. }) if network.exists() && !network.is_marked(owner) => {}
@@ -86,7 +86,7 @@ impl Network {
     /// Recreates the bridge if it is missing, as after a reboot.
     pub(crate) fn restore(self, owner: &str) -> Result<(), Error> {
         if !self.exists() {
-            return self.make(owner);
+            return self.create(owner);
         }
         if self.is_marked(owner) {
             Ok(())
@@ -105,7 +105,7 @@ impl Network {
             .collect()
     }
 
-    fn make(self, owner: &str) -> Result<(), Error> {
+    fn create(self, owner: &str) -> Result<(), Error> {
         let bridge = self.bridge();
         run(&[
             "ip",

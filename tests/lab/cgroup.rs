@@ -28,7 +28,7 @@ pub(crate) fn machine_has_systemd() -> bool {
 
 /// Creates the groups of the machine `name`, one in each tree that systemd in a container uses, and
 /// returns their directories.
-pub(crate) fn make(name: &str) -> Result<Vec<PathBuf>, Error> {
+pub(crate) fn create(name: &str) -> Result<Vec<PathBuf>, Error> {
     if machine_has_systemd() {
         return Ok(Vec::new());
     }

@@ -32,7 +32,7 @@ pub(crate) fn password_file(lab_directory: &Path) -> PathBuf {
 }
 
 /// Creates the key of the lab `name`.
-pub(crate) fn make_key(lab_directory: &Path, name: &str) -> Result<(), Error> {
+pub(crate) fn generate_key(lab_directory: &Path, name: &str) -> Result<(), Error> {
     let key = key_file(lab_directory).display().to_string();
     let comment = format!("etcd-lab-{name}");
     run(&[

@@ -101,7 +101,7 @@ struct ClientCertificate {
 }
 
 /// Creates the demo, or updates an existing one.
-pub fn make(home: &Home) -> Result<Demo, Error> {
+pub fn create(home: &Home) -> Result<Demo, Error> {
     let programs = archive::defaults()?;
     let mut times = Vec::new();
     timed(&mut times, "Debian packages", || {

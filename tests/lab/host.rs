@@ -276,7 +276,7 @@ impl Host {
     }
 
     /// Creates the root and starts the host.
-    pub(crate) fn make(&self, public_key: &str) -> Result<(), Error> {
+    pub(crate) fn create(&self, public_key: &str) -> Result<(), Error> {
         let options = root::Options {
             spec: &self.record.spec,
             directory: &self.machine.directory,
@@ -287,7 +287,7 @@ impl Host {
             public_key,
             password_file: &self.password_file(),
         };
-        root::make(&self.home, &options).map_err(|source| Error::Root {
+        root::create(&self.home, &options).map_err(|source| Error::Root {
             host: self.host_name().to_owned(),
             source,
         })?;

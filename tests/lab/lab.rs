@@ -115,7 +115,7 @@ impl Lab {
             home::make_directory(&lab.directory)?;
             lab.save()?;
         }
-        match lab.make(&spec.hosts) {
+        match lab.create(&spec.hosts) {
             Ok(()) => Ok(lab),
             Err(error) => {
                 lab.remove()?;
@@ -221,7 +221,7 @@ impl Lab {
         self.remove()
     }
 
-    fn make(&mut self, specs: &[HostSpec]) -> Result<(), Error> {
+    fn create(&mut self, specs: &[HostSpec]) -> Result<(), Error> {
         // Creating a base takes a minute, so do that sequentially and before the network is
         // claimed.
         for spec in specs {
@@ -229,7 +229,7 @@ impl Lab {
         }
         self.record.network = Some(Network::claim(&self.owner())?);
         self.save()?;
-        credentials::make_key(&self.directory, &self.name)?;
+        credentials::generate_key(&self.directory, &self.name)?;
         self.create_hosts(specs)?;
         self.record.maker = None;
         self.save()
@@ -265,7 +265,7 @@ impl Lab {
                     let public_key = &public_key;
                     let name = &self.name;
                     scope.spawn(move || {
-                        host.make(public_key).map_err(|source| Error::Host {
+                        host.create(public_key).map_err(|source| Error::Host {
                             lab: name.clone(),
                             host: host.name(),
                             source: Box::new(source),

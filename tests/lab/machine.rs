@@ -120,7 +120,7 @@ pub(crate) struct Machine {
 impl Machine {
     /// Starts the container, and returns its supervisor.
     pub(crate) fn start(&self) -> Result<Process, Error> {
-        let groups = cgroup::make(&self.name)?;
+        let groups = cgroup::create(&self.name)?;
         let console = self.console();
         let pid_file = self.directory.join("pid");
         match fs::remove_file(&pid_file) {

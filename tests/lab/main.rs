@@ -186,7 +186,7 @@ fn down(home: &Home, lab: &str, all: bool) -> Outcome {
 }
 
 fn show_demo(home: &Home) -> Outcome {
-    let demo = demo::make(home)?;
+    let demo = demo::create(home)?;
     for table in &demo.tables {
         say!("\n{table}");
     }

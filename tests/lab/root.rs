@@ -47,7 +47,7 @@ pub(crate) struct Options<'a> {
 }
 
 /// Creates the root and mounts it.
-pub(crate) fn make(home: &Home, options: &Options<'_>) -> Result<(), Error> {
+pub(crate) fn create(home: &Home, options: &Options<'_>) -> Result<(), Error> {
     overlay::mount(home, options.spec, options.directory)?;
     let root = overlay::root(options.directory);
     network(&root, options)?;
