@@ -102,7 +102,6 @@ impl Sent for proto::UnitFact {
         self.sub_state.make_printable();
         self.unit_file_state.make_printable();
         self.result.make_printable();
-        self.fragment_path.make_printable();
         self.executable.make_printable();
         self.executable_sha256.make_printable();
         self.drop_ins.make_printable();

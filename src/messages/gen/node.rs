@@ -679,8 +679,6 @@ pub struct UnitFact {
     /// The file on disk is newer than what systemd loaded.
     #[prost(bool, tag = "9")]
     pub needs_reload: bool,
-    #[prost(string, tag = "10")]
-    pub fragment_path: ::prost::alloc::string::String,
     /// Executable of the main process and its SHA-256 (hex), read through /proc; empty if not running.
     #[prost(string, tag = "11")]
     pub executable: ::prost::alloc::string::String,

@@ -18,8 +18,6 @@ pub struct UnmanagedMember {
     pub unit: String,
     /// The tool that deployed the member.
     pub tool: Tool,
-    /// The value of `data-dir`.
-    pub data_directory: String,
     /// A client listen URL, preferably on loopback.
     pub endpoint: String,
     /// The paths of the trusted CA, the server certificate and its key. `None` without TLS.
@@ -52,7 +50,6 @@ impl UnmanagedMember {
             name: get("name").unwrap_or_else(|| "default".to_owned()),
             unit: process.unit.clone(),
             tool: Tool::of(process, &options),
-            data_directory: get("data-dir").unwrap_or_default(),
             endpoint: endpoint.unwrap_or_default().to_owned(),
             tls,
             unreadable,

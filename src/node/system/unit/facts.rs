@@ -19,7 +19,7 @@ use crate::{
 
 /// All of these exist in systemd 239, which can print timestamps only as text.
 const PROPERTIES: &str = "--property=Id,LoadState,ActiveState,SubState,UnitFileState,Result,MainPID,\
-ActiveEnterTimestamp,NeedDaemonReload,FragmentPath,DropInPaths,NRestarts,\
+ActiveEnterTimestamp,NeedDaemonReload,DropInPaths,NRestarts,\
 NextElapseUSecRealtime,NextElapseUSecMonotonic,ExecStart,User,Job";
 
 /// The facts of each unit, in the requested order.
@@ -109,7 +109,6 @@ fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> UnitFact {
             0
         },
         needs_reload: get("NeedDaemonReload") == "yes",
-        fragment_path: text("FragmentPath"),
         executable: String::new(),
         executable_sha256: String::new(),
         drop_ins: get("DropInPaths")
@@ -187,7 +186,6 @@ mod tests {
         let block = "Id=etcd-k8s-1.service\nLoadState=loaded\nActiveState=active\nSubState=running\n\
             UnitFileState=enabled\nResult=success\nMainPID=4711\nNRestarts=2\n\
             ActiveEnterTimestamp=Sat 2026-11-21 03:59:59 UTC\nNeedDaemonReload=yes\n\
-            FragmentPath=/etc/systemd/system/etcd-k8s-1.service\n\
             DropInPaths=/etc/systemd/system/etcd-k8s-1.service.d/a.conf /run/b.conf";
         let fact = parse("etcd-k8s-1.service", block, 0, 0);
         assert_eq!(fact.main_pid, 4711);
