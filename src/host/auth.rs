@@ -492,7 +492,7 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 }
 
 fn read_text(path: &Path) -> std::io::Result<String> {
-    std::fs::read(path).map(decode)
+    input::read(path, input::SMALL_FILE_BYTES).map(decode)
 }
 
 /// Signs certificate logins with a local key.

@@ -93,7 +93,7 @@ impl KnownKeys {
             match source {
                 profile::KnownHosts::File(path) => {
                     let name = path.display().to_string();
-                    match std::fs::read(path) {
+                    match input::read(path, input::TEXT_FILE_BYTES) {
                         Ok(bytes) => keys.add(&name, &decode(bytes), host, port),
                         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                         Err(error) => {

@@ -168,7 +168,7 @@ pub(crate) fn read_archives(config: &Value, diagnostics: &mut Diagnostics) -> Ar
     let Some(path) = path.as_deref().map(ssh::at_home) else {
         return Archives::trusting("").unwrap_or_default();
     };
-    let text = std::fs::read(&path)
+    let text = input::read(&path, input::TEXT_FILE_BYTES)
         .map(planner::text::decode)
         .map_err(|error| format!("{error}."));
     let archives = text.and_then(|text| {

@@ -33,6 +33,9 @@ pub(crate) use upload::{Upload, part_size};
 /// How long a [`Link`] is valid. A download that has started may take longer.
 const LINK_LIFETIME: Duration = Duration::from_mins(5);
 
+/// The most objects in a listing. A delta every minute adds about half a million in a year.
+const MAX_LISTED: usize = 5_000_000;
+
 /// A client for one bucket.
 #[derive(Clone, Debug)]
 pub struct Bucket {
@@ -122,7 +125,11 @@ impl Bucket {
 
     /// Lists all objects under the prefix `folder`, with the prefix removed.
     pub async fn list(&self, folder: &str) -> Result<Vec<Listed>, Error> {
-        let mut files = Vec::new();
+        self.list_at_most(folder, MAX_LISTED).await
+    }
+
+    async fn list_at_most(&self, folder: &str, max_objects: usize) -> Result<Vec<Listed>, Error> {
+        let (mut files, mut count) = (Vec::new(), 0);
         let call = self
             .client
             .list_objects_v2()
@@ -131,6 +138,14 @@ impl Bucket {
         let mut pages = call.into_paginator().send();
         while let Some(page) = pages.next().await {
             let page = page.map_err(|error| self.failed("listing", folder, &error))?;
+            // An empty page counts too, so that every listing ends.
+            count += page.contents().len().max(1);
+            if count > max_objects {
+                let why = format!(
+                    "it has more objects than the limit of {max_objects}. Delete old backups, or use another prefix"
+                );
+                return Err(Error::new(Kind::Other, self.doing("listing", folder), why));
+            }
             files.extend(page.contents().iter().filter_map(|object| {
                 Some(Listed {
                     path: object.key()?.strip_prefix(folder)?.to_owned(),
@@ -147,11 +162,19 @@ impl Bucket {
         let (mut body, size) = self.stream(path).await?;
         let broken = |why: String| Error::new(Kind::Damaged, self.doing("reading", path), why);
         if size > max_bytes {
-            return Err(broken(format!("it is too large ({size} bytes)")));
+            return Err(broken(format!(
+                "its size of {size} bytes exceeds the limit of {max_bytes} bytes"
+            )));
         }
         let mut read = Vec::new();
         while let Some(chunk) = body.next().await {
             read.extend_from_slice(&chunk.map_err(|error| broken(error.to_string()))?);
+            // A response need not state its length.
+            if read.len() as u64 > max_bytes {
+                return Err(broken(format!(
+                    "its size exceeds the limit of {max_bytes} bytes"
+                )));
+            }
         }
         Ok(read)
     }

@@ -1,6 +1,6 @@
 //! The HTTP client for the AWS SDK, with its trust store, proxy and DNS resolver.
 
-use std::{env, fs, path::Path, sync::LazyLock};
+use std::{env, path::Path, sync::LazyLock};
 
 use aws_smithy_http_client::{
     Builder, Connector,
@@ -104,7 +104,8 @@ impl HttpConnector for Routes {
 /// The usable certificates of a file. A bundle of many may include some that rustls rejects.
 fn read_bundle(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     let unusable = |why: String| failed(format!("{BUNDLE_VARIABLE} is {}: {why}", path.display()));
-    let text = fs::read_to_string(path).map_err(|error| unusable(error.to_string()))?;
+    let text = input::read_to_string(path, input::TEXT_FILE_BYTES)
+        .map_err(|error| unusable(error.to_string()))?;
     let (text, mut accepted) = (normalize_pem(&text), RootCertStore::empty());
     let certificates: Vec<_> = CertificateDer::pem_slice_iter(text.as_bytes())
         .flatten()

@@ -1,7 +1,5 @@
 //! Reads and writes a backup schedule's files on this host.
 
-use std::fs;
-
 use formats::{
     backup::{
         Encryption, JOB_FORMAT, Job, Secrets,
@@ -36,7 +34,8 @@ pub(super) fn load(root: &Root, name: &Name) -> Result<(Job, Secrets), Failed> {
         return Ok((job, Secrets::default()));
     };
     let place = root.at(path);
-    let text = fs::read(&place).map_err(|error| Failed::io("reading", &place, &error))?;
+    let text = input::read(&place, input::TEXT_FILE_BYTES)
+        .map_err(|error| Failed::io("reading", &place, &error))?;
     // The parser's error could quote a secret.
     let secrets: Secrets = serde_json::from_slice(&text).map_err(|_| {
         Failed::new(Kind::BrokenFile, path, format!("{path} cannot be parsed"))

@@ -117,7 +117,9 @@ pub(super) fn track(
 fn has_content(root: &Root, desired: &DesiredFile<'_>) -> bool {
     let path = root.at(desired.path);
     let is_file = fs::symlink_metadata(&path).is_ok_and(|found| found.is_file());
-    is_file && fs::read(&path).is_ok_and(|content| content == desired.content)
+    is_file
+        && input::read(&path, input::TEXT_FILE_BYTES)
+            .is_ok_and(|content| content == desired.content)
 }
 
 /// Returns another owner of the shared file if its recorded content differs from `sha256`. That
@@ -143,7 +145,8 @@ pub(super) fn write(root: &Root, desired: &DesiredFile<'_>) -> Result<Outcome, F
             && found.mode() & 0o7777 == desired.mode
             && Ids::of(found) == ids
             && found.len() == desired.content.len() as u64
-            && fs::read(&path).is_ok_and(|content| content == desired.content)
+            && input::read(&path, input::TEXT_FILE_BYTES)
+                .is_ok_and(|content| content == desired.content)
     });
     if is_current {
         return Ok(Outcome::NotNeeded);

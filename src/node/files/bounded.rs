@@ -5,15 +5,12 @@
 
 use std::{
     fs::{File, Metadata, OpenOptions},
-    io::{self, Read},
+    io,
     os::unix::fs::OpenOptionsExt,
     path::Path,
 };
 
 use rustix::fs::OFlags;
-
-/// A certificate chain has only a few kilobytes.
-const MAX_BYTES: u64 = 1 << 20;
 
 /// A file's content and metadata, both from the same file descriptor.
 pub(crate) struct Content {
@@ -44,17 +41,7 @@ pub(crate) fn text(path: &Path) -> Option<String> {
 /// Like [`read`], for a file that is already open.
 pub(crate) fn content(file: File) -> io::Result<Content> {
     let found = file.metadata()?;
-    if !found.is_file() {
-        return Err(io::Error::other("it is not a regular file"));
-    }
-    // Allocate once, so that no reallocation leaves a copy of a key in memory.
-    let size = usize::try_from(found.len().min(MAX_BYTES)).unwrap_or_default();
-    let mut bytes = Vec::with_capacity(size + 1);
-    // The file may grow while it is being read.
-    file.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > MAX_BYTES {
-        return Err(io::Error::other("it is larger than 1 MiB"));
-    }
+    let bytes = input::read_file(file, input::SMALL_FILE_BYTES)?;
     Ok(Content { bytes, found })
 }
 
@@ -82,7 +69,10 @@ mod tests {
         assert_eq!(why("pipe"), "it is not a regular file");
         let endless = File::create(path("endless")).expect("a file");
         endless.set_len(1 << 40).expect("a sparse file");
-        assert_eq!(why("endless"), "it is larger than 1 MiB");
+        assert_eq!(
+            why("endless"),
+            "its size of 1099511627776 bytes exceeds the limit of 1 MiB"
+        );
         assert_eq!(
             read(&path("none")).err().map(|error| error.kind()),
             Some(io::ErrorKind::NotFound)

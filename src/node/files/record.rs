@@ -1,6 +1,6 @@
 //! The helper's JSON files. Each has a format number, and newer formats are rejected.
 
-use std::{fs, io, path::Path};
+use std::{io, path::Path};
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -25,7 +25,7 @@ struct Header {
 
 /// Reads a file whose format is at most `known`. Returns `None` if it does not exist.
 pub(crate) fn read<T: DeserializeOwned>(path: &Path, known: u32) -> Result<Option<T>, Failed> {
-    let text = match fs::read(path) {
+    let text = match input::read(path, input::TEXT_FILE_BYTES) {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(Failed::io("reading", path, &error)),
@@ -83,6 +83,8 @@ pub const VERSION_LINE: &str = concat!(
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[derive(Debug, PartialEq, Serialize, Deserialize)]

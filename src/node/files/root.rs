@@ -27,7 +27,8 @@ impl Root {
     /// The text of a system file such as `/etc/passwd`. The system reads these as bytes, so a name or a comment that is
     /// not UTF-8 must not hide the other lines.
     pub(crate) fn read_text(&self, path: &str) -> std::io::Result<String> {
-        std::fs::read(self.at(path)).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+        input::read(self.at(path), input::TEXT_FILE_BYTES)
+            .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
     }
 
     /// Validates and resolves a path from a request. It must be absolute, without `..` or repeated

@@ -1,6 +1,6 @@
 //! Facts about a CA.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use crate::{
     failure::{Failed, chain},
@@ -27,7 +27,7 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
         return Ok(fact);
     }
     let place = root.checked_path(directory)?;
-    let Ok(root_pem) = fs::read_to_string(place.join(ca::ROOT)) else {
+    let Ok(root_pem) = input::read_to_string(place.join(ca::ROOT), input::SMALL_FILE_BYTES) else {
         return Ok(fact);
     };
     // Looking up the user may block on the host's name service.
@@ -54,13 +54,14 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
     fact.lacks_provisioner_key = !place.join(ca::PROVISIONER_KEY).exists();
     fact.present = place.join(ca::CONFIGURATION).exists();
     (fact.root_fingerprint, fact.root_not_after_ms) = x509::summary(&root_pem);
-    if let Ok(pem) = fs::read_to_string(place.join(ca::INTERMEDIATE)) {
+    if let Ok(pem) = input::read_to_string(place.join(ca::INTERMEDIATE), input::SMALL_FILE_BYTES) {
         (
             fact.intermediate_fingerprint,
             fact.intermediate_not_after_ms,
         ) = x509::summary(&pem);
     }
-    let request = fs::read_to_string(place.join(ca::REQUEST)).unwrap_or_default();
+    let request =
+        input::read_to_string(place.join(ca::REQUEST), input::SMALL_FILE_BYTES).unwrap_or_default();
     fact.request_der = x509::first_in_pem(&request).unwrap_or_default();
     fact.consumers = Register::load(&place)?.all();
     match Configuration::load(&place) {

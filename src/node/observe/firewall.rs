@@ -1,6 +1,6 @@
 //! Detects the firewall that filters this host's incoming connections. It does not evaluate the rules.
 
-use std::{fs, net::IpAddr, time::Duration};
+use std::{net::IpAddr, time::Duration};
 
 use serde::Deserialize;
 
@@ -71,7 +71,7 @@ fn zone(address: IpAddr) -> Option<String> {
 
 /// `ufw.service` is active even while ufw is disabled.
 fn ufw(root: &Root) -> Option<FirewallFact> {
-    let text = fs::read_to_string(root.at("/etc/ufw/ufw.conf")).ok()?;
+    let text = input::read_to_string(root.at("/etc/ufw/ufw.conf"), input::SMALL_FILE_BYTES).ok()?;
     let is_enabled = text.lines().any(|line| line.trim() == "ENABLED=yes");
     is_enabled.then(|| of_kind(Kind::Ufw))
 }

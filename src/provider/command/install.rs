@@ -121,7 +121,7 @@ fn installation_override(home: &Path) -> Option<PathBuf> {
         ]
     };
     files.into_iter().find(|file| {
-        fs::read(file)
+        input::read(file, input::TEXT_FILE_BYTES)
             .is_ok_and(|bytes| planner::text::decode(bytes).contains("provider_installation"))
     })
 }

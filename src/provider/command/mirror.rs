@@ -103,7 +103,7 @@ fn failed(path: &Path) -> impl FnOnce(io::Error) -> Error {
 
 /// Sets the line of `archive` in a checksum file, which the archives of all architectures share.
 fn record_checksum(file: &Path, archive: &str, line: &str) -> io::Result<()> {
-    let existing = match fs::read(file) {
+    let existing = match input::read(file, input::TEXT_FILE_BYTES) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
         result => planner::text::decode(result?),
     };

@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    io::{self, IsTerminal as _, Read as _, Write as _},
+    io::{self, IsTerminal as _, Write as _},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -123,8 +123,7 @@ fn read_states(path: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>, Error> {
         |source| Error::File { path, source }
     };
     if path == Path::new("-") {
-        let mut text = Vec::new();
-        io::stdin().read_to_end(&mut text).map_err(failed(path))?;
+        let text = input::read_stream(io::stdin(), input::STATE_BYTES).map_err(failed(path))?;
         return Ok(vec![("standard input".into(), text)]);
     }
     let mut files = Vec::new();
@@ -138,7 +137,7 @@ fn read_states(path: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>, Error> {
     }
     files.sort();
     let read = |file: PathBuf| {
-        let text = fs::read(&file).map_err(failed(&file))?;
+        let text = input::read(&file, input::STATE_BYTES).map_err(failed(&file))?;
         Ok((file, text))
     };
     files.into_iter().map(read).collect()

@@ -2,7 +2,7 @@
 //! images.
 
 use std::{
-    env, fs,
+    env,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -205,7 +205,7 @@ fn file(
     diagnostics: &mut Diagnostics,
 ) -> Option<String> {
     let path = ssh::at_home(block.get(name).as_str()?);
-    fs::read(&path)
+    input::read(&path, input::TEXT_FILE_BYTES)
         .map(|bytes| normalize_pem(&decode(bytes)))
         .map_err(|error| {
             let detail = format!("Cannot read {}: {error}.", path.display());

@@ -28,7 +28,7 @@ pub(crate) fn default_directory() -> Option<PathBuf> {
 
 /// SHA-256 of a file, lower-case hex.
 pub(super) fn sha256(path: &Path) -> io::Result<String> {
-    let mut file = File::open(path)?;
+    let mut file = input::open(path, (ARCHIVE_MIB as u64) << 20)?;
     let mut hasher = Sha256::new();
     let mut buffer = vec![0; 256 * 1024];
     loop {

@@ -322,8 +322,10 @@ fn checksum(text: &str, release: &Release, place: &str) -> Result<ExpectedChecks
 }
 
 async fn read(path: &Path) -> Result<String, Error> {
-    tokio::fs::read(path)
+    let file = path.to_owned();
+    tokio::task::spawn_blocking(move || input::read(file, input::TEXT_FILE_BYTES))
         .await
+        .expect("reading a file does not panic")
         .map(planner::text::decode)
         .map_err(|source| match source.kind() {
             std::io::ErrorKind::NotFound => Error::NoSuchRelease {

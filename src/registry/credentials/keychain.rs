@@ -84,7 +84,9 @@ impl Keychain {
     }
 
     async fn read(&self, path: &Path) -> Result<Option<File>, CredentialsFileError> {
-        match tokio::fs::read(path).await {
+        let file = path.to_owned();
+        let read = tokio::task::spawn_blocking(move || input::read(file, input::TEXT_FILE_BYTES));
+        match read.await.unwrap_or_else(|error| Err(error.into())) {
             Ok(bytes) => {
                 let text = zeroize::Zeroizing::new(formats::text::decode(bytes));
                 File::parse(text.as_bytes(), path).map(Some)

@@ -75,7 +75,7 @@ impl Store {
         let parts = if is_directory {
             Parts::Directory
         } else {
-            let mut file = File::open(path).map_err(failed)?;
+            let mut file = input::open(path, u64::MAX).map_err(failed)?;
             let mut start = Vec::new();
             (&mut file)
                 .take(6)

@@ -106,3 +106,28 @@ async fn deletes_one_by_one_without_batch_deletion() {
     assert_eq!(deleted.map(|deleted| deleted.keeps_versions), Ok(false));
     assert_eq!(cloud.objects(), ["k8s/b"]);
 }
+
+#[tokio::test]
+async fn refuses_a_listing_or_an_object_beyond_the_limit() {
+    let cloud = Cloud::start();
+    let bucket = open(&cloud).await;
+    for path in ["k8s/a", "k8s/b"] {
+        upload(&bucket, path, 1).await.expect("uploaded");
+    }
+    let listed = bucket.list_at_most("k8s/", 2).await;
+    assert_eq!(listed.expect("at the limit").len(), 2);
+    let refused = bucket.list_at_most("k8s/", 1).await;
+    let refused = refused.expect_err("beyond the limit").to_string();
+    assert!(
+        refused
+            .starts_with("listing s3://acme/k8s/ failed: it has more objects than the limit of 1."),
+        "{refused}"
+    );
+    let read = bucket.read("k8s/a", 100).await;
+    assert_eq!(read.expect("at the limit").len(), 100);
+    let refused = bucket.read("k8s/a", 99).await;
+    assert_eq!(
+        refused.expect_err("beyond the limit").to_string(),
+        "reading s3://acme/k8s/a failed: its size of 100 bytes exceeds the limit of 99 bytes"
+    );
+}

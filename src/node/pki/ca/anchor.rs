@@ -4,7 +4,7 @@
 //! trusts that root accepts this CA's certificates, and none that the parent CA signs for others
 //! (`docs/adr/0023-own-trust-anchor.md`).
 
-use std::{error::Error, fs, path::Path};
+use std::{error::Error, path::Path};
 
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use rcgen::{
@@ -87,12 +87,13 @@ pub(super) fn create(
 /// Installs the parent CA's certificate for this CA's key. Returns whether it changed anything.
 pub(super) fn install(place: &Path, intermediate_pem: &str) -> Result<bool, Failed> {
     let path = place.join(INTERMEDIATE);
-    let is_installed = fs::read_to_string(&path).is_ok_and(|present| present == intermediate_pem);
+    let is_installed = input::read_to_string(&path, input::SMALL_FILE_BYTES)
+        .is_ok_and(|present| present == intermediate_pem);
     if intermediate_pem.is_empty() || is_installed {
         return Ok(false);
     }
     let root_path = place.join(ROOT);
-    let root = fs::read_to_string(&root_path)
+    let root = input::read_to_string(&root_path, input::SMALL_FILE_BYTES)
         .map_err(|error| Failed::io("reading", &root_path, &error))?;
     let pair = x509::first_in_pem(intermediate_pem).zip(x509::first_in_pem(&root));
     if !pair.is_some_and(|(intermediate, root)| x509::is_same_ca(&intermediate, &root)) {

@@ -1,7 +1,6 @@
 //! Reads and renders ca.json (`authority/config/config.go` in smallstep/certificates).
 
 use std::{
-    fs,
     net::{IpAddr, Ipv4Addr, SocketAddr},
     path::Path,
 };
@@ -54,7 +53,8 @@ impl Configuration {
                 format!("{shown} cannot be read: {why}"),
             )
         };
-        let text = fs::read(&path).map_err(|error| unavailable(error.to_string()))?;
+        let text = input::read(&path, input::TEXT_FILE_BYTES)
+            .map_err(|error| unavailable(error.to_string()))?;
         serde_json::from_slice(&text).map_err(|error| unavailable(error.to_string()))
     }
 

@@ -44,7 +44,7 @@ pub(crate) fn initialise(
         ..
     } = request;
     let is_known = !request.root_fingerprint.is_empty()
-        && fs::read_to_string(place.join(ROOT))
+        && input::read_to_string(place.join(ROOT), input::SMALL_FILE_BYTES)
             .is_ok_and(|pem| x509::fingerprint(&pem) == request.root_fingerprint);
     let is_restored = is_known && !ensure::is_own(root, owner, directory)?;
     track(root, &place, [owner, id, directory], is_known, operator)?;
@@ -82,7 +82,7 @@ pub(crate) fn initialise(
     };
     let written = ensure::one_file(root, &request.owner, &request.id, &desired, operator)?;
     let root_path = place.join(ROOT);
-    let root_pem = fs::read_to_string(&root_path)
+    let root_pem = input::read_to_string(&root_path, input::SMALL_FILE_BYTES)
         .map_err(|error| Failed::io("reading", &root_path, &error))?;
     let outcome = match (has_new_keys, written) {
         (true, _) => Outcome::Added,
@@ -142,7 +142,7 @@ fn intermediate_hours(place: &Path, request: &InitialiseCaRequest) -> u32 {
     if !request.renews_intermediate {
         return desired;
     }
-    let root = fs::read_to_string(place.join(ROOT)).unwrap_or_default();
+    let root = input::read_to_string(place.join(ROOT), input::SMALL_FILE_BYTES).unwrap_or_default();
     let left_ms = x509::summary(&root).1 - clock::now_ms();
     u32::try_from(left_ms / 3_600_000).map_or(desired, |left| left.min(desired))
 }

@@ -3,7 +3,6 @@
 //! Its keys, names and provisioners are copied. Its files and its binary are only read.
 
 use std::{
-    fs,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -157,7 +156,8 @@ pub(super) fn kept(place: &Path, request: &InitialiseCaRequest) -> Result<Kept, 
         return Ok(Kept::default());
     }
     let path = place.join(PREVIOUS);
-    let text = fs::read(&path).map_err(|error| Failed::io("reading", &path, &error))?;
+    let text = input::read(&path, input::TEXT_FILE_BYTES)
+        .map_err(|error| Failed::io("reading", &path, &error))?;
     serde_json::from_slice(&text).map_err(|error| {
         let shown = path.display().to_string();
         Failed::new(
@@ -180,7 +180,7 @@ pub(crate) fn retire(root: &Root, request: &RetireCaRequest) -> Result<Outcome, 
         )
     };
     signing_key::test_signing(&place).map_err(refuse)?;
-    let own = fs::read_to_string(place.join(ROOT)).unwrap_or_default();
+    let own = input::read_to_string(place.join(ROOT), input::SMALL_FILE_BYTES).unwrap_or_default();
     if describe(load(root, unit)).root_fingerprint != x509::fingerprint(&own) {
         let why = format!("its root is not the one in {}", request.ca_directory);
         return Err(refuse(why));
@@ -388,7 +388,8 @@ impl<'a> Previous<'a> {
     /// The files that `place` lacks, in the order in which they are written. `known` is the root in the state, if any.
     fn files(&self, place: &Path, known: &str) -> Result<Vec<(&'static str, Secret)>, String> {
         let keys = self.keys()?;
-        let own = fs::read_to_string(place.join(ROOT)).map(|pem| x509::fingerprint(&pem));
+        let own = input::read_to_string(place.join(ROOT), input::SMALL_FILE_BYTES)
+            .map(|pem| x509::fingerprint(&pem));
         let expected = own.as_deref().unwrap_or(known);
         if !expected.is_empty() && expected != digest::bytes(&self.root_der) {
             return Err(format!("its root is no longer {expected}"));

@@ -6,7 +6,7 @@
 //! Certificates without a common name are signed here too, because step-ca cannot issue them. Unless they are
 //! short-lived, they name no provisioner, so step-ca renews them.
 
-use std::{error::Error, fs, path::Path};
+use std::{error::Error, path::Path};
 
 use formats::role::ROOT_USER;
 use rcgen::{
@@ -70,7 +70,7 @@ fn certify(
     key: &SubjectPublicKeyInfo,
 ) -> Result<SignResponse, Box<dyn Error>> {
     let signer = signing_key::open(place)?;
-    let intermediate = fs::read_to_string(place.join(INTERMEDIATE))?;
+    let intermediate = input::read_to_string(place.join(INTERMEDIATE), input::SMALL_FILE_BYTES)?;
     let mut params = CertificateParams::new(request.dns_names.clone())?;
     params.distinguished_name = DistinguishedName::new();
     if !request.common_name.is_empty() {
@@ -109,6 +109,6 @@ fn certify(
     let leaf = raw_name::replace(draft.der(), &[raw_name::ISSUER], name, issuer.key())?;
     Ok(SignResponse {
         chain_pem: raw_name::pem("CERTIFICATE", &leaf) + &intermediate,
-        root_pem: fs::read_to_string(place.join(ROOT))?,
+        root_pem: input::read_to_string(place.join(ROOT), input::SMALL_FILE_BYTES)?,
     })
 }

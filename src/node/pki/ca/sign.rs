@@ -1,7 +1,6 @@
 //! Validates a CSR and has the local step-ca sign it.
 
 use std::{
-    fs,
     path::Path,
     time::{Duration, Instant},
 };
@@ -43,7 +42,7 @@ pub(super) fn provisioner_key(place: &Path) -> Result<KeyPair, Failed> {
             format!("there is no usable CA in {shown}: {why}"),
         )
     };
-    let pem = fs::read(place.join(PROVISIONER_KEY))
+    let pem = input::read(place.join(PROVISIONER_KEY), input::SMALL_FILE_BYTES)
         .map(Secret::new)
         .map_err(|error| unavailable(error.to_string()))?;
     let pem = std::str::from_utf8(pem.expose()).map_err(|error| unavailable(error.to_string()))?;
@@ -122,7 +121,7 @@ fn prepare(root: &Root, request: &SignRequest) -> Result<Prepared, Failed> {
     let key = provisioner_key(&place)?;
     let configuration = Configuration::load(&place)?;
     let root_path = place.join(ROOT);
-    let root_pem = fs::read_to_string(&root_path).map_err(|error| {
+    let root_pem = input::read_to_string(&root_path, input::SMALL_FILE_BYTES).map_err(|error| {
         let shown = root_path.display().to_string();
         Failed::new(
             Kind::CaUnavailable,

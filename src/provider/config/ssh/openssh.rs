@@ -72,7 +72,7 @@ impl ConfigFile {
 
     /// The content, converted from UTF-16 or CRLF if necessary.
     pub(super) fn text(&self) -> Result<String, String> {
-        std::fs::read(&self.path)
+        input::read(&self.path, input::TEXT_FILE_BYTES)
             .map(planner::text::decode)
             .map_err(|error| {
                 format!(

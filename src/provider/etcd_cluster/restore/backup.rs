@@ -197,9 +197,12 @@ impl Backup {
     async fn open_whole(&self, kms: &Kms) -> Result<Arc<[u8]>, store::Error> {
         let file = match &self.place {
             Place::Bucket { bucket, path } => bucket.read(path, ENVELOPE).await?,
-            Place::File(path) => tokio::fs::read(path)
-                .await
-                .map_err(|error| unreadable(path, &error))?,
+            Place::File(path) => {
+                let file = path.clone();
+                let read = tokio::task::spawn_blocking(move || input::read(file, ENVELOPE)).await;
+                read.expect("reading a file does not panic")
+                    .map_err(|error| unreadable(path, &error))?
+            }
         };
         open_envelope(file, kms).await.map(Arc::from)
     }
@@ -218,6 +221,17 @@ impl Backup {
                 Ok(pieces)
             }
         }
+    }
+}
+
+/// Reads a file that accompanies a backup. Returns `None` if it is missing or inaccessible.
+pub(super) fn read_beside(path: &Path, max_bytes: u64) -> Result<Option<Vec<u8>>, store::Error> {
+    use io::ErrorKind::{FileTooLarge, TimedOut};
+    match input::read(path, max_bytes) {
+        Err(error) if matches!(error.kind(), FileTooLarge | TimedOut) => {
+            Err(unreadable(path, &error))
+        }
+        read => Ok(read.ok()),
     }
 }
 

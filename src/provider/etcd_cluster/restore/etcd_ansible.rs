@@ -9,7 +9,7 @@ use tokio::sync::OnceCell;
 
 use super::{
     Error, Keys,
-    backup::{Backup, Key, Place},
+    backup::{Backup, Key, Place, read_beside},
 };
 
 /// Largest `.sha256` file, in bytes.
@@ -90,7 +90,10 @@ async fn checksum(place: &Place) -> Result<String, store::Error> {
                 read => read?,
             }
         }
-        Place::File(path) => std::fs::read(path.with_added_extension("sha256")).unwrap_or_default(),
+        Place::File(path) => {
+            let path = path.with_added_extension("sha256");
+            read_beside(&path, MAX_CHECKSUM_FILE_BYTES)?.unwrap_or_default()
+        }
     };
     let text = String::from_utf8_lossy(&text);
     Ok(text

@@ -15,7 +15,7 @@ use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
 use tokio::sync::OnceCell;
 
 pub(super) use backup::Backup;
-use backup::{Key, Place, Replay};
+use backup::{Key, Place, Replay, read_beside};
 
 use crate::{
     backup::{bucket, kms, local_directory},
@@ -308,8 +308,9 @@ async fn local(block: &Value, from: &str) -> Result<Backup, Error> {
     }
     let manifest = from
         .strip_suffix(".db.age")
-        .map(|stem| format!("{stem}.json"));
-    let manifest = match manifest.and_then(|path| std::fs::read(path).ok()) {
+        .map(|stem| PathBuf::from(format!("{stem}.json")))
+        .map(|path| read_beside(&path, MAX_MANIFEST_BYTES));
+    let manifest = match manifest.transpose()?.flatten() {
         Some(text) => Some(read_manifest(&text, from)?),
         None => None,
     };
