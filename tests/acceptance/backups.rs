@@ -130,7 +130,8 @@ pub(crate) fn guide(heading: &str, bucket: &Bucket, age: &Age) -> Result<String,
     ))
 }
 
-fn filled(text: &str, bucket: &Bucket, age: &Age) -> String {
+/// Any text in the style of the guide, with the same substitutions.
+pub(crate) fn filled(text: &str, bucket: &Bucket, age: &Age) -> String {
     let ours = format!(
         "endpoint = \"{}\"\n    prefix = \"etcd\"\n    access_key_id = \"{}\"\n    secret_access_key = \"{}\"",
         bucket.endpoint(),
@@ -141,11 +142,11 @@ fn filled(text: &str, bucket: &Bucket, age: &Age) -> String {
         .split('"')
         .find(|word| word.starts_with("age1"))
         .unwrap_or("age1");
-    let text = text
-        .replace(recipient, &age.recipient)
-        .replace("acme-etcd", bucket.name());
-    let text = text.replace("region = \"eu-central-1\"", &ours);
+    // The cluster's name comes first, because a random recipient can contain it.
     text.replace("k8s", "demo")
+        .replace(recipient, &age.recipient)
+        .replace("acme-etcd", bucket.name())
+        .replace("region = \"eu-central-1\"", &ours)
 }
 
 pub(crate) fn schedule(bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Error>> {

@@ -80,7 +80,7 @@ impl Home {
         self.root.join("providers")
     }
 
-    /// Sources and builds of earlier releases, one directory per version.
+    /// Sources and providers of earlier releases, one directory each, and their shared target directory.
     pub(crate) fn releases(&self) -> PathBuf {
         self.root.join("releases")
     }

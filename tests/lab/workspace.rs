@@ -154,14 +154,34 @@ pub(crate) fn optimised_tests(target: &str) -> Result<Vec<TestProgram>, Error> {
     Ok(test_programs(artifacts(target, without_paths(cargo))?))
 }
 
-/// A binary of the workspace as it was in an earlier release, whose sources are in `directory`.
+/// A binary of an earlier release, built from `sources` in the target directory `target`.
+///
+/// The profile and the environment are the same for all releases, so that they share the builds of their dependencies. Only
+/// hashing and compression are optimised, because every binary and archive goes through them.
 pub(crate) fn earlier(
-    directory: &Path,
+    sources: &Path,
+    target: &Path,
     binary: &'static str,
     helper: Option<&Path>,
 ) -> Result<PathBuf, Error> {
-    let mut cargo = build("release", &["build", "--bin", binary], helper)?;
-    cargo.current_dir(directory);
+    const SETTINGS: [&str; 8] = [
+        "debug=false",
+        "debug-assertions=false",
+        "incremental=false",
+        "strip=true",
+        "package.flate2.opt-level=3",
+        "package.miniz_oxide.opt-level=3",
+        "package.sha2.opt-level=3",
+        "package.zlib-rs.opt-level=3",
+    ];
+    let mut cargo = build("dev", &["build", "--locked", "--bin", binary], helper)?;
+    for setting in SETTINGS {
+        cargo.arg("--config").arg(format!("profile.dev.{setting}"));
+    }
+    cargo
+        .current_dir(sources)
+        .env("CARGO_TARGET_DIR", target)
+        .env("AWS_LC_SYS_NO_JITTER_ENTROPY", "1");
     program(binary, &artifacts(binary, cargo)?)
 }
 

@@ -1,88 +1,344 @@
-//! This build against the states, hosts and backups of earlier releases.
+//! Both compatibility promises, against a real build of each earlier release: its configurations and module calls, and the
+//! states, hosts and backups that it wrote, work unchanged with this build.
 
-use std::{fs, path::Path};
+use std::{error::Error, fs, path::Path, process::Command};
 
-use lab::{Home, HostSpec, Release, release};
-use tests::{Outcome, Site, cluster::while_writing, newcomer::Newcomer, page::code};
-
-use crate::{
-    backups::{Age, found},
-    builds::running,
+use lab::{
+    Family, Home, HostSpec, Release, bucket::Bucket, platform::Architecture, release::Earlier,
+    repository,
 };
+use serde_json::Value as Json;
+use tests::{Outcome, Run, Site, cluster::while_writing, newcomer::Newcomer, page::code};
+
+use crate::backups::{Age, TAKE, filled, found, guide};
 
 const GUIDE: &str = "docs/guides/getting-started.md";
 
-/// The only release that takes no backups.
-const WITHOUT_BACKUPS: &str = "0.1.0";
+/// The data-safety repair of 0.2.2. The changelog lists every repair that a plan may show.
+const TMPFILES: &str = "install the tmpfiles.d rule on ";
 
-const SNAPSHOT: &str = r#"
-resource "etcd_snapshot" "kept" {
-  cluster    = etcd_cluster.demo.cluster
-  directory  = abspath("backups")
-  recipients = [file("recipient")]
+/// The changelog's "Upgrading from a pre-release build".
+const PRE_RELEASE: [&str; 7] = [
+    TMPFILES,
+    "prepare the host of ",
+    "write configuration and units on ",
+    "create or update the CA's keys and configuration on ",
+    "write the systemd unit on ",
+    RESTART_CA,
+    "wait until step-ca on ",
+];
+const RESTART_CA: &str = "restart step-ca on ";
+
+/// A second CA and cluster, on the fourth host. `HOSTS` and `MORE` stand for the variables of a release.
+const MODULE_CALLS: &str = r#"
+module "ca" {
+  source = "./modules/etcd-ca"
+  name   = "second"
+  HOSTS
+}
+
+module "events" {
+  source = "./modules/etcd-cluster"
+  name   = "events"
+  issuer = module.ca.issuer
+  HOSTS
+  MORE
 }
 "#;
+const HOSTS: &str = r#"hosts = { "1" = "10.0.1.21" }"#;
+const NODES: &str = r#"nodes = { "1" = { host = "10.0.1.21" } }"#;
+const BACKUP_AND_CLIENT: &str = r#"backup = { recipients = ["age1…"], directory = "/srv/events", schedule = "monthly" }
+  api_servers = { "1" = { host = "10.0.1.21" } }"#;
 
-const RESTORE: &str = r#"restore {
-    from     = "./backup.db.age"
-    identity = file("identity.txt")
-    trigger  = "now"
-  }"#;
+/// Runs the service of every renewal timer, and then makes its command renew the certificate.
+const RENEW: &str = r#"
+timers=$(systemctl list-units --plain --no-legend --state=active '*renew*.timer' | cut -d' ' -f1)
+test -n "$timers"
+for timer in $timers; do
+  service=${timer%.timer}.service
+  systemctl start $service
+  command=$(systemctl cat $service | sed -n 's/^ExecStart=//p')
+  certificate=$(echo "$command" | sed 's/.*--certificate \([^ ]*\).*/\1/')
+  before=$(cat $certificate)
+  $command --force
+  test "$before" != "$(cat $certificate)"
+done
+"#;
 
-#[test]
-fn resources_of_earlier_releases_plan_no_changes_and_keep_working() -> Outcome {
-    let releases = release::earlier(&Home::open()?)?;
-    assert!(!releases.is_empty(), "this needs a clone with its history");
-    releases
-        .iter()
-        .try_for_each(|(version, provider)| go_on_from(version, provider))
+/// How a release differs from the others.
+struct Case {
+    name: &'static str,
+    /// How its modules name hosts.
+    hosts: &'static str,
+    /// Whether it has backups and client certificates.
+    has_backups: bool,
+    /// The steps that this build may plan for its resources.
+    repairs: &'static [&'static str],
 }
 
-fn go_on_from(version: &str, provider: &Path) -> Outcome {
-    let site = Site::new("releases", vec![HostSpec::new(Release::Bookworm); 3])?;
-    let user = Newcomer::new(&site)?;
-    let follow = |commands: &str| user.follow(commands).map(|run| run.expect_ok());
-    let apply = |text: &str| {
-        fs::write(user.home().join("main.tf"), text)?;
-        follow("tofu init && tofu apply && tofu plan -detailed-exitcode")
-    };
-    let age = Age::new(user.home())?;
-    fs::write(user.home().join("recipient"), &age.recipient)?;
+#[test]
+fn upgrades_from_v0() -> Outcome {
+    check_upgrade(&Case {
+        name: "v0",
+        hosts: HOSTS,
+        has_backups: false,
+        repairs: &PRE_RELEASE,
+    })
+}
 
-    fs::copy(provider, user.home().join("earlier"))?;
-    follow("./earlier install")?;
-    follow(&code(GUIDE, "## 3.", "shell")?[0])?;
-    let plain = user
-        .read(&code(GUIDE, "## 4.", "terraform")?.concat())
-        .replace("k8s", "demo");
-    apply(&plain)?;
-    site.member(1).etcdctl(&["put", "color", "green"])?;
-    let with_snapshot = format!("{plain}{SNAPSHOT}");
-    if version != WITHOUT_BACKUPS {
-        apply(&with_snapshot)?;
+#[test]
+fn upgrades_from_0_1_0() -> Outcome {
+    check_upgrade(&Case {
+        name: "0.1.0",
+        hosts: NODES,
+        has_backups: false,
+        repairs: &[TMPFILES],
+    })
+}
+
+#[test]
+fn upgrades_from_0_2_0() -> Outcome {
+    check_upgrade(&with_backups("0.2.0", &[TMPFILES]))
+}
+
+#[test]
+fn upgrades_from_0_2_1() -> Outcome {
+    check_upgrade(&with_backups("0.2.1", &[TMPFILES]))
+}
+
+#[test]
+fn upgrades_from_0_2_2() -> Outcome {
+    check_upgrade(&with_backups("0.2.2", &[]))
+}
+
+fn with_backups(name: &'static str, repairs: &'static [&'static str]) -> Case {
+    Case {
+        name,
+        hosts: NODES,
+        has_backups: true,
+        repairs,
     }
-    let before = running(site.hosts())?;
+}
 
-    user.download()?;
-    follow(&code(GUIDE, "## 2.", "shell")?[0])?;
-    let upgraded = user.follow(&code(GUIDE, "## Upgrade the provider", "shell")?[0])?;
-    upgraded.expect_says(concat!("etcd v", env!("CARGO_PKG_VERSION")));
-    upgraded.expect_says("No changes.");
-    apply(&with_snapshot)?;
-    assert_eq!(running(site.hosts())?, before, "after {version}");
+fn check_upgrade(case: &Case) -> Outcome {
+    let earlier = Earlier::ensure(&Home::open()?, case.name)?;
+    let site = Site::new("releases", vec![HostSpec::new(Release::Bookworm); 4])?;
+    let scene = Scene::new(&site)?;
+    scene.create(case, &earlier)?;
+    if case.has_backups {
+        scene.add_backups_and_client(&earlier.sources)?;
+    }
+    let before = running(&site, case)?;
 
-    let with = |lines: &str| plain.replace("\n  issuer ", &format!("\n  {lines}\n  issuer "));
-    site.member(1).etcdctl(&["put", "color", "red"])?;
-    while_writing(&[1, 2, 3].map(|number| site.member(number)), || {
-        apply(&with("version = \"3.6.16\""))
-    })?;
-    let backups = found(&user.home().join("backups"), ".db.age");
-    fs::copy(&backups[0], user.home().join("backup.db.age"))?;
-    apply(&with(RESTORE))?;
-    assert!(
-        site.member(2)
-            .etcdctl(&["get", "color"])?
-            .ends_with("green")
-    );
+    scene.upgrade_provider(case)?;
+    scene.copy_modules(&repository::root())?;
+    scene.follow("tofu init && tofu plan -detailed-exitcode && tofu apply")?;
+    assert_eq!(running(&site, case)?, before);
+
+    if !case.has_backups {
+        scene.add_backups_and_client(&repository::root())?;
+    }
+    for host in site.hosts() {
+        host.root_text(&["sh", "-exc", RENEW])?;
+    }
+    scene.check_client()?;
+    scene.upgrade_etcd_and_restore()?;
+    drop(scene);
     site.down()
+}
+
+/// The processes that must not be restarted, and the active timers, for each host.
+fn running(site: &Site, case: &Case) -> Result<Vec<String>, Box<dyn Error>> {
+    let ca = if case.repairs.contains(&RESTART_CA) {
+        ""
+    } else {
+        "step-ca"
+    };
+    let members = ["demo-1", "demo-2", "demo-3", "events-1"];
+    let mut observed = Vec::new();
+    for (host, member) in site.hosts().iter().zip(members) {
+        let script = format!(
+            "systemctl is-active etcd-{member}
+             systemctl show -p Id -p MainPID -p NRestarts etcd-{member} {ca}
+             systemctl list-units --plain --no-legend --state=active 'etcd-*.timer' 'step-*.timer' | cut -d' ' -f1"
+        );
+        observed.push(host.root_text(&["sh", "-ec", &script])?);
+    }
+    Ok(observed)
+}
+
+/// A user with a bucket and a backup key.
+struct Scene<'a> {
+    site: &'a Site,
+    user: Newcomer<'a>,
+    bucket: Bucket,
+    age: Age,
+}
+
+impl<'a> Scene<'a> {
+    fn new(site: &'a Site) -> Result<Self, Box<dyn Error>> {
+        let user = Newcomer::new(site)?;
+        let network = site.lab.network().ok_or("a network")?;
+        Ok(Self {
+            site,
+            bucket: Bucket::start_at(network.gateway(Family::V4))?,
+            age: Age::new(user.home())?,
+            user,
+        })
+    }
+
+    #[track_caller]
+    fn follow(&self, commands: &str) -> Result<Run, Box<dyn Error>> {
+        let run = self.user.follow(commands)?;
+        assert!(run.is_ok(), "{commands}: {run}");
+        Ok(run)
+    }
+
+    /// Writes a file of the configuration, with this lab's addresses, bucket and recipient.
+    fn write(&self, name: &str, text: &str) -> Outcome {
+        let text = filled(&self.user.read(text), &self.bucket, &self.age);
+        Ok(fs::write(self.user.home().join(name), text)?)
+    }
+
+    #[track_caller]
+    fn apply(&self) -> Outcome {
+        self.follow("tofu apply && tofu plan -detailed-exitcode")
+            .map(drop)
+    }
+
+    fn copy_modules(&self, sources: &Path) -> Outcome {
+        self.follow("rm -rf modules && mkdir modules")?;
+        let from = sources.join("terragrunt-examples/modules");
+        let copied = Command::new("cp")
+            .arg("-r")
+            .args(["etcd-ca", "etcd-cluster", "no-mocks"].map(|name| from.join(name)))
+            .arg(self.user.home().join("modules"))
+            .output()?;
+        Run::from(copied).expect_ok();
+        Ok(())
+    }
+
+    /// Applies the release's quickstart, and calls of its modules, with its provider.
+    fn create(&self, case: &Case, earlier: &Earlier) -> Outcome {
+        // The CLI takes the version from this path. It must be lower than that of this build, even while `Cargo.toml` still has the
+        // number of the last release: `init -upgrade` rejects another binary under a locked version.
+        let plugin = self.user.home().join(format!(
+            ".terraform.d/plugins/registry.opentofu.org/etcd-fleet/etcd/0.0.1/linux_{}",
+            Architecture::NATIVE
+        ));
+        fs::create_dir_all(&plugin)?;
+        fs::copy(&earlier.provider, plugin.join("terraform-provider-etcd"))?;
+
+        let quickstart = earlier.sources.join("examples/quickstart/main.tf");
+        fs::copy(quickstart, self.user.home().join("main.tf"))?;
+        let hosts = r#"hosts = ["10.0.1.10", "10.0.1.11", "10.0.1.12"]"#;
+        self.write("terraform.tfvars", hosts)?;
+        self.copy_modules(&earlier.sources)?;
+        let more = if case.has_backups {
+            BACKUP_AND_CLIENT
+        } else {
+            ""
+        };
+        let calls = MODULE_CALLS.replace("HOSTS", case.hosts);
+        self.write("modules.tf", &calls.replace("MORE", more))?;
+        self.follow("ssh-keyscan 10.0.1.10 10.0.1.11 10.0.1.12 10.0.1.21 > .ssh/known_hosts")?;
+        self.follow("tofu init")?;
+        self.apply()
+    }
+
+    /// Applies the examples in `sources`. The schedule's first backup has the color green, and the snapshot has blue.
+    fn add_backups_and_client(&self, sources: &Path) -> Outcome {
+        let client = example(sources, "etcd_client_certificate")?
+            .replace("10.0.1.21", "10.0.1.11")
+            .replace("10.0.1.22", "10.0.1.12");
+        // The timer does not fire during the test, and the bucket's secret needs a version.
+        let lines = "\n  schedule = \"monthly\"\n  secrets_version = 1\n  s3 {";
+        let schedule = example(sources, "etcd_backup_schedule")?.replace("\n  s3 {", lines);
+        let snapshot = example(sources, "etcd_snapshot")?;
+        for (color, text) in [("green", client + &schedule), ("blue", snapshot)] {
+            self.site.member(1).etcdctl(&["put", "color", color])?;
+            self.write(&format!("{color}.tf"), &text)?;
+            self.apply()?;
+        }
+        Ok(())
+    }
+
+    /// Follows the guide, and applies the repairs. The modules are still those of the release.
+    fn upgrade_provider(&self, case: &Case) -> Outcome {
+        self.user.download()?;
+        self.follow(&code(GUIDE, "## 2.", "shell")?[0])?;
+        let upgraded = self.follow(&code(GUIDE, "## Upgrade the provider", "shell")?[0])?;
+        upgraded.expect_says(concat!("etcd v", env!("CARGO_PKG_VERSION")));
+        if case.repairs.is_empty() {
+            upgraded.expect_says("No changes.");
+            return self.apply();
+        }
+        let shown = self.follow("tofu plan -out=repairs && tofu show -json repairs > plan.json")?;
+        let plan: Json = serde_json::from_slice(&fs::read(self.user.home().join("plan.json"))?)?;
+        for resource in plan["resource_changes"].as_array().ok_or("resources")? {
+            assert!(
+                is_unchanged_or_repaired(&resource["change"], case.repairs),
+                "{} has a change that the changelog does not list: {shown}",
+                resource["address"]
+            );
+        }
+        self.follow("tofu apply repairs && tofu plan -detailed-exitcode")
+            .map(drop)
+    }
+
+    fn check_client(&self) -> Outcome {
+        let read = "cd /etc/etcd-client/ssl; /opt/bin/etcdctl --endpoints https://10.0.1.10:2379 --cacert etcd-demo-ca.crt \
+                    --cert etcd-demo-client.crt --key etcd-demo-client.key get color";
+        let color = self.site.hosts()[1].root_text(&["sh", "-ec", &self.user.read(read)])?;
+        assert_eq!(color, "color\nblue");
+        Ok(())
+    }
+
+    /// Upgrades etcd, restores both backups, and takes another one with the schedule.
+    fn upgrade_etcd_and_restore(&self) -> Outcome {
+        let apply_with = |lines: &str| {
+            let cluster = "resource \"etcd_cluster\" \"demo\"";
+            let text = format!("{cluster} {{\n  version = \"3.6.16\"\n{lines}}}\n");
+            fs::write(self.user.home().join("override.tf"), text)?;
+            self.apply()
+        };
+        let folder = self.bucket.path("etcd/demo");
+        let backups = found(&folder, ".db.age");
+        assert_eq!(backups.len(), 2, "{backups:?}");
+        let members = [1, 2, 3].map(|number| self.site.member(number));
+        while_writing(&members, || apply_with(""))?;
+
+        let restore = guide("## 5. Restore", &self.bucket, &self.age)?;
+        for (backup, color) in backups.iter().zip(["green", "blue"]) {
+            let from = format!("\"{}\"", backup.strip_prefix(&folder)?.display());
+            let restore = restore.replace("\"latest\"", &from);
+            apply_with(&restore.replace("trigger  = \"", &format!("trigger = \"{color} ")))?;
+            let restored = members[1].etcdctl(&["get", "color", "--print-value-only"])?;
+            assert_eq!(restored, color, "{backups:?}");
+        }
+        let count = found(&folder, ".db.age").len();
+        members[2].host.root_text(&TAKE)?;
+        assert_eq!(found(&folder, ".db.age").len(), count + 1);
+        Ok(())
+    }
+}
+
+/// The first resource of the example for a resource type, with the recipient as the guides write it.
+fn example(sources: &Path, resource: &str) -> Result<String, Box<dyn Error>> {
+    let path = sources.join(format!("examples/resources/{resource}/resource.tf"));
+    let text = fs::read_to_string(path)?;
+    let start = text.find(&format!("resource \"{resource}\""));
+    let rest = &text[start.ok_or("the example has its resource")?..];
+    let (block, _) = rest.split_once("\n}\n").ok_or("the resource ends")?;
+    Ok(block.replace("var.recipient", "\"age1…\"") + "\n}\n")
+}
+
+fn is_unchanged_or_repaired(change: &Json, repairs: &[&str]) -> bool {
+    let is_repair = |step: &Json| {
+        let text = step.as_str().unwrap_or_default();
+        repairs.iter().any(|repair| text.contains(repair))
+    };
+    let steps = change["after"]["change_plan"].as_array();
+    let only_repairs = steps.is_some_and(|steps| !steps.is_empty() && steps.iter().all(is_repair));
+    change["actions"][0] == "no-op" || (change["actions"][0] == "update" && only_repairs)
 }

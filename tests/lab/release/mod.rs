@@ -1,22 +1,22 @@
 //! `cargo lab release`: the steps of a release, which `docs/releasing.md` describes.
 
 mod dist;
+mod earlier;
 mod parts;
 mod version;
 
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 pub use dist::{pack, pack_native, pack_parts};
+pub use earlier::Earlier;
 pub use parts::{build_helper, build_provider};
 pub use version::prepare;
 
-use crate::command::{self, command};
-use crate::home::{self, Home};
+use crate::command;
+use crate::home;
 use crate::prerequisite;
-use crate::repository;
-use crate::workspace::{self, PROVIDER};
+use crate::workspace;
 
 /// The version of these sources.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -40,6 +40,8 @@ pub enum Error {
     /// A binary that an earlier step builds is missing.
     #[error("{} is missing: build it as docs/releasing.md describes", .0.display())]
     MissingPart(PathBuf),
+    #[error("{0} is not an earlier release: add its commit to tests/lab/release/earlier.rs")]
+    UnknownRelease(String),
     /// A provider would not be able to manage hosts of one architecture.
     #[error("{} does not embed {}: rebuild the provider", provider.display(), helper.display())]
     HelperNotEmbedded { provider: PathBuf, helper: PathBuf },
@@ -48,42 +50,4 @@ pub enum Error {
 fn failed(path: &Path) -> impl FnOnce(io::Error) -> Error {
     let path = path.to_owned();
     move |source| Error::File { path, source }
-}
-
-/// Version and provider of each release before the version of these sources, built from its commit `Release VERSION`.
-/// Each takes ten minutes or more at first.
-pub fn earlier(home: &Home) -> Result<Vec<(String, PathBuf)>, Error> {
-    prerequisite::for_builds(home)?;
-    let _lock = home.lock("releases")?;
-    let git = |arguments: &[&str]| {
-        command::output(
-            command(&["git"])
-                .args(arguments)
-                .current_dir(repository::root()),
-        )
-    };
-    let log = git(&["log", "--format=%H %s"])?;
-    let commits = log.lines().filter_map(|line| {
-        let (commit, subject) = line.split_once(' ')?;
-        Some((commit, subject.strip_prefix("Release ")?))
-    });
-    let build = |(commit, version): (&str, &str)| {
-        let directory = home.releases().join(version);
-        let kept = directory.join(PROVIDER);
-        if kept.exists() {
-            return Ok((version.to_owned(), kept));
-        }
-        home::make_directory(&directory)?;
-        let sources = directory.join("sources.tar").display().to_string();
-        git(&["archive", "--output", &sources, commit])?;
-        command::output(command(&["tar", "-xf", &sources]).current_dir(&directory))?;
-        let helper = workspace::earlier(&directory, workspace::HELPER, None)?;
-        let built = workspace::earlier(&directory, PROVIDER, Some(&helper))?;
-        fs::rename(built, &kept).map_err(failed(&kept))?;
-        Ok((version.to_owned(), kept))
-    };
-    commits
-        .filter(|(_, version)| *version != VERSION)
-        .map(build)
-        .collect()
 }

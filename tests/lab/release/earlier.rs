@@ -1,0 +1,97 @@
+//! Builds of earlier releases, each from its own commit and lock file.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::{Error, failed};
+use crate::command::{self, command};
+use crate::home::{self, Home};
+use crate::prerequisite;
+use crate::repository;
+use crate::workspace::{self, HELPER, PROVIDER};
+
+/// Each release and its commit. `v0` is the build from before 0.1.0, as in `tests/fixtures`.
+const COMMITS: [(&str, &str); 5] = [
+    ("v0", "d753d05b1afd59a8b7357b9c9e6ec386515d46a0"),
+    ("0.1.0", "0c6e457305850a953e4f539c87720ce914c264f4"),
+    ("0.2.0", "784f41ec382d28c1b2100df75b98f9a82ca6161c"),
+    ("0.2.1", "13337cdef9090fe02eca8b56c3056c9e4ca374dc"),
+    ("0.2.2", "83c8c378ccb7015bdaf9bd65a1ac7d8baaa77c06"),
+];
+
+/// An earlier release.
+#[derive(Debug)]
+pub struct Earlier {
+    /// The files of its commit.
+    pub sources: PathBuf,
+    /// Its provider, which embeds its helper.
+    pub provider: PathBuf,
+}
+
+impl Earlier {
+    /// Builds a release unless it is cached. This needs a clone with its history.
+    ///
+    /// The releases share one target directory, which is removed when all of them are built.
+    pub fn ensure(home: &Home, name: &str) -> Result<Self, Error> {
+        let (_, commit) = COMMITS
+            .into_iter()
+            .find(|(known, _)| *known == name)
+            .ok_or_else(|| Error::UnknownRelease(name.to_owned()))?;
+        let release = Self::at(home, name);
+        // A built release does not wait for the build of another.
+        if release.provider.exists() {
+            return Ok(release);
+        }
+        prerequisite::for_builds(home)?;
+        let _lock = home.lock("releases")?;
+        let target = home.releases().join("target");
+        if !release.provider.exists() {
+            release.check_out(commit)?;
+            release.build(&target)?;
+        }
+        let mut all = COMMITS.into_iter().map(|(name, _)| Self::at(home, name));
+        if all.all(|release| release.provider.exists()) {
+            remove(&target)?;
+        }
+        Ok(release)
+    }
+
+    fn at(home: &Home, name: &str) -> Self {
+        let directory = home.releases().join(name);
+        Self {
+            sources: directory.join("sources"),
+            provider: directory.join("provider"),
+        }
+    }
+
+    /// Cargo identifies a crate by its version and its path in the workspace, and compares modification times. With the
+    /// times of the commit, it would take the crates of another release for these. So every build gets new files.
+    fn check_out(&self, commit: &str) -> Result<(), Error> {
+        remove(&self.sources)?;
+        home::make_directory(&self.sources)?;
+        let archive = self.sources.with_extension("tar");
+        let mut git = command(&["git", "archive", "--output"]);
+        git.arg(&archive).arg(commit);
+        command::output(git.current_dir(repository::root()))?;
+        let mut tar = command(&["tar", "--extract", "--touch", "--file"]);
+        command::output(tar.arg(&archive).current_dir(&self.sources))?;
+        fs::remove_file(&archive).map_err(failed(&archive))
+    }
+
+    fn build(&self, target: &Path) -> Result<(), Error> {
+        let helper = workspace::earlier(&self.sources, target, HELPER, None)?;
+        let built = workspace::earlier(&self.sources, target, PROVIDER, Some(&helper))?;
+        let unfinished = self.provider.with_extension("new");
+        fs::copy(built, &unfinished)
+            .and_then(|_| fs::rename(&unfinished, &self.provider))
+            .map_err(failed(&self.provider))
+    }
+}
+
+fn remove(directory: &Path) -> Result<(), Error> {
+    match fs::remove_dir_all(directory) {
+        Err(source) if source.kind() != io::ErrorKind::NotFound => Err(failed(directory)(source)),
+        _ => Ok(()),
+    }
+}
