@@ -1,4 +1,4 @@
-//! A new user who has plain Debian, OpenTofu and a login for the hosts, and follows a page.
+//! A new user who has plain Debian, the CLI of the site and a login for the hosts, and follows a page.
 
 use std::{
     cell::Cell,
@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use lab::{Home, prerequisite, release, workstation::Workstation};
+use lab::{Home, cli::Cli, prerequisite, release, workstation::Workstation};
 
 use crate::{Run, Site, desk};
 
@@ -34,8 +34,8 @@ impl<'a> Newcomer<'a> {
     /// Installs the SSH login for the hosts in a user's account.
     pub fn new(site: &'a Site) -> Result<Self, Box<dyn Error>> {
         let home = tempfile::tempdir()?;
-        let tofu = site.command(&[])?;
-        let programs = Path::new(tofu.get_program())
+        let cli = site.command(&[])?;
+        let programs = Path::new(cli.get_program())
             .parent()
             .ok_or("it has a directory")?;
         let ssh = home.path().join(".ssh");
@@ -78,14 +78,20 @@ impl<'a> Newcomer<'a> {
     }
 
     /// Runs the commands of a page, answers every question with yes, and stops at the first that
-    /// fails.
+    /// fails. A user of Terraform types `terraform` where the page has `tofu`.
     pub fn follow(&self, commands: &str) -> Result<Run, Box<dyn Error>> {
         let home = Home::open()?;
         let sums = lab::archive::sha256sums(&home);
         let archives = self.site.archives();
+        let mut commands = self.read(commands);
+        if matches!(self.site.cli, Cli::Terraform | Cli::NewestTerraform) {
+            commands = commands.replace("tofu ", "terraform ");
+        }
         let mut variables = vec![
+            // Terraform would ask its vendor for updates.
+            ("CHECKPOINT_DISABLE", "1".to_owned()),
             ("TF_CLI_ARGS", "-no-color".to_owned()),
-            ("COMMANDS", self.read(commands)),
+            ("COMMANDS", commands),
         ];
         if self.has_internet.get() {
             variables.push(("ETCD_DOWNLOAD_MIRROR", archives.display().to_string()));

@@ -1,9 +1,9 @@
 //! One user follows the README and the guides in sequence. A second user repeats that on the same
-//! hosts.
+//! hosts. Each starts with the zip of a release and an SSH key in an otherwise empty home directory.
 
 use std::{error::Error, fs};
 
-use lab::{Family, HostSpec, Release, bucket::Bucket};
+use lab::{Family, HostSpec, Release, bucket::Bucket, cli::Cli};
 use tests::{Outcome, Run, Site, cluster::until, newcomer::Newcomer, page::code};
 
 use crate::{
@@ -14,8 +14,21 @@ use crate::{
 const START: &str = "docs/guides/getting-started.md";
 
 #[test]
-fn the_guides_can_be_followed_in_a_row_twice() -> Outcome {
-    let site = Site::new("guides", vec![HostSpec::new(Release::Bookworm); 4])?;
+fn the_guides_can_be_followed_with_opentofu() -> Outcome {
+    follow_twice(Cli::Tofu)
+}
+
+#[test]
+fn the_guides_can_be_followed_with_terraform() -> Outcome {
+    if !lab::cli::has_terraform_or_skip() {
+        return Ok(());
+    }
+    follow_twice(Cli::NewestTerraform)
+}
+
+fn follow_twice(cli: Cli) -> Outcome {
+    let mut site = Site::new("guides", vec![HostSpec::new(Release::Bookworm); 4])?;
+    site.cli = cli;
     let bucket = Bucket::start_at(site.lab.network().ok_or("a network")?.gateway(Family::V4))?;
     for _ in 0..2 {
         readme(&Newcomer::new(&site)?)?;
