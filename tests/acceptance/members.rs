@@ -144,7 +144,7 @@ mod soak {
         site.write("main.tf", &bad)?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says("etcd cannot read /etc/etcd/no-key.pem on 1");
+        plan.expect_says("etcd cannot read /etc/etcd/no-key.pem on node 1 (");
         // A value that only etcd can validate affects one member.
         for host in site.hosts() {
             host.root_text(&["sh", "-ec", "echo nonsense > /etc/etcd/no-key.pem"])?;

@@ -106,7 +106,7 @@ mod soak {
         site.write("main.tf", &new)?;
         let refused = site.apply()?;
         assert_eq!(refused.code, 1, "{refused}");
-        refused.expect_says("etcd 3.6 would not start on 1");
+        refused.expect_says("etcd 3.6 would not start on node 1 (");
         assert!(member.etcdctl(&["endpoint", "status"])?.contains("3.5.21"));
 
         // The remedy from the guide.
