@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::{StreamExt, stream};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
-use super::{Entry, Events, Rpc, decode, unknown_type};
+use super::{Entry, Events, Rpc, decode_config, unknown_type};
 use crate::{
     diagnostic::{Diagnostic, Diagnostics},
     printable::printable,
@@ -24,7 +24,7 @@ fn prepare(
 ) -> Result<(Arc<dyn Action>, Value), Diagnostics> {
     let entry = rpc.catalog.actions.get(name);
     let Entry { object, ty, .. } = entry.ok_or_else(|| unknown_type(name))?;
-    Ok((Arc::clone(object), decode(config, ty)?))
+    Ok((Arc::clone(object), decode_config(config, ty)?))
 }
 
 pub(super) async fn validate(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{
     Work,
     catalog::{Entry, Sources},
-    decode, encode, unknown_type,
+    decode_config, encode, unknown_type,
 };
 use crate::{
     diagnostic::Diagnostics,
@@ -26,7 +26,7 @@ impl Call<'_> {
     fn prepare(&self) -> Result<(Value, Arc<Entry<dyn DataSource>>), Diagnostics> {
         let found = self.sources.get(&self.type_name).cloned();
         let entry = found.ok_or_else(|| unknown_type(&self.type_name))?;
-        Ok((decode(self.config.as_ref(), &entry.ty)?, entry))
+        Ok((decode_config(self.config.as_ref(), &entry.ty)?, entry))
     }
 
     pub(super) async fn validate(self, work: &Work) -> Vec<wire::Diagnostic> {

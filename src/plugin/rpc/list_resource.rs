@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Rpc, catalog::Entry, decode, resource, unknown_type};
+use super::{Rpc, catalog::Entry, decode_config, resource, unknown_type};
 use crate::{
     diagnostic::{Diagnostic, Diagnostics},
     printable::printable,
@@ -22,7 +22,7 @@ fn prepare(
 ) -> Result<(Value, Arc<dyn ListResource>), Diagnostics> {
     let found = rpc.catalog.list_resources.get(type_name);
     let entry = found.ok_or_else(|| unknown_type(type_name))?;
-    Ok((decode(config, &entry.ty)?, Arc::clone(&entry.object)))
+    Ok((decode_config(config, &entry.ty)?, Arc::clone(&entry.object)))
 }
 
 pub(super) async fn validate(rpc: &Rpc, request: validation::Request) -> validation::Response {

@@ -9,6 +9,7 @@ mod catalog;
 mod data_source;
 mod function;
 mod generate;
+mod length;
 mod list_resource;
 mod resource;
 mod work;
@@ -82,6 +83,13 @@ fn decode(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Diagnostics>
     })
 }
 
+/// Like [`decode`], and applies the limits of a configuration. A state has none, so that it can always be read.
+fn decode_config(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Diagnostics> {
+    let config = decode(value, ty)?;
+    length::check(&config)?;
+    Ok(config)
+}
+
 /// Encodes a value, and reports any part of it that does not conform to the schema.
 fn encode(mut value: Value, ty: &Type) -> (DynamicValue, Diagnostics) {
     let invalid_paths = fit(&mut value, ty);
@@ -141,7 +149,7 @@ impl Service for Rpc {
         let config = request.into_inner().config;
         let Entry { object, ty, .. } = &self.catalog.provider;
         let provider = Arc::clone(object);
-        let diagnostics = match decode(config.as_ref(), ty) {
+        let diagnostics = match decode_config(config.as_ref(), ty) {
             Err(diagnostics) => diagnostics,
             Ok(config) => {
                 let work = async move { provider.validate(&config).await };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Rpc, catalog::Entry, decode, encode, unknown_type};
+use super::{Rpc, catalog::Entry, decode, decode_config, encode, unknown_type};
 use crate::{
     diagnostic::{Diagnostic, Diagnostics, Severity},
     json,
@@ -70,7 +70,7 @@ pub(super) async fn validate(
     request: wire::validate_resource_type_config::Request,
 ) -> wire::validate_resource_type_config::Response {
     let prepared = find(rpc, &request.type_name)
-        .and_then(|entry| Ok((decode(request.config.as_ref(), &entry.ty)?, entry)));
+        .and_then(|entry| Ok((decode_config(request.config.as_ref(), &entry.ty)?, entry)));
     let diagnostics = match prepared {
         Err(diagnostics) => diagnostics,
         Ok((config, entry)) => {

@@ -13,6 +13,9 @@ const MAX_NODES: usize = 20_000;
 /// The nesting limit.
 const MAX_DEPTH: usize = 64;
 
+/// The size limit of a document, and of its scalars after alias expansion.
+const MAX_BYTES: usize = 4 << 20;
+
 #[derive(Clone, Debug)]
 pub(super) struct Node {
     pub(super) at: Position,
@@ -62,9 +65,29 @@ impl Node {
                 .sum(),
         }
     }
+
+    fn scalar_bytes(&self) -> usize {
+        match &self.kind {
+            Kind::Scalar { text, .. } => text.len(),
+            Kind::List(items) => items.iter().map(Self::scalar_bytes).sum(),
+            Kind::Map(entries) => entries
+                .iter()
+                .map(|(key, value)| key.scalar_bytes() + value.scalar_bytes())
+                .sum(),
+        }
+    }
 }
 
 impl Position {
+    fn check_limit(self, found: usize, limit: usize, unit: &str) -> Result<(), ParseError> {
+        if found > limit {
+            return Err(self.error_here(format!(
+                "the document is too large for a schematic: it reaches {found} {unit}, but the limit is {limit}"
+            )));
+        }
+        Ok(())
+    }
+
     pub(super) fn error_here(self, message: impl Into<String>) -> ParseError {
         ParseError {
             line: self.line,
@@ -85,6 +108,9 @@ impl From<Marker> for Position {
 
 /// Parses a single document. Returns `None` if the input has none.
 pub(super) fn compose(text: &str) -> Result<Option<Node>, InvalidSchematic> {
+    Position { line: 1, column: 1 }
+        .check_limit(text.len(), MAX_BYTES, "bytes")
+        .map_err(|fault| InvalidSchematic(vec![fault]))?;
     // YAML 1.1, which the factory parses, treats these as line breaks. YAML 1.2 does not.
     if let Some((line, column)) = position(text, |char| {
         matches!(char, '\u{85}' | '\u{2028}' | '\u{2029}')
@@ -109,6 +135,7 @@ pub(super) fn compose(text: &str) -> Result<Option<Node>, InvalidSchematic> {
         parser: Parser::new_from_str(text),
         anchors: BTreeMap::new(),
         nodes: 0,
+        scalar_bytes: 0,
     };
     composer
         .document()
@@ -127,6 +154,7 @@ struct Composer<'a> {
     parser: Parser<'a, StrInput<'a>>,
     anchors: BTreeMap<usize, Node>,
     nodes: usize,
+    scalar_bytes: usize,
 }
 
 impl<'a> Composer<'a> {
@@ -179,20 +207,23 @@ impl<'a> Composer<'a> {
     fn node(&mut self, event: Event<'a>, span: Span, depth: usize) -> Result<Node, ParseError> {
         let at = Position::from(span.start);
         self.nodes += 1;
-        if self.nodes > MAX_NODES || depth > MAX_DEPTH {
-            return Err(at.error_here("the document is too large for a schematic"));
-        }
+        at.check_limit(self.nodes, MAX_NODES, "nodes")?;
+        at.check_limit(depth, MAX_DEPTH, "levels of nesting")?;
         let (anchor, kind) = match event {
             Event::Alias(anchor) => {
                 let Some(node) = self.anchors.get(&anchor).cloned() else {
                     return Err(at.error_here("an anchor must not contain itself"));
                 };
                 self.nodes += node.count();
+                self.scalar_bytes += node.scalar_bytes();
+                at.check_limit(self.nodes, MAX_NODES, "nodes")?;
+                at.check_limit(self.scalar_bytes, MAX_BYTES, "bytes after alias expansion")?;
                 return Ok(Node { at, ..node });
             }
             Event::Scalar(text, style, anchor, tag) => {
                 let is_text = style != ScalarStyle::Plain || is_string(tag.as_deref(), at)?;
                 let text = text.into_owned();
+                self.scalar_bytes += text.len();
                 if style == ScalarStyle::Plain {
                     check_plain_start(&text, at)?;
                 } else if style == ScalarStyle::DoubleQuoted {

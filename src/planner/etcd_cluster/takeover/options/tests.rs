@@ -75,7 +75,9 @@ fn an_unreadable_file_is_an_error_and_flags_do_not_replace_it() {
     );
     let levels = (1..40).map(|level| format!("a{level}: &a{level} [*a{0}, *a{0}]", level - 1));
     let bomb = format!("a0: &a0 x\n{}", levels.collect::<Vec<_>>().join("\n"));
-    assert!(file(&bomb).ends_with("it is too large"));
+    assert!(file(&bomb).ends_with("nodes, but the limit is 20000"));
+    let wide = format!("a: &a {}\nb: [{}]", "x".repeat(10_000), "*a, ".repeat(500));
+    assert!(file(&wide).ends_with("bytes after alias expansion, but the limit is 4194304"));
 }
 
 #[test]

@@ -6,9 +6,13 @@ use std::collections::BTreeMap;
 use formats::text::normalize;
 use saphyr_parser::{Event, Parser, ScalarStyle, StrInput};
 
-/// Limits on nesting, and on nodes after alias expansion. Any user of a host can start a process with a crafted file.
+/// Limits on nesting, and on nodes and text after alias expansion. Any user of a host can start a process with a crafted file.
 const MAX_DEPTH: usize = 32;
 const MAX_NODES: usize = 20_000;
+const MAX_BYTES: usize = 4 << 20;
+
+/// The name of a block is repeated in the name of each of its options.
+const MAX_BLOCK_NAME_BYTES: usize = 1024;
 
 /// The TLS blocks, each with the prefix of its flags.
 const BLOCKS: [(&str, &str); 2] = [
@@ -43,6 +47,7 @@ pub(super) fn read(text: &str) -> Result<BTreeMap<String, String>, String> {
         parser: Parser::new_from_str(&text),
         anchors: BTreeMap::new(),
         nodes: 0,
+        bytes: 0,
     };
     let Node::Map(top) = reader.document()? else {
         return Err("it is not a YAML mapping".to_owned());
@@ -51,6 +56,7 @@ pub(super) fn read(text: &str) -> Result<BTreeMap<String, String>, String> {
     for (name, node) in top {
         match node {
             Node::Map(block) => {
+                check_limit(name.len(), MAX_BLOCK_NAME_BYTES, "bytes in a key")?;
                 let entries = block.iter();
                 options.extend(entries.map(|(key, node)| (flag_name(&name, key), node.text())));
             }
@@ -61,6 +67,15 @@ pub(super) fn read(text: &str) -> Result<BTreeMap<String, String>, String> {
         }
     }
     Ok(options)
+}
+
+fn check_limit(found: usize, limit: usize, unit: &str) -> Result<(), String> {
+    if found > limit {
+        return Err(format!(
+            "it reaches {found} {unit}, but the limit is {limit}"
+        ));
+    }
+    Ok(())
 }
 
 /// The flag for a nested key. A key without a flag is joined to its block with a dot.
@@ -89,9 +104,10 @@ impl Node {
 
 struct Reader<'a> {
     parser: Parser<'a, StrInput<'a>>,
-    /// Each with its number of nodes.
-    anchors: BTreeMap<usize, (Node, usize)>,
+    /// Each with its number of nodes, and the bytes of its scalars.
+    anchors: BTreeMap<usize, (Node, usize, usize)>,
     nodes: usize,
+    bytes: usize,
 }
 
 impl<'a> Reader<'a> {
@@ -114,21 +130,23 @@ impl<'a> Reader<'a> {
     }
 
     fn node(&mut self, event: Event<'a>, depth: usize) -> Result<Node, String> {
-        let before = self.nodes;
+        let (nodes_before, bytes_before) = (self.nodes, self.bytes);
         self.nodes += 1;
-        if self.nodes > MAX_NODES || depth > MAX_DEPTH {
-            return Err("it is too large".to_owned());
-        }
+        check_limit(self.nodes, MAX_NODES, "nodes")?;
+        check_limit(depth, MAX_DEPTH, "levels of nesting")?;
         let (anchor, node) = match event {
             Event::Alias(anchor) => {
-                let (node, size) = self
+                let (node, nodes, bytes) = self
                     .anchors
                     .get(&anchor)
                     .ok_or("an anchor contains itself")?;
-                self.nodes += size;
+                self.nodes += nodes;
+                self.bytes += bytes;
+                check_limit(self.bytes, MAX_BYTES, "bytes after alias expansion")?;
                 (0, node.clone())
             }
             Event::Scalar(text, style, anchor, tag) => {
+                self.bytes += text.len();
                 let is_typed = tag.map_or(style == ScalarStyle::Plain, |tag| tag.suffix != "str");
                 let resolved = is_typed.then(|| resolve(&text)).flatten();
                 (
@@ -147,8 +165,8 @@ impl<'a> Reader<'a> {
             _ => return Err("it ends unexpectedly".to_owned()),
         };
         if anchor != 0 {
-            self.anchors
-                .insert(anchor, (node.clone(), self.nodes - before));
+            let (nodes, bytes) = (self.nodes - nodes_before, self.bytes - bytes_before);
+            self.anchors.insert(anchor, (node.clone(), nodes, bytes));
         }
         Ok(node)
     }
