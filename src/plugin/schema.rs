@@ -240,6 +240,19 @@ impl Block {
 }
 
 impl NestedBlock {
+    /// A block that may appear once, and contains no other blocks.
+    pub fn single(name: &'static str, description: &str, attributes: Vec<Attribute>) -> Self {
+        Self {
+            name,
+            nesting: Nesting::Single,
+            block: Block {
+                description: description.to_owned(),
+                attributes,
+                blocks: Vec::new(),
+            },
+        }
+    }
+
     fn to_wire(&self) -> tfplugin5::schema::NestedBlock {
         use tfplugin5::schema::nested_block::NestingMode;
         let nesting = match self.nesting {

@@ -5,7 +5,7 @@ use planner::{
     problem::Problems,
 };
 use store::Credentials;
-use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
+use tf_plugin::{Attribute, NestedBlock, Type, Value};
 
 use super::{kms, passphrase};
 use crate::{
@@ -171,15 +171,11 @@ pub(crate) fn place() -> NestedBlock {
              `file(\"ca.pem\")`.",
         ),
     ];
-    NestedBlock {
-        name: "s3",
-        nesting: Nesting::Single,
-        block: Block {
-            description: "The Amazon S3 or S3-compatible bucket that holds the backups.".to_owned(),
-            attributes,
-            blocks: Vec::new(),
-        },
-    }
+    NestedBlock::single(
+        "s3",
+        "The Amazon S3 or S3-compatible bucket that holds the backups.",
+        attributes,
+    )
 }
 
 pub(crate) fn read(s3: &Value) -> S3Config {

@@ -10,9 +10,7 @@ use std::{
 use planner::talos_artifact::{FactoryUrl, PUBLIC_FACTORY};
 use planner::text::{decode, normalize_pem};
 use proxmox::{Fingerprint, Trust};
-use tf_plugin::{
-    Attribute, Block, Diagnostic, Diagnostics, NestedBlock, Nesting, Path, Type, Value,
-};
+use tf_plugin::{Attribute, Diagnostic, Diagnostics, NestedBlock, Path, Type, Value};
 
 use crate::{
     config::{ssh, values::text_map},
@@ -34,17 +32,8 @@ pub(crate) struct Services {
 /// The blocks of the provider's configuration.
 pub(crate) fn blocks() -> Vec<NestedBlock> {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
-    let single = |name, description: &str, attributes| NestedBlock {
-        name,
-        nesting: Nesting::Single,
-        block: Block {
-            description: description.to_owned(),
-            attributes,
-            blocks: Vec::new(),
-        },
-    };
     vec![
-        single(
+        NestedBlock::single(
             "proxmox",
             "The Proxmox VE cluster to upload Talos images to.",
             vec![
@@ -97,7 +86,7 @@ pub(crate) fn blocks() -> Vec<NestedBlock> {
                 ),
             ],
         ),
-        single(
+        NestedBlock::single(
             "factory",
             "The Talos Image Factory that builds images.",
             vec![
@@ -123,7 +112,7 @@ pub(crate) fn blocks() -> Vec<NestedBlock> {
                 ),
             ],
         ),
-        single(
+        NestedBlock::single(
             "registry",
             "Settings for the OCI registries that hold installer images and artifacts.",
             vec![

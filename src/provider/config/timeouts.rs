@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use planner::config::duration::milliseconds;
-use tf_plugin::{
-    Attribute, Block, Diagnostic, Diagnostics, NestedBlock, Nesting, Path, Type, Value,
-};
+use tf_plugin::{Attribute, Diagnostic, Diagnostics, NestedBlock, Path, Type, Value};
 
 use crate::{context::Context, lifecycle::executor::Limits};
 
@@ -20,15 +18,11 @@ pub(crate) fn block() -> NestedBlock {
         );
         Attribute::optional(name, Type::String, &description)
     });
-    NestedBlock {
-        name: "timeouts",
-        nesting: Nesting::Single,
-        block: Block {
-            description: "Overrides the default timeouts.".to_owned(),
-            attributes: attributes.to_vec(),
-            blocks: Vec::new(),
-        },
-    }
+    NestedBlock::single(
+        "timeouts",
+        "Overrides the default timeouts.",
+        attributes.to_vec(),
+    )
 }
 
 /// Reports timeouts that are not positive durations.

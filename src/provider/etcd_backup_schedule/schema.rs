@@ -1,6 +1,6 @@
 //! The schema of `etcd_backup_schedule`.
 
-use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Schema, Type};
+use tf_plugin::{Attribute, Block, NestedBlock, Schema, Type};
 
 use crate::{
     backup::{bucket, kms, passphrase},
@@ -120,18 +120,6 @@ pub(super) fn attributes() -> Vec<Attribute> {
     attributes
 }
 
-fn block(name: &'static str, description: &str, attributes: Vec<Attribute>) -> NestedBlock {
-    NestedBlock {
-        name,
-        nesting: Nesting::Single,
-        block: Block {
-            description: description.to_owned(),
-            attributes,
-            blocks: Vec::new(),
-        },
-    }
-}
-
 fn s3() -> NestedBlock {
     bucket::block(
         "ID of the access key that uploads backups. It needs `s3:PutObject`, \
@@ -189,7 +177,7 @@ fn retention() -> NestedBlock {
         )
         .write_only(),
     ];
-    block(
+    NestedBlock::single(
         "retention",
         "Controls when old backups are deleted. A backup is deleted only if no rule keeps it. Backups \
          of other clusters and schedules are never deleted.",
@@ -228,7 +216,7 @@ fn rehearsal() -> NestedBlock {
         )
         .write_only(),
     ];
-    let mut rehearsal = block(
+    let mut rehearsal = NestedBlock::single(
         "rehearsal",
         "Schedules a restore test. The test restores the latest backup into a temporary member, \
          compares the result with the backup's manifest, and deletes the member. A failed test is \
@@ -261,7 +249,7 @@ fn point_in_time_recovery() -> NestedBlock {
              `retention.days` if that is lower.",
         ),
     ];
-    block(
+    NestedBlock::single(
         "point_in_time_recovery",
         "Saves the changes between snapshots as encrypted deltas, so that a restore can stop at a \
          chosen time or revision. It requires `s3`. See \
@@ -283,7 +271,7 @@ fn ping() -> NestedBlock {
             "URL to request after a successful restore test.",
         ),
     ];
-    block(
+    NestedBlock::single(
         "ping",
         "Reports to a heartbeat monitoring service, such as Healthchecks.io, which alerts you \
          when backups stop. The URLs are treated as secrets.",
@@ -306,7 +294,7 @@ fn proxy() -> NestedBlock {
         )
         .write_only(),
     ];
-    block(
+    NestedBlock::single(
         "proxy",
         "The HTTP proxy through which the hosts reach the bucket, KMS and the `ping` URLs. Its \
          settings are treated as secrets, so change `secrets_version` with them.",

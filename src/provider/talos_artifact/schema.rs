@@ -1,6 +1,6 @@
 //! The schema of `talos_artifact`.
 
-use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Schema, Type};
+use tf_plugin::{Attribute, Block, NestedBlock, Schema, Type};
 
 use super::{handle, shared};
 use crate::config::{attributes, timeouts};
@@ -134,17 +134,8 @@ fn attributes() -> Vec<Attribute> {
 
 fn blocks() -> Vec<NestedBlock> {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
-    let single = |name, description: &str, attributes| NestedBlock {
-        name,
-        nesting: Nesting::Single,
-        block: Block {
-            description: description.to_owned(),
-            attributes,
-            blocks: Vec::new(),
-        },
-    };
     vec![
-        single(
+        NestedBlock::single(
             "overlay",
             "Overlay with the firmware and settings for a single-board computer. Requires \
              `image_format` `raw` or `none`. The official overlays require `architecture = \"arm64\"`.",
@@ -166,7 +157,7 @@ fn blocks() -> Vec<NestedBlock> {
                 ),
             ],
         ),
-        single(
+        NestedBlock::single(
             "builder",
             "The build host on which the imager runs in a Podman or Docker container. Required \
              in mode `imager`. The provider connects with the settings of its `ssh` block, and \
@@ -205,7 +196,7 @@ fn blocks() -> Vec<NestedBlock> {
                 ),
             ],
         ),
-        single(
+        NestedBlock::single(
             "installer",
             "Pushes the installer image to your own registry. Without this block, \
              `installer_image` refers to the factory's installer.",
