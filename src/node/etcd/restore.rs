@@ -46,12 +46,31 @@ const NOT_A_SNAPSHOT_HINT: &str = "If the file is compressed, decompress it. A c
  with `{ cat db; openssl dgst -sha256 -binary db; } > snapshot.db`. Otherwise, choose another \
  backup.";
 
-/// Receives a snapshot, and keeps it only if it passes verification.
+/// Whether a received snapshot must survive a power cut.
+#[derive(Clone, Copy)]
+enum Durability {
+    Synced,
+    Cached,
+}
+
+/// Receives the snapshot for a restore. It is not synced: an interrupted restore receives it again,
+/// and etcdutl verifies the checksum of what it reads back.
 pub(crate) fn stage(
+    root: &Root,
+    header: &StageHeader,
+    chunks: Chunks,
+    operator: &str,
+) -> Result<StageSnapshotResponse, Failed> {
+    receive(root, header, chunks, operator, Durability::Cached)
+}
+
+/// Receives a snapshot, and keeps it only if it passes verification.
+fn receive(
     root: &Root,
     header: &StageHeader,
     mut chunks: Chunks,
     operator: &str,
+    durability: Durability,
 ) -> Result<StageSnapshotResponse, Failed> {
     let place = root.checked_path(&header.path)?;
     let ids = account::ids(root, &header.user, &header.group)?;
@@ -79,7 +98,10 @@ pub(crate) fn stage(
     let checked = written.map_err(|error| failed(&error)).and_then(|()| {
         // etcdutl reads from the page cache while the disk catches up.
         std::thread::scope(|scope| {
-            let syncing = scope.spawn(|| file.sync_all());
+            let syncing = scope.spawn(|| match durability {
+                Durability::Synced => file.sync_all(),
+                Durability::Cached => Ok(()),
+            });
             let checked = check(root, header, content);
             let checked = checked.and_then(|()| storage_version(&header.binary, ids, &part));
             let synced = syncing.join().expect("a sync does not panic");
@@ -137,7 +159,7 @@ pub(crate) async fn keep(
     let (sender, chunks) = install::channel();
     let (place, header) = (root.clone(), request.header.unwrap_or_default());
     let staging = tokio::task::spawn_blocking(move || {
-        let staged = stage(&place, &header, chunks, &operator)?;
+        let staged = receive(&place, &header, chunks, &operator, Durability::Synced)?;
         delete_previous(&place, &header, &request.former, &operator)?;
         Ok(staged)
     });
