@@ -11,7 +11,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use tokio::{
     sync::watch,
     time::{Instant, timeout_at},
@@ -33,6 +33,11 @@ pub(crate) trait Work: Send + Sync {
 
     /// Steps in the same lane run in order, and lanes run concurrently. The lane is usually the node key.
     fn lane(&self, step: &Self::Step) -> String;
+
+    /// Whether `next` may run while `running`, an earlier step of its lane, has not finished.
+    fn may_overlap(&self, _running: &Self::Step, _next: &Self::Step) -> bool {
+        false
+    }
 
     /// Whether to retry the step after this error.
     fn retry(&self, error: &Self::Error) -> Retry;
@@ -254,18 +259,15 @@ async fn wave<W: Work>(
         lanes.entry(work.lane(step)).or_default().push(step);
     }
     let ended: Mutex<Vec<(W::Step, Ensure)>> = Mutex::default();
-    let results = join_all(lanes.into_values().map(|steps| async {
-        for step in steps {
-            let began = Instant::now();
-            let ensure = one(work, step, deadline, limits).await?;
-            let elapsed_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
-            if ensure == Ensure::NotNeeded {
-                debug!(step = %step, step_index = round, elapsed_ms, "step was not needed");
-            } else {
-                info!(step = %step, step_index = round, elapsed_ms, "step done");
-            }
-            let mut ended = ended.lock().expect("no holder panics");
-            ended.push((step.clone(), ensure));
+    let in_order = |steps| in_order(work, steps, deadline, limits, round, &ended);
+    let results = join_all(lanes.values().map(|steps| async {
+        let mut steps = steps.as_slice();
+        while let [first, rest @ ..] = steps {
+            let alongside = rest.iter().take_while(|next| work.may_overlap(first, next));
+            let (alongside, later) = rest.split_at(alongside.count());
+            let (one, others) = join(in_order(&steps[..1]), in_order(alongside)).await;
+            one.and(others)?;
+            steps = later;
         }
         Ok(())
     }))
@@ -288,6 +290,30 @@ async fn wave<W: Work>(
         .filter(|(_, ensure)| *ensure != Ensure::NotNeeded)
         .map(|(step, _)| step)
         .collect())
+}
+
+/// Runs steps until one fails, and adds the others to `ended`.
+async fn in_order<W: Work>(
+    work: &W,
+    steps: &[&W::Step],
+    deadline: Instant,
+    limits: &Limits,
+    round: usize,
+    ended: &Mutex<Vec<(W::Step, Ensure)>>,
+) -> Result<(), Error<W::Step, W::Error>> {
+    for step in steps.iter().copied() {
+        let began = Instant::now();
+        let ensure = one(work, step, deadline, limits).await?;
+        let elapsed_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+        if ensure == Ensure::NotNeeded {
+            debug!(step = %step, step_index = round, elapsed_ms, "step was not needed");
+        } else {
+            info!(step = %step, step_index = round, elapsed_ms, "step done");
+        }
+        let mut ended = ended.lock().expect("no holder panics");
+        ended.push((step.clone(), ensure));
+    }
+    Ok(())
 }
 
 async fn one<W: Work>(

@@ -31,6 +31,15 @@ impl Run {
         self.announced.is_none() && !observed.bootstrapped()
     }
 
+    /// Whether a node's `next` step may run while `running` has not finished. A new cluster's certificates do not wait for
+    /// the transfer of its binaries. Its files do, because they enable its unit.
+    pub fn may_overlap(&self, observed: &Observed, running: &Step, next: &Step) -> bool {
+        matches!(running, Step::InstallBinaries { .. })
+            && matches!(next, Step::IssueCertificate { .. })
+            && self.announced.is_none()
+            && !observed.bootstrapped()
+    }
+
     /// Plans the remaining steps. If the CA failed to sign (`is_ca_unavailable`), steps that need no certificate come first.
     ///
     /// # Errors

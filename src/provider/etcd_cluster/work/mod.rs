@@ -259,6 +259,10 @@ impl Work for ClusterWork<'_> {
             .map_or_else(|| "all".to_owned(), ToString::to_string)
     }
 
+    fn may_overlap(&self, running: &Step, next: &Step) -> bool {
+        self.run.may_overlap(&held(&self.last), running, next)
+    }
+
     fn retry(&self, error: &HostError) -> Retry {
         self.hosts.retry(error)
     }

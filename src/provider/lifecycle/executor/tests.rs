@@ -19,6 +19,7 @@ impl Display for Step {
 struct Broken;
 
 /// A sequence of waves, of which the last repeats forever. Steps with number 9 fail.
+/// A step with number 5 may run alongside any earlier one.
 struct Script(Mutex<VecDeque<Vec<Step>>>, Ensure);
 
 #[async_trait]
@@ -44,6 +45,10 @@ impl Work for Script {
 
     fn lane(&self, step: &Step) -> String {
         step.0.to_owned()
+    }
+
+    fn may_overlap(&self, _: &Step, next: &Step) -> bool {
+        next.1 == 5
     }
 
     fn retry(&self, _: &Broken) -> Retry {
@@ -105,6 +110,16 @@ async fn remaining_steps_exclude_those_completed_in_other_lanes() {
     };
     assert_eq!(step, Step("a", 9));
     assert_eq!(left, [Step("a", 2), Step("c", 1)]);
+}
+
+#[tokio::test]
+async fn a_failure_stops_the_steps_of_its_lane_that_do_not_overlap() {
+    let wave = [Step("a", 9), Step("a", 5), Step("a", 2)];
+    let error = run_all(&[&wave], Ensure::Updated).await;
+    let Err(Error::Step { step, left, .. }) = error else {
+        panic!("{error:?}");
+    };
+    assert_eq!((step, left), (Step("a", 9), vec![Step("a", 2)]));
 }
 
 /// One step that never ends.
