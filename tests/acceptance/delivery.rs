@@ -34,7 +34,7 @@ fn configure(site: &Site, delivery: &str, mirror: &str) -> Result<Arc<Link>, Box
     Ok(link)
 }
 
-/// Creates the CA and the members, and checks that exactly `uploaded` crossed the link.
+/// Creates the CA and the members, and checks that `uploaded` crossed the link once, recompressed.
 fn expect_uploads(site: &Site, delivery: &str, mirror: &str, uploaded: &[&str]) -> Outcome {
     let link = configure(site, delivery, mirror)?;
     // The plan delivers the helper to every host.
@@ -48,7 +48,7 @@ fn expect_uploads(site: &Site, delivery: &str, mirror: &str, uploaded: &[&str]) 
         archives += fs::metadata(site.archives().join(path))?.len();
     }
     assert!(
-        (archives..archives + OVERHEAD_BYTES).contains(&sent),
+        (archives / 2..archives * 2 / 3 + OVERHEAD_BYTES).contains(&sent),
         "{sent} bytes were sent, and the archives have {archives}"
     );
     site.expect_no_change()

@@ -261,6 +261,13 @@ impl Sent for proto::InstallHeader {
         self.download_url.make_printable();
         self.peer.make_printable();
         self.share_on.make_printable();
+        self.recompressed.make_printable();
+    }
+}
+impl Sent for proto::Recompressed {
+    fn make_printable(&mut self) {
+        self.dictionary_path.make_printable();
+        self.sha256.make_printable();
     }
 }
 impl Sent for proto::SharedArchive {

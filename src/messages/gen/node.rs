@@ -1325,6 +1325,19 @@ pub struct InstallHeader {
     /// An IP address of the host. After the installation, the host offers the archive to other hosts there.
     #[prost(string, tag = "9")]
     pub share_on: ::prost::alloc::string::String,
+    /// What follows, or what the peer offers, is the archive's tar file compressed with zstd. The controller has verified the archive.
+    #[prost(message, optional, tag = "10")]
+    pub recompressed: ::core::option::Option<Recompressed>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Recompressed {
+    /// An installed binary that is the dictionary, or empty for none.
+    #[prost(string, tag = "1")]
+    pub dictionary_path: ::prost::alloc::string::String,
+    /// SHA-256 of the zstd stream, hex. Set for a stream from a peer.
+    #[prost(string, tag = "2")]
+    pub sha256: ::prost::alloc::string::String,
 }
 /// An archive that a helper offers to other hosts, for a limited time and only while it runs.
 #[allow(clippy::all)]

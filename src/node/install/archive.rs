@@ -1,4 +1,4 @@
-//! Unpacks a tar.gz archive while it is being uploaded.
+//! Unpacks a release archive while it is being uploaded.
 
 use std::{
     fs::File,
@@ -12,8 +12,8 @@ use tokio::sync::mpsc;
 
 use crate::{
     failure::Failed,
-    files::digest::Hasher,
-    proto::{InstallBinary, InstallHeader, failure::Kind},
+    files::{digest::Hasher, root::Root},
+    proto::{InstallBinary, InstallHeader, Recompressed, failure::Kind},
 };
 
 /// Sends the chunks of an upload. Closing the channel ends the upload.
@@ -58,6 +58,13 @@ struct Limited<R> {
     left: u64,
 }
 
+impl<R> Limited<R> {
+    fn new(from: R) -> Self {
+        let left = LIMIT_MIB << 20;
+        Self { from, left }
+    }
+}
+
 impl<R: Read> Read for Limited<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.from.read(buffer)?;
@@ -74,13 +81,24 @@ impl<R: Read> Read for Limited<R> {
 
 /// Extracts the binaries into `to` and verifies the archive's checksum. The files must not be
 /// trusted unless this succeeds.
-pub(super) fn unpack(header: &InstallHeader, chunks: Chunks, to: &Path) -> Result<(), Failed> {
+pub(super) fn unpack(
+    root: &Root,
+    header: &InstallHeader,
+    chunks: Chunks,
+    to: &Path,
+) -> Result<(), Failed> {
     let mut incoming = Incoming {
         chunks,
         rest: Bytes::new(),
         hasher: Hasher::new(),
     };
-    let result = extract(&header.binaries, &mut incoming, to);
+    let result = if let Some(recompressed) = &header.recompressed {
+        let dictionary = read_dictionary(root, recompressed)?;
+        extract_recompressed(&header.binaries, &mut incoming, &dictionary, to)
+    } else {
+        let tar = Limited::new(MultiGzDecoder::new(&mut incoming));
+        extract(&header.binaries, tar, to)
+    };
     if let Err(error) = &result
         && !is_invalid_archive(error)
     {
@@ -90,7 +108,7 @@ pub(super) fn unpack(header: &InstallHeader, chunks: Chunks, to: &Path) -> Resul
     io::copy(&mut incoming, &mut io::sink())
         .map_err(|error| Failed::io("receiving the archive for", to, &error))?;
     let sha256 = incoming.hasher.finish();
-    if sha256 != header.archive_sha256 {
+    if header.recompressed.is_none() && sha256 != header.archive_sha256 {
         let expected = &header.archive_sha256;
         return Err(Failed::new(
             Kind::ChecksumMismatch,
@@ -140,17 +158,31 @@ enum Match {
     Path,
 }
 
-fn extract(
+fn read_dictionary(root: &Root, recompressed: &Recompressed) -> Result<Vec<u8>, Failed> {
+    if recompressed.dictionary_path.is_empty() {
+        return Ok(Vec::new());
+    }
+    let path = root.checked_path(&recompressed.dictionary_path)?;
+    std::fs::read(&path).map_err(|error| Failed::io("reading", &path, &error))
+}
+
+fn extract_recompressed(
     binaries: &[InstallBinary],
     incoming: &mut Incoming,
+    dictionary: &[u8],
     to: &Path,
 ) -> io::Result<Vec<Match>> {
+    let decoder = zstd::Decoder::with_ref_prefix(io::BufReader::new(incoming), dictionary)?;
+    let mut tar = Limited::new(decoder);
+    let found = extract(binaries, &mut tar, to)?;
+    // Only the end of the stream shows that it is complete, and that its checksum matches.
+    io::copy(&mut tar, &mut io::sink())?;
+    Ok(found)
+}
+
+fn extract(binaries: &[InstallBinary], tar: impl Read, to: &Path) -> io::Result<Vec<Match>> {
     let mut found = vec![Match::None; binaries.len()];
-    let unpacked = Limited {
-        from: MultiGzDecoder::new(incoming),
-        left: LIMIT_MIB << 20,
-    };
-    let mut archive = tar::Archive::new(unpacked);
+    let mut archive = tar::Archive::new(tar);
     for entry in archive.entries()? {
         let mut entry = entry?;
         if !entry.header().entry_type().is_file() {

@@ -73,7 +73,7 @@ pub(crate) fn install(
         });
     }
     let scratch = Scratch::new(&directory)?;
-    archive::unpack(header, chunks, &scratch.0)?;
+    archive::unpack(root, header, chunks, &scratch.0)?;
     let binaries = header
         .binaries
         .iter()

@@ -5,6 +5,7 @@
 
 mod cache;
 mod delivery;
+pub(crate) mod recompress;
 mod retries;
 mod source;
 
@@ -161,7 +162,15 @@ pub(crate) struct Transfer {
     published: OnceCell<ExpectedChecksum>,
     archive: OnceCell<Archive>,
     /// The host that most recently offered it to others. Locked while it is uploaded, so that other hosts wait for the offer.
-    pub(crate) offer: Mutex<Option<SharedArchive>>,
+    pub(crate) offer: Mutex<Option<Offer>>,
+}
+
+/// A recompressed archive that a host offers to others.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Offer {
+    pub(crate) shared: SharedArchive,
+    /// SHA-256 of what the controller sent to that host.
+    pub(crate) sha256: String,
 }
 
 impl Downloads {

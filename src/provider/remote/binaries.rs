@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use host::proto::{InstallBinary, InstallHeader, InstallResponse, Link};
+use host::proto::{InstallBinary, InstallHeader, InstallResponse, Link, Recompressed};
 use planner::{
     name::NodeKey,
     release::{
@@ -13,13 +13,21 @@ use planner::{
 use tokio::io::AsyncRead;
 
 use crate::{
-    download::{self, Architecture, Delivery, Downloads, Project, Release},
-    lifecycle::{diagnostics::HostError, executor::Ensure},
+    download::{
+        self, Architecture, Archive, Delivery, Downloads, Offer, Project, Release,
+        recompress::{self, Dictionary, Recompression},
+    },
+    lifecycle::{
+        diagnostics::{self, HostError},
+        executor::Ensure,
+    },
     remote::{hosts::Hosts, requests::ensured},
 };
 
 /// How many offers of other hosts a host tries before the controller uploads the archive to it.
 const OFFERS_TRIED: usize = 2;
+/// The binary of the step CLI.
+const STEP: &str = "step";
 
 /// What was installed.
 pub(crate) struct Installed {
@@ -75,14 +83,29 @@ pub(crate) async fn install(
         version: &version::STEP,
         ..*installation
     };
-    let (main, step) = tokio::join!(
-        Box::pin(main.install()),
-        Box::pin(async { Route::prepare(hosts, key, &step).await?.install().await })
-    );
-    let (main, step) = (main?, step?);
+    let step = Box::pin(Route::prepare(hosts, key, &step));
+    let (of_main, of_step) = if main.downloads().delivery() == Delivery::Upload {
+        let of_step = async { step.await?.upload().await };
+        let (of_main, of_step) = tokio::join!(Box::pin(main.upload()), Box::pin(of_step));
+        (of_main?, of_step?)
+    } else {
+        let step = step.await?;
+        let (of_main, of_step) = tokio::join!(Box::pin(main.download()), Box::pin(step.download()));
+        let (of_main, of_step) = (of_main?, of_step?);
+        // step comes first, because it is the dictionary for the main archive.
+        let of_step = match of_step {
+            Some(response) => response,
+            None => Box::pin(step.relay(None)).await?,
+        };
+        let of_main = match of_main {
+            Some(response) => response,
+            None => Box::pin(main.relay(Some(&step))).await?,
+        };
+        (of_main, of_step)
+    };
     Ok(Installed {
-        ensure: main.ensure.or(step.ensure),
-        ..main
+        ensure: ensured(of_main.outcome()).or(ensured(of_step.outcome())),
+        archive: (main.release.architecture.to_string(), main.checksum.sha256),
     })
 }
 
@@ -145,63 +168,107 @@ impl<'a> Route<'a> {
         })
     }
 
-    async fn install(self) -> Result<Installed, HostError> {
-        let response = self.deliver().await?;
-        Ok(Installed {
-            ensure: ensured(response.outcome()),
-            archive: (self.release.architecture.to_string(), self.checksum.sha256),
-        })
-    }
-
-    async fn deliver(&self) -> Result<InstallResponse, HostError> {
-        let if_present = InstallHeader {
-            only_if_present: true,
-            ..self.header.clone()
-        };
-        if let Some(response) = self.try_without_upload(if_present).await? {
+    /// Uploads the archive as it is, unless it is already installed.
+    async fn upload(&self) -> Result<InstallResponse, HostError> {
+        if let Some(response) = self.find_installed().await? {
             return Ok(response);
         }
-        if let Some(download_url) = self.downloads().direct_url(&self.release) {
-            let direct = InstallHeader {
-                download_url,
-                ..self.header.clone()
-            };
-            if let Some(response) = self.try_without_upload(direct).await? {
-                return Ok(response);
-            }
-        }
-        match self.downloads().delivery() {
-            Delivery::Upload => self.upload(self.header.clone()).await,
-            Delivery::Relay | Delivery::Direct => self.relay().await,
-        }
+        let path = self.archive().await?.path;
+        let file = tokio::fs::File::open(&path).await;
+        let file = file.map_err(|source| download::Error::File { path, source })?;
+        self.call(self.header.clone(), file).await
+    }
+
+    /// Lets the host download the archive if it needs to and may. Returns `None` if it still needs the archive.
+    async fn download(&self) -> Result<Option<InstallResponse>, HostError> {
+        let installed = self.find_installed().await?;
+        let (None, Some(download_url)) = (&installed, self.downloads().direct_url(&self.release))
+        else {
+            return Ok(installed);
+        };
+        let direct = InstallHeader {
+            download_url,
+            ..self.header.clone()
+        };
+        self.try_without_upload(direct).await
     }
 
     /// Lets the host fetch the archive from another one. If none offers it, this host receives it and offers it.
-    async fn relay(&self) -> Result<InstallResponse, HostError> {
+    async fn relay(&self, step: Option<&Self>) -> Result<InstallResponse, HostError> {
         let transfer = self.downloads().transfer(&self.release).await;
         let mut tried = Vec::new();
         loop {
             let mut latest = transfer.offer.lock().await;
             let is_usable = |offer: &_| tried.len() < OFFERS_TRIED && !tried.contains(offer);
             let Some(offer) = latest.clone().filter(is_usable) else {
-                let sharing = InstallHeader {
-                    share_on: self.address.map(|ip| ip.to_string()).unwrap_or_default(),
-                    ..self.header.clone()
-                };
-                let mut response = self.upload(sharing).await?;
-                *latest = response.shared.take();
+                let (response, offer) = self.upload_to_share(step).await?;
+                *latest = offer;
                 return Ok(response);
             };
             drop(latest);
             let from_peer = InstallHeader {
-                peer: Some(offer.clone()),
-                ..self.header.clone()
+                peer: Some(offer.shared.clone()),
+                ..self.recompressed_header(step, offer.sha256.clone())
             };
             if let Some(response) = self.try_without_upload(from_peer).await? {
                 return Ok(response);
             }
             tried.push(offer);
         }
+    }
+
+    async fn upload_to_share(
+        &self,
+        step: Option<&Self>,
+    ) -> Result<(InstallResponse, Option<Offer>), HostError> {
+        let dictionary = match step {
+            Some(step) => Some(Dictionary {
+                archive: step.archive().await?,
+                name: STEP,
+            }),
+            None => None,
+        };
+        let Recompression { stream, task } = recompress::start(self.archive().await?, dictionary)?;
+        let header = InstallHeader {
+            share_on: self.address.map(|ip| ip.to_string()).unwrap_or_default(),
+            ..self.recompressed_header(step, String::new())
+        };
+        let response = self.call(header, stream).await;
+        let sha256 = match task.await.expect("the compression does not panic") {
+            Ok(sha256) => sha256,
+            // For example, because of padding after the gzip stream, which the host ignores.
+            Err(error) => {
+                let error = diagnostics::chain(&error);
+                tracing::warn!(
+                    error,
+                    "recompressing failed; uploading the archive as it is"
+                );
+                return Ok((self.upload().await?, None));
+            }
+        };
+        let mut response = response?;
+        let offer = response.shared.take().zip(sha256);
+        let offer = offer.map(|(shared, sha256)| Offer { shared, sha256 });
+        Ok((response, offer))
+    }
+
+    fn recompressed_header(&self, step: Option<&Self>, sha256: String) -> InstallHeader {
+        let dictionary_path = step.map(|step| format!("{}/{STEP}", step.header.directory));
+        InstallHeader {
+            recompressed: Some(Recompressed {
+                dictionary_path: dictionary_path.unwrap_or_default(),
+                sha256,
+            }),
+            ..self.header.clone()
+        }
+    }
+
+    async fn find_installed(&self) -> Result<Option<InstallResponse>, HostError> {
+        let if_present = InstallHeader {
+            only_if_present: true,
+            ..self.header.clone()
+        };
+        self.try_without_upload(if_present).await
     }
 
     /// Returns `None` if the host still needs the archive.
@@ -213,14 +280,9 @@ impl<'a> Route<'a> {
         Ok((!response.binaries.is_empty()).then_some(response))
     }
 
-    async fn upload(&self, header: InstallHeader) -> Result<InstallResponse, HostError> {
-        let archive = self
-            .downloads()
-            .archive(&self.release, Some(&self.checksum));
-        let path = archive.await?.path;
-        let file = tokio::fs::File::open(&path).await;
-        let file = file.map_err(|source| download::Error::File { path, source })?;
-        self.call(header, file).await
+    async fn archive(&self) -> Result<Archive, download::Error> {
+        let downloads = self.downloads();
+        downloads.archive(&self.release, Some(&self.checksum)).await
     }
 
     async fn call(

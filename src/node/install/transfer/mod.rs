@@ -10,7 +10,7 @@ use std::{fs::File, io, path::Path, time::Duration};
 
 use tokio::time::timeout;
 
-use super::Chunks;
+use super::{Chunks, Sender, channel};
 use crate::{
     failure::{Failed, chain},
     files::root::Root,
@@ -45,11 +45,15 @@ pub(crate) async fn install(
     if header.share_on.is_empty() {
         return unpack(root, header, uploaded, operator).await;
     }
-    let spool = receive(&root, uploaded)
-        .await
-        .map_err(|error| Failed::io("storing an archive in", &root.at(spool::DIRECTORY), &error))?;
     let address = header.share_on.clone();
-    let mut response = unpack(root, header, spool.chunks(), operator).await?;
+    let (copy, chunks) = channel();
+    let (spool, response) = tokio::join!(
+        receive(&root, uploaded, copy),
+        unpack(root.clone(), header, chunks, operator)
+    );
+    let spool = spool
+        .map_err(|error| Failed::io("storing an archive in", &root.at(spool::DIRECTORY), &error))?;
+    let mut response = response?;
     match peer::offer(&address, spool).await {
         Ok(shared) => response.shared = Some(shared),
         Err(error) => response.transfer_error = format!("listening on {address} failed: {error}"),
@@ -78,10 +82,14 @@ async fn unpack(
         .unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
 }
 
-async fn receive(root: &Root, mut uploaded: Chunks) -> io::Result<Spool> {
+/// Stores an upload, and passes it on to `copy`.
+async fn receive(root: &Root, mut uploaded: Chunks, copy: Sender) -> io::Result<Spool> {
     let mut writer = spool::Writer::create(root)?;
     while let Some(chunk) = uploaded.recv().await {
-        writer.write(&chunk?).await?;
+        let chunk = chunk?;
+        writer.write(&chunk).await?;
+        // The installation stops reading if it fails or is not needed, and reports that itself.
+        let _ = copy.send(Ok(chunk)).await;
     }
     Ok(writer.finish().await?.0)
 }
@@ -93,12 +101,15 @@ async fn fetch(root: &Root, header: &InstallHeader) -> io::Result<Spool> {
         None => download(&header.download_url, &mut writer).await?,
     }
     let (spool, sha256) = writer.finish().await?;
-    if sha256 == header.archive_sha256 {
+    let expected = match &header.recompressed {
+        Some(recompressed) => &recompressed.sha256,
+        None => &header.archive_sha256,
+    };
+    if sha256 == *expected {
         return Ok(spool);
     }
     Err(io::Error::other(format!(
-        "the archive has SHA-256 {sha256}, expected {}",
-        header.archive_sha256
+        "the archive has SHA-256 {sha256}, expected {expected}"
     )))
 }
 

@@ -1,26 +1,28 @@
 //! Archives from a web server and from another host, both on loopback.
 
+use std::io::Write;
+
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
     net::TcpListener,
 };
 
-use super::super::{
-    channel,
-    tests::{header, release},
-};
+use super::super::tests::{header, release};
 use super::*;
-use crate::test_host::TestHost;
+use crate::{files::digest, proto::Recompressed, test_host::TestHost};
 
 const ETCD: &str = "/opt/etcd/3.5.35/etcd";
 
-/// Installs on a new host, and returns the response and whether the host has etcd afterwards.
-async fn install_with(
+const STEP: (&str, &[u8]) = ("/opt/step", b"the server, the client and other text");
+
+/// Installs on a new host that has only step, and returns the result and whether the host has etcd afterwards.
+async fn try_install_with(
     uploaded: &[u8],
     route: impl FnOnce(&mut InstallHeader),
-) -> (InstallResponse, bool) {
+) -> (Result<InstallResponse, Failed>, bool) {
     let host = TestHost::new();
     std::fs::create_dir_all(host.root().at(spool::DIRECTORY)).expect("the helper's directory");
+    std::fs::write(host.root().at(STEP.0), STEP.1).expect("a binary");
     let mut header = header(&release(), "etcd_cluster/a");
     route(&mut header);
     let (sender, chunks) = channel();
@@ -28,7 +30,30 @@ async fn install_with(
     drop(sender);
     let response = install(host.root().clone(), header, chunks, "test".to_owned()).await;
     let is_installed = std::fs::read(host.root().at(ETCD)).is_ok_and(|etcd| etcd == b"the server");
+    (response, is_installed)
+}
+
+async fn install_with(
+    uploaded: &[u8],
+    route: impl FnOnce(&mut InstallHeader),
+) -> (InstallResponse, bool) {
+    let (response, is_installed) = try_install_with(uploaded, route).await;
     (response.expect("a response"), is_installed)
+}
+
+fn recompress(dictionary: &[u8]) -> io::Result<Vec<u8>> {
+    let mut encoder = zstd::Encoder::with_ref_prefix(Vec::new(), 19, dictionary)?;
+    encoder.include_checksum(true)?;
+    let mut decoder = flate2::write::GzDecoder::new(encoder);
+    decoder.write_all(&release())?;
+    decoder.finish()?.finish()
+}
+
+fn with_step(sha256: String) -> Recompressed {
+    Recompressed {
+        dictionary_path: STEP.0.to_owned(),
+        sha256,
+    }
 }
 
 /// Serves one response, and installs from it with a password in the URL.
@@ -108,4 +133,35 @@ async fn installs_an_upload_that_cannot_be_shared() {
         response.transfer_error.contains("listening on"),
         "{response:?}"
     );
+}
+
+#[tokio::test]
+async fn peers_verify_a_recompressed_archive() {
+    let stream = recompress(STEP.1).expect("a stream");
+    let (response, is_installed) = install_with(&stream, |header| {
+        header.share_on = "127.0.0.1".to_owned();
+        header.recompressed = Some(with_step(String::new()));
+    })
+    .await;
+    assert!(is_installed, "{response:?}");
+    for (verified, is_accepted) in [(&stream, true), (&release(), false)] {
+        let (_, is_installed) = install_with(b"", |header| {
+            header.peer.clone_from(&response.shared);
+            header.recompressed = Some(with_step(digest::bytes(verified)));
+        })
+        .await;
+        assert_eq!(is_installed, is_accepted);
+    }
+}
+
+#[tokio::test]
+async fn rejects_an_unfinished_stream_and_another_dictionary() {
+    let complete = recompress(STEP.1).expect("a stream");
+    let other = recompress(b"text and other things, the client, the server").expect("a stream");
+    for stream in [&complete[..complete.len() - 1], &other] {
+        let recompressed = Some(with_step(String::new()));
+        let (result, is_installed) =
+            try_install_with(stream, |header| header.recompressed = recompressed).await;
+        assert!(result.is_err() && !is_installed, "{result:?}");
+    }
 }
