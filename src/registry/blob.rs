@@ -516,7 +516,7 @@ impl Upload<'_> {
 fn uploaded_bytes(range: &str) -> Option<u64> {
     let range = range.strip_prefix("bytes=").unwrap_or(range);
     let last: u64 = range.strip_prefix("0-")?.trim().parse().ok()?;
-    (last > 0).then(|| last + 1)
+    last.checked_add(1).filter(|_| last > 0)
 }
 
 #[cfg(test)]
@@ -527,7 +527,7 @@ mod tests {
     fn parses_the_uploaded_range() {
         assert_eq!(uploaded_bytes("0-99"), Some(100));
         assert_eq!(uploaded_bytes("bytes=0-1"), Some(2));
-        for unclear in ["0-0", "1-2", "", "0-", "x"] {
+        for unclear in ["0-0", "1-2", "", "0-", "x", "0-18446744073709551615"] {
             assert_eq!(uploaded_bytes(unclear), None, "{unclear}");
         }
     }
