@@ -63,11 +63,12 @@ pub(crate) fn span_us(text: &str) -> Option<i64> {
             _ => return None,
         };
         let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        let mut value = whole.parse::<i64>().ok()?.checked_mul(scale)?;
+        let whole = whole.parse::<i64>().ok().filter(|whole| *whole >= 0)?;
+        let mut value = whole.checked_mul(scale)?;
         let mut part = scale;
         for digit in fraction.chars() {
             part /= 10;
-            value += i64::from(digit.to_digit(10)?) * part;
+            value = value.checked_add(i64::from(digit.to_digit(10)?) * part)?;
         }
         total = total.checked_add(value)?;
         any = true;
@@ -109,5 +110,12 @@ mod tests {
         assert_eq!(span_us("0"), None);
         assert_eq!(span_us("infinity"), None);
         assert_eq!(span_us(""), None);
+    }
+
+    #[test]
+    fn rejects_time_spans_that_are_negative_or_overflow() {
+        assert_eq!(span_us("9223372036854775.807ms"), Some(i64::MAX));
+        assert_eq!(span_us("9223372036854775.808ms"), None);
+        assert_eq!(span_us("-9223372036854775808us"), None);
     }
 }
