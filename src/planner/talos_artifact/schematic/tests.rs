@@ -303,3 +303,12 @@ fn extension_order_changes_the_id_and_options_are_sorted() {
         .collect();
     assert!(order.len() == 3 && order.is_sorted(), "{canonical}");
 }
+
+#[test]
+fn writes_a_mapping_whose_keys_have_no_total_order() {
+    let keys = "28.5 23 26.5 25 29 0.5 19 .NaN 6.5 4.5 3 10.5 20.5 14.5 8.5 21 13 11 15 27 24.5 22.5 1 9 16.5 7 .NAN 17 12.5 5 18.5 .nan 2.5";
+    let entries = keys.replace(' ', ": 1, ");
+    let yaml = format!("overlay: {{options: {{a: {{{entries}: 1}}}}}}");
+    let written = Schematic::parse(&yaml).expect("a schematic").canonical();
+    assert_eq!(written.matches(": 1\n").count(), keys.split(' ').count());
+}

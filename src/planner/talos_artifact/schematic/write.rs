@@ -54,9 +54,13 @@ impl From<&Value> for Tree {
             Value::Text(text) => Self::text(text),
             Value::List(items) => Self::List(items.iter().map(Self::from).collect()),
             Value::Map(entries) => {
-                let mut entries: Vec<&(Value, Value)> = entries.iter().collect();
-                entries.sort_by(|(left, _), (right, _)| order(left, right));
-                let entries = entries.into_iter();
+                // `sort_by` may panic, because go-yaml's order is not total: NaN equals every float.
+                let mut sorted: Vec<&(Value, Value)> = Vec::new();
+                for entry in entries {
+                    let at = sorted.partition_point(|(key, _)| order(key, &entry.0).is_le());
+                    sorted.insert(at, entry);
+                }
+                let entries = sorted.into_iter();
                 Self::Map(
                     entries
                         .map(|(key, value)| (key.into(), value.into()))
