@@ -121,6 +121,12 @@ pub(super) enum Error {
     /// No chain of deltas leads to the time or revision.
     #[error(transparent)]
     Target(#[from] delta::Unavailable),
+    /// The `s3.ca_certificate` attribute is invalid.
+    #[error(
+        "restore.s3.ca_certificate contains no PEM-encoded certificate: pass the content of the file, as \
+         in file(\"ca.pem\")"
+    )]
+    CaCertificate,
     /// The `identity` attribute is invalid.
     #[error("restore.identity is invalid: {0}")]
     Identity(#[from] store::InvalidIdentity),
@@ -144,6 +150,7 @@ impl Error {
     pub(super) fn headline(&self) -> (&'static str, &'static str) {
         const UNDECRYPTABLE: &str = "The backup cannot be decrypted";
         match self {
+            Self::CaCertificate => ("Invalid CA certificate", "s3"),
             Self::Identity(_) => ("Invalid age identity", "identity"),
             // Core cannot show the line of an attribute that is not set.
             Self::NoIdentity(_) | Self::NoPassphrase(_) => (UNDECRYPTABLE, "from"),
@@ -178,6 +185,7 @@ impl Error {
                 "A backup keeps the passphrase that was configured when it was taken.".to_owned()
             }
             Self::Config(_)
+            | Self::CaCertificate
             | Self::Target(_)
             | Self::Identity(_)
             | Self::NoIdentity(_)
@@ -191,7 +199,10 @@ impl Error {
             Self::Store(error) => {
                 matches!(error.kind, store::Kind::WrongKey | store::Kind::Damaged)
             }
-            Self::Identity(_) | Self::WrongPassphrase(_) | Self::Target(_) => true,
+            Self::CaCertificate
+            | Self::Identity(_)
+            | Self::WrongPassphrase(_)
+            | Self::Target(_) => true,
             Self::Config(_) | Self::NoIdentity(_) | Self::NoPassphrase(_) => false,
         }
     }
@@ -222,6 +233,10 @@ async fn locate(config: &Value, own_name: &Name, id: &str, from: &str) -> Result
     };
     let settings = bucket::known(s3)
         .ok_or_else(|| Error::Config("the restore.s3 block is invalid".to_owned()))?;
+    // Not part of validation, which would also refuse the unused block of a cluster that restores nothing.
+    if let Some(pem) = &settings.ca_pem {
+        store::web::check_certificates(pem).map_err(|_| Error::CaCertificate)?;
+    }
     let credentials = bucket::credentials(s3);
     let bucket = Bucket::open(&settings, credentials.as_ref()).await?;
     let keys = Keys {
@@ -438,57 +453,4 @@ fn newest(
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn latest_never_selects_another_cluster_with_the_same_name() {
-        let name = |taken_s, cluster_id: &str| BackupName {
-            taken_s,
-            cluster_id: cluster_id.to_owned(),
-            schedule: "k8s".to_owned(),
-        };
-        let all = || {
-            [
-                name(30, "staging"),
-                name(20, "production"),
-                name(10, "production"),
-            ]
-            .into_iter()
-        };
-        let of = |id| newest(all(), id, "s3://a/k8s/");
-        assert_eq!(of("production").expect("its own"), name(20, "production"));
-        let several = of("new").expect_err("the user must choose").to_string();
-        assert!(
-            several.contains("backups of 2 clusters") && several.contains("-staging-k8s.db.age"),
-            "{several}"
-        );
-        assert_eq!(
-            newest(all().skip(1), "new", "").expect("the only one"),
-            name(20, "production")
-        );
-        assert!(newest(all().take(0), "new", "").is_err());
-    }
-
-    #[test]
-    fn a_target_without_deltas_also_fails_the_plan_of_a_new_cluster() {
-        assert!(Error::from(delta::Unavailable::Outside(String::new())).is_permanent());
-    }
-
-    #[test]
-    fn errors_about_the_key_point_at_identity() {
-        let store = |kind| Error::Store(store::Error::new(kind, "reading a", "b"));
-        assert_eq!(
-            store(store::Kind::WrongKey).headline(),
-            ("The backup cannot be decrypted", "identity")
-        );
-        assert_eq!(
-            Error::Identity(store::InvalidIdentity::Empty).headline(),
-            ("Invalid age identity", "identity")
-        );
-        assert_eq!(
-            store(store::Kind::Missing).headline(),
-            ("The backup is not available", "from")
-        );
-    }
-}
+mod tests;

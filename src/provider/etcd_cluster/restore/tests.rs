@@ -1,0 +1,92 @@
+use super::*;
+
+async fn refusal(block: Value, from: &str) -> Error {
+    let config = Value::object([("restore", block)]);
+    let name = Name::parse("k8s").expect("a name");
+    let found = Box::pin(find(&config, &name, "", from)).await;
+    found.err().expect("refused")
+}
+
+#[tokio::test]
+async fn an_invalid_ca_certificate_fails_the_plan_of_a_new_cluster() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let endpoint = format!("http://{}", listener.local_addr().expect("an address"));
+    let s3 = Value::object([
+        ("bucket", Value::string("acme")),
+        ("endpoint", Value::string(endpoint)),
+        ("ca_certificate", Value::string("ca.pem")),
+    ]);
+    let error = refusal(Value::object([("s3", s3)]), "latest").await;
+    assert_eq!(
+        error.headline(),
+        ("Invalid CA certificate", "s3"),
+        "{error}"
+    );
+    assert!(error.is_permanent());
+}
+
+#[tokio::test]
+async fn an_endless_manifest_is_refused() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = |name: &str| directory.path().join(name);
+    std::fs::write(path("a.db.age"), "").expect("written");
+    std::os::unix::fs::symlink("/dev/zero", path("a.json")).expect("a link");
+    let block = Value::object([("s3", Value::Null)]);
+    let error = refusal(block, &path("a.db.age").to_string_lossy()).await;
+    let message = error.to_string();
+    assert!(
+        message.ends_with("a.json failed: its size exceeds the limit of 1 MiB"),
+        "{message}"
+    );
+}
+
+#[test]
+fn latest_never_selects_another_cluster_with_the_same_name() {
+    let name = |taken_s, cluster_id: &str| BackupName {
+        taken_s,
+        cluster_id: cluster_id.to_owned(),
+        schedule: "k8s".to_owned(),
+    };
+    let all = || {
+        [
+            name(30, "staging"),
+            name(20, "production"),
+            name(10, "production"),
+        ]
+        .into_iter()
+    };
+    let of = |id| newest(all(), id, "s3://a/k8s/");
+    assert_eq!(of("production").expect("its own"), name(20, "production"));
+    let several = of("new").expect_err("the user must choose").to_string();
+    assert!(
+        several.contains("backups of 2 clusters") && several.contains("-staging-k8s.db.age"),
+        "{several}"
+    );
+    assert_eq!(
+        newest(all().skip(1), "new", "").expect("the only one"),
+        name(20, "production")
+    );
+    assert!(newest(all().take(0), "new", "").is_err());
+}
+
+#[test]
+fn a_target_without_deltas_also_fails_the_plan_of_a_new_cluster() {
+    assert!(Error::from(delta::Unavailable::Outside(String::new())).is_permanent());
+}
+
+#[test]
+fn errors_about_the_key_point_at_identity() {
+    let store = |kind| Error::Store(store::Error::new(kind, "reading a", "b"));
+    assert_eq!(
+        store(store::Kind::WrongKey).headline(),
+        ("The backup cannot be decrypted", "identity")
+    );
+    assert_eq!(
+        Error::Identity(store::InvalidIdentity::Empty).headline(),
+        ("Invalid age identity", "identity")
+    );
+    assert_eq!(
+        store(store::Kind::Missing).headline(),
+        ("The backup is not available", "from")
+    );
+}
