@@ -15,6 +15,8 @@ pub mod issuer;
 pub mod member;
 pub mod name;
 pub mod problem;
+#[cfg(test)]
+mod properties;
 pub mod quorum;
 pub mod revocation;
 pub mod role;

@@ -124,7 +124,7 @@ enum Delivered {
 
 /// A protocol line of the launch script or the helper.
 #[derive(Debug, PartialEq, Eq)]
-enum Line {
+pub(crate) enum Line {
     Ready { version: String },
     Need { machine: String },
     None { machine: String },
@@ -453,7 +453,7 @@ impl Received {
     }
 }
 
-fn parse(line: &str, nonce: &str) -> Option<Line> {
+pub(crate) fn parse(line: &str, nonce: &str) -> Option<Line> {
     // A banner without a trailing newline may precede it.
     let at = line.find("ETCD-NODE-")?;
     let mut words = line[at..].split(' ');

@@ -26,6 +26,8 @@ mod pipe;
 mod pool;
 mod private_key;
 mod profile;
+#[cfg(test)]
+mod properties;
 mod proxy_command;
 mod refusal;
 mod relay;

@@ -21,6 +21,8 @@ pub mod lifecycle;
 pub mod observation;
 pub mod options;
 pub mod pki;
+#[cfg(test)]
+mod properties;
 pub mod release;
 pub mod talos_artifact;
 

@@ -14,6 +14,8 @@
 mod api;
 mod connection;
 mod error;
+#[cfg(test)]
+mod properties;
 mod storage;
 mod task;
 mod transfer;

@@ -513,7 +513,7 @@ impl Upload<'_> {
 }
 
 /// The length of the range `0-<last byte>`. `None` if it is invalid or ambiguous.
-fn uploaded_bytes(range: &str) -> Option<u64> {
+pub(crate) fn uploaded_bytes(range: &str) -> Option<u64> {
     let range = range.strip_prefix("bytes=").unwrap_or(range);
     let last: u64 = range.strip_prefix("0-")?.trim().parse().ok()?;
     last.checked_add(1).filter(|_| last > 0)

@@ -21,6 +21,8 @@ mod error;
 mod image;
 mod manifest;
 mod progress;
+#[cfg(test)]
+mod properties;
 mod push;
 mod reference;
 mod response;

@@ -40,7 +40,7 @@ const LAYERED: &[(&str, &str)] = &[
 ];
 
 /// Test-only modules, which may import anything.
-const TESTS: [&str; 4] = ["tests", "fixture", "test_host", "fake_engine"];
+const TESTS: [&str; 5] = ["tests", "properties", "fixture", "test_host", "fake_engine"];
 
 /// Modules, and what each imports.
 type Imports = BTreeMap<String, BTreeSet<String>>;

@@ -17,8 +17,10 @@ use crate::prerequisite;
 use crate::repository;
 
 /// Variables that control tests, and are therefore passed into the root.
-const PASSED_ON: [&str; 5] = [
+const PASSED_ON: [&str; 7] = [
     "FREEZE",
+    "PROPERTY_SCALE",
+    "PROPERTY_SEED",
     "RUST_BACKTRACE",
     "SIMULATION_RUNS",
     "SIMULATION_SEED",

@@ -61,7 +61,7 @@ pub(super) fn sources(peers: &[String]) -> Vec<String> {
 }
 
 /// The names that a hosts file maps only to loopback addresses, each with its first address.
-fn loopback_names(hosts: &str) -> HashMap<String, String> {
+pub(super) fn loopback_names(hosts: &str) -> HashMap<String, String> {
     let mut names: BTreeMap<&str, Vec<IpAddr>> = BTreeMap::new();
     for line in hosts.lines() {
         let mut words = line
@@ -104,7 +104,7 @@ fn systemd_version(text: &str) -> Option<u32> {
 
 /// The sorted interface addresses from the kernel's tables, excluding loopback and link-local
 /// addresses.
-fn addresses(trie: &str, inet6: &str) -> Vec<String> {
+pub(super) fn addresses(trie: &str, inet6: &str) -> Vec<String> {
     let mut found = Vec::new();
     let mut candidate = "";
     for line in trie.lines().map(str::trim) {

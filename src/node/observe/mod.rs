@@ -10,6 +10,8 @@ mod file;
 mod firewall;
 mod host;
 mod processes;
+#[cfg(test)]
+mod properties;
 mod resolve;
 mod served_certificate;
 mod space;

@@ -158,7 +158,7 @@ fn is_dedicated(name: &str, pid: u32) -> bool {
 }
 
 /// Splits NUL-terminated strings. An empty one is kept, because it is the value of the flag before it.
-fn words(bytes: &[u8]) -> Vec<String> {
+pub(super) fn words(bytes: &[u8]) -> Vec<String> {
     let words = bytes
         .strip_suffix(b"\0")
         .unwrap_or(bytes)
@@ -173,7 +173,7 @@ fn is_option(name: &str) -> bool {
     name.starts_with("ETCD_") && !name.contains("PASSWORD")
 }
 
-fn environment(bytes: &[u8]) -> HashMap<String, String> {
+pub(super) fn environment(bytes: &[u8]) -> HashMap<String, String> {
     let variables = words(bytes).into_iter();
     let option = |variable: String| {
         let (name, value) = variable.split_once('=')?;

@@ -74,7 +74,7 @@ fn address(text: &str) -> Option<SocketAddr> {
 }
 
 /// The listening sockets of one table, as /proc/PID/fd names them.
-fn listeners(table: &str) -> impl Iterator<Item = (SocketAddr, String)> {
+pub(crate) fn listeners(table: &str) -> impl Iterator<Item = (SocketAddr, String)> {
     table.lines().skip(1).filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
         let (local, state, inode) = (fields.get(1)?, fields.get(3)?, fields.get(9)?);

@@ -10,6 +10,8 @@ mod fixture;
 mod install;
 mod plan;
 mod point_in_time;
+#[cfg(test)]
+mod properties;
 mod resource;
 mod retention;
 mod schedule;

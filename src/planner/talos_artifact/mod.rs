@@ -19,6 +19,8 @@ mod observed;
 mod overlay;
 mod plan;
 mod platform;
+#[cfg(test)]
+mod properties;
 mod read;
 mod recorded;
 mod reference;

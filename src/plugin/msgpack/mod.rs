@@ -3,6 +3,8 @@
 mod decode;
 mod encode;
 #[cfg(test)]
+mod properties;
+#[cfg(test)]
 mod tests;
 
 use crate::{types::Type, value::Value};

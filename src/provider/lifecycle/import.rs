@@ -57,7 +57,7 @@ pub(crate) fn identity_of(state: &Value) -> Value {
 }
 
 /// Parses an import ID or identity into a name and hosts.
-fn split(target: &Import) -> Option<(String, Vec<String>)> {
+pub(super) fn split(target: &Import) -> Option<(String, Vec<String>)> {
     let (name, hosts) = match target {
         Import::Id(id) => id
             .split_once('@')

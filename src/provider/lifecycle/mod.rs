@@ -7,5 +7,7 @@ pub(crate) mod diagnostics;
 pub(crate) mod executor;
 pub(crate) mod import;
 pub(crate) mod outcome;
+#[cfg(test)]
+mod properties;
 pub(crate) mod recorded;
 pub(crate) mod state_index;

@@ -5,6 +5,8 @@
 
 mod file;
 mod page;
+#[cfg(test)]
+mod properties;
 mod tree;
 
 pub(super) use tree::Appender;

@@ -41,7 +41,7 @@ fn put(bytes: &mut Vec<u8>, number: u64, width: usize) -> io::Result<()> {
     Ok(())
 }
 
-#[derive(Clone)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Element {
     pub(super) key: Vec<u8>,
     /// Empty in a branch.
@@ -51,7 +51,7 @@ pub(super) struct Element {
 }
 
 /// The content of a page and of its overflow pages.
-#[derive(Clone)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Node {
     pub(super) is_leaf: bool,
     pub(super) elements: Vec<Element>,

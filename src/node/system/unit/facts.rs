@@ -74,7 +74,7 @@ fn show(names: &[String]) -> Result<BTreeMap<String, String>, Failed> {
 }
 
 /// Parses one block of `systemctl show`.
-fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> UnitFact {
+pub(super) fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> UnitFact {
     let values: BTreeMap<&str, &str> = block
         .lines()
         .filter_map(|line| line.split_once('='))

@@ -6,6 +6,8 @@ mod batch;
 mod dependents;
 mod facts;
 mod log_excerpt;
+#[cfg(test)]
+mod properties;
 mod start_failure;
 mod syntax;
 pub(crate) mod unit_file;

@@ -4,6 +4,8 @@ mod boot;
 mod cluster_handle;
 mod host_keys;
 mod openssh;
+#[cfg(test)]
+mod properties;
 mod resource;
 mod schema;
 mod settings;

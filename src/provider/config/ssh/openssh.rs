@@ -166,7 +166,7 @@ impl HostConfig {
     }
 
     /// Parses the output of `ssh -G`: a lower-case keyword and its value on each line.
-    fn parse(output: &str, query: &Query) -> Result<Self, String> {
+    pub(super) fn parse(output: &str, query: &Query) -> Result<Self, String> {
         let lines = output.lines().filter_map(|line| line.split_once(' '));
         let all = |keyword: &'static str| {
             let lines = lines.clone().filter(move |(name, _)| *name == keyword);

@@ -1,0 +1,158 @@
+//! Property tests of the parsers of bbolt pages and delta files.
+
+use std::{collections::BTreeMap, fs};
+
+use property::{Generator, check};
+use tempfile::NamedTempFile;
+
+use super::{
+    Database,
+    page::{Element, Node},
+};
+use crate::delta::{
+    ReplayError,
+    line::{Key, Line},
+    replay,
+};
+
+/// The smallest page size, at which a few keys already need branches.
+const PAGE_BYTES: usize = 512;
+
+const DELTA: &str = r#"{"begin":{"format":1,"timeline":"a.0","from":1,"to":3}}
+{"lease":{"id":7,"ttl_s":60}}
+{"put":{"revision":2,"key":"a","created":2,"version":1,"lease":7,"value":"YQ=="}}
+{"delete":{"revision":3,"key":{"base64":"/w=="}}}
+"end"
+"#;
+
+fn node(random: &mut Generator) -> Node {
+    let is_leaf = random.flag();
+    let elements = random.list(0..=4, |random| Element {
+        key: random.bytes(0..=20),
+        value: random.bytes(0..=if is_leaf { 200 } else { 0 }),
+        tag: random.number() >> if is_leaf { 32 } else { 0 },
+    });
+    Node { is_leaf, elements }
+}
+
+/// A database with etcd's buckets, all empty and inline.
+fn empty_database() -> Vec<u8> {
+    let leaf = |elements| Node {
+        is_leaf: true,
+        elements,
+    };
+    let inline = leaf(Vec::new()).encode(0, 16).expect("a page");
+    let buckets = ["key", "lease", "meta"].map(|name| Element {
+        key: name.into(),
+        value: [vec![0; 16], inline.clone()].concat(),
+        tag: 1,
+    });
+    let mut meta = [0xED0C_DAED_u32, 2, 512, 0].map(u32::to_le_bytes).concat();
+    // The root page, its sequence, the free list, the number of pages and the transaction.
+    meta.extend([2, 0, u64::MAX, 3, 1].map(u64::to_le_bytes).concat());
+    let fnv = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
+    let checksum = meta.iter().fold(0xcbf2_9ce4_8422_2325, fnv);
+    let mut page = [vec![0; 16], meta, checksum.to_le_bytes().to_vec()].concat();
+    page.resize(PAGE_BYTES, 0);
+    let root = leaf(buckets.to_vec()).encode(2, PAGE_BYTES);
+    [page.repeat(2), root.expect("a page")].concat()
+}
+
+fn file_with(bytes: &[u8]) -> NamedTempFile {
+    let file = NamedTempFile::new().expect("a temporary file");
+    fs::write(file.path(), bytes).expect("a writable file");
+    file
+}
+
+#[test]
+fn a_page_round_trips() {
+    check(500, node, |written| {
+        let page = written.encode(2, PAGE_BYTES).expect("it fits");
+        assert_eq!(page.len() % PAGE_BYTES, 0);
+        assert_eq!(Node::decode(&page).expect("a page"), written);
+    });
+}
+
+#[test]
+fn a_damaged_page_is_rejected_or_round_trips() {
+    let generate = |random: &mut Generator| {
+        let page = node(random).encode(2, 16).expect("it fits");
+        random.mutate_bytes(&page)
+    };
+    let mut accepted = 0;
+    check(2000, generate, |page| {
+        if let Ok(read) = Node::decode(&page) {
+            let again = read.encode(2, PAGE_BYTES).expect("it fits");
+            assert_eq!(Node::decode(&again).expect("a page"), read);
+            accepted += 1;
+        }
+    });
+    assert!(accepted > 100, "{accepted}");
+}
+
+#[test]
+fn appended_keys_are_read_back() {
+    let generate = |random: &mut Generator| {
+        let pair = |random: &mut Generator| (random.bytes(1..=60), random.bytes(0..=700));
+        random.list(0..=80, pair)
+    };
+    check(10, generate, |pairs| {
+        let pairs: BTreeMap<Vec<u8>, Vec<u8>> = pairs.into_iter().collect();
+        let file = file_with(&empty_database());
+        let mut database = Database::open(file.path()).expect("a database");
+        let mut keys = database.appender(b"key").expect("a bucket");
+        for (key, value) in pairs.clone() {
+            keys.push(&mut database, key, value).expect("a later key");
+        }
+        let changed = [(b"key".as_slice(), keys)];
+        database.commit(changed).expect("a writable file");
+        let database = Database::open(file.path()).expect("a database");
+        assert_eq!(database.read(b"key").expect("a bucket"), pairs);
+    });
+}
+
+#[test]
+fn any_key_round_trips_through_a_line_of_a_delta() {
+    let generate = |random: &mut Generator| {
+        let keys = [random.text().into_bytes(), random.bytes(0..=12)];
+        random.pick(&keys)
+    };
+    check(1000, generate, |bytes| {
+        let key = Key::new(&bytes);
+        let line = serde_json::to_string(&Line::Delete { revision: 2, key }).expect("JSON");
+        assert!(!line.contains('\n'));
+        let Ok(Line::Delete { key, .. }) = serde_json::from_str::<Line>(&line) else {
+            panic!("{line} is not a deletion");
+        };
+        assert_eq!(key.into_bytes(), Some(bytes));
+    });
+}
+
+/// The delta ends before the target, so that no case waits for an `fsync`.
+#[test]
+fn damaged_input_never_reaches_a_revision_that_it_lacks() {
+    let (database, file) = (empty_database(), file_with(&[]));
+    let run = |snapshot: &[u8], delta: &str| {
+        // Truncating a file that has data makes some file systems flush it.
+        fs::remove_file(file.path()).expect("a file");
+        fs::write(file.path(), snapshot).expect("a writable directory");
+        replay(file.path(), delta.as_bytes(), 12_345).expect_err("the target is out of reach")
+    };
+    assert!(matches!(run(&database, DELTA), ReplayError::Missing(4)));
+    check(
+        500,
+        |random| random.mutate(DELTA),
+        |delta| assert!(!matches!(run(&database, &delta), ReplayError::Io(_))),
+    );
+    check(
+        500,
+        // The rest of the root page is padding.
+        |random| (2 * PAGE_BYTES + random.below(200), random.byte()),
+        |(at, byte)| {
+            let mut damaged = database.clone();
+            damaged[at] = byte;
+            let error = run(&damaged, DELTA);
+            assert!(!matches!(error, ReplayError::Malformed(_)), "{error}");
+        },
+    );
+}

@@ -1,0 +1,104 @@
+//! Property tests of the parsers of image references and HTTP headers.
+
+use property::{Generator, check, check_mutations};
+
+use crate::{
+    Digest, Reference,
+    blob::uploaded_bytes,
+    challenge::{Challenge, challenges},
+    endpoint::endpoint,
+};
+
+#[test]
+fn a_reference_is_split_into_the_parts_it_was_built_from() {
+    let generate = |random: &mut Generator| {
+        let host = random.pick(&["ghcr.io", "localhost", "10.0.0.9:5000", "[::1]:5000"]);
+        let separator = random.pick(&["/", ".", "_", "__", "-", "---"]);
+        let name = random.list(1..=4, Generator::word).join(separator);
+        let tag = format!("v{}", random.string("aZ09_.-", 0..=127));
+        let digest = Digest::of(&random.bytes(0..=4));
+        let (tag, digest) = (
+            random.flag().then_some(tag),
+            random.flag().then_some(digest),
+        );
+        (host, name, tag, digest)
+    };
+    check(500, generate, |(host, name, tag, digest)| {
+        let text = format!(
+            "{host}/{name}{}{}",
+            tag.as_ref()
+                .map_or_else(String::new, |tag| format!(":{tag}")),
+            digest.map_or_else(String::new, |digest| format!("@{digest}"))
+        );
+        let reference: Reference = text.parse().expect("a reference");
+        assert_eq!(reference.repository().host(), host);
+        assert_eq!(reference.repository().name(), name);
+        assert_eq!(reference.tag(), tag.as_deref());
+        assert_eq!(reference.digest(), digest);
+    });
+}
+
+#[test]
+fn an_accepted_reference_round_trips_and_adds_nothing_to_the_url() {
+    let pinned = format!("[::1]:5000/a__b/c--d:v1@{}", Digest::of(b""));
+    let samples = ["ghcr.io/siderolabs/installer:v1.11.5", &pinned];
+    check_mutations(2000, &samples, |text| {
+        let Ok(reference) = text.parse::<Reference>() else {
+            return false;
+        };
+        assert_eq!(reference.to_string(), text);
+        assert!(!reference.repository().name().contains(".."));
+        if let Some(found) = endpoint(reference.repository().host(), &[]) {
+            assert_eq!((found.base.path(), found.base.fragment()), ("/", None));
+        }
+        true
+    });
+}
+
+#[test]
+fn every_spelling_of_a_challenge_gives_the_same_parameters() {
+    let quoted = |text: &str| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
+    let generate = |random: &mut Generator| {
+        let (realm, service) = (random.text(), random.word());
+        let equals = random.pick(&["=", " = ", "\t="]);
+        let mut parameters = [
+            format!("realm{equals}{}", quoted(&realm)),
+            format!("scope{equals}{}", quoted(&random.text())),
+            format!("Service{equals}{service}"),
+        ];
+        parameters.rotate_left(random.below(3));
+        let header = format!(
+            "Basic realm={}, {} {}",
+            quoted(&random.text()),
+            random.pick(&["Bearer", "bearer", "BEARER"]),
+            parameters.join(random.pick(&[",", ", ", " ,\t"]))
+        );
+        (header, realm, Some(service))
+    };
+    check(1000, generate, |(header, realm, service)| {
+        let bearer = Challenge::Bearer { realm, service };
+        assert_eq!(challenges(&header), [Challenge::Basic, bearer]);
+    });
+}
+
+#[test]
+fn a_damaged_header_yields_only_the_schemes_that_it_names() {
+    let sample = r#"Basic realm="a \"b\"", Bearer realm="https://ghcr.io/token",service=ghcr.io"#;
+    check_mutations(2000, &[sample], |header| {
+        let (found, lower) = (challenges(header), header.to_ascii_lowercase());
+        let named = lower.matches("basic").count() + lower.matches("bearer").count();
+        assert!(found.len() <= named);
+        !found.is_empty()
+    });
+}
+
+#[test]
+fn an_uploaded_range_is_one_byte_longer_than_its_last_offset() {
+    check_mutations(2000, &["0-1023", "bytes=0-7"], |range| {
+        let Some(length) = uploaded_bytes(range) else {
+            return false;
+        };
+        assert!(range.trim_end().ends_with(&(length - 1).to_string()));
+        true
+    });
+}
