@@ -5,6 +5,7 @@
 mod cli;
 mod dependencies;
 mod layers;
+mod limits;
 mod links;
 mod module_pages;
 mod modules;

@@ -9,6 +9,7 @@ mod clis;
 mod commands;
 mod frozen;
 mod interfaces;
+mod limits;
 mod lines;
 mod plan;
 mod process;

@@ -307,6 +307,8 @@ fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> 
     Some(parsed)
 }
 
+const MAX_MEMBERS: usize = 9;
+
 fn check_member_count(nodes: usize, problems: &mut Problems) {
     if nodes > 0 && nodes.is_multiple_of(2) {
         problems.warning(
@@ -320,12 +322,12 @@ fn check_member_count(nodes: usize, problems: &mut Problems) {
             ),
         );
     }
-    if nodes > 9 {
+    if nodes > MAX_MEMBERS {
         problems.error(
             &["nodes"],
             "Too many members",
             format!(
-                "The configuration has {nodes} nodes, but the limit is 9, because every write \
+                "The configuration has {nodes} nodes, but the limit is {MAX_MEMBERS}, because every write \
                  must be replicated to a majority of the members."
             ),
         );

@@ -1,0 +1,90 @@
+//! The numbers in `docs/guides/limits.md` are the constants of the code.
+
+use std::fs;
+
+use crate::root;
+
+/// On each line: how a row of the page starts, a file below `src`, and a constant in it.
+const CONSTANTS: &str = "\
+Members of a cluster | planner/etcd_cluster/spec/config.rs | MAX_MEMBERS
+Elements of a list | plugin/rpc/length.rs | MAX_ELEMENTS
+Size of a schematic | planner/talos_artifact/schematic/node.rs | MAX_BYTES
+YAML nodes of a schematic | planner/talos_artifact/schematic/node.rs | MAX_NODES
+Nesting of a schematic | planner/talos_artifact/schematic/node.rs | MAX_DEPTH
+Nesting of any other | plugin/msgpack/mod.rs | DEPTH_LIMIT
+A message from | plugin/server.rs | MESSAGE_LIMIT
+An SSH key | input/lib.rs | SMALL_FILE_BYTES
+`known_hosts` | input/lib.rs | TEXT_FILE_BYTES
+A state | input/lib.rs | STATE_BYTES
+Time until a pipe has | input/lib.rs | OPEN_SECONDS
+Time until a pipe ends | input/lib.rs | READ_SECONDS
+A key, | input/lib.rs | SMALL_FILE_BYTES
+The ledger | input/lib.rs | TEXT_FILE_BYTES
+Text of an unmanaged | planner/etcd_cluster/takeover/options/yaml.rs | MAX_BYTES
+YAML nodes of that | planner/etcd_cluster/takeover/options/yaml.rs | MAX_NODES
+Nesting of that | planner/etcd_cluster/takeover/options/yaml.rs | MAX_DEPTH
+A snapshot | provider/backup/snapshot.rs | MAX_BYTES
+The manifest of a backup | provider/etcd_cluster/restore/mod.rs | MAX_MANIFEST_BYTES
+Objects in | store/bucket.rs | MAX_LISTED
+A release archive | provider/download/cache.rs | ARCHIVE_MIB
+A release archive, unpacked | node/install/archive.rs | LIMIT_MIB
+A Talos image | provider/talos_artifact/cache.rs | IMAGE_LIMIT_BYTES
+A request to the helper | host/node.rs | MESSAGE_LIMIT
+A response of the helper | host/node.rs | ANSWER_LIMIT
+A certificate response | node/pki/ca/client.rs | MAX_RESPONSE_BYTES
+A checksum file | provider/download/source.rs | TEXT_MIB
+A manifest from | registry/tag.rs | MAX_MANIFEST_BYTES
+Metadata from | provider/talos_artifact/factory.rs | MAX_RESPONSE_BYTES
+A response of Proxmox | proxmox/api/answer.rs | MAX_RESPONSE_BYTES";
+
+fn number(text: &str) -> u64 {
+    let digits = text.replace(['_', ','], "");
+    digits
+        .parse()
+        .unwrap_or_else(|_| panic!("{text:?} is not a number"))
+}
+
+/// The value of a constant that is a number, a product or a shift. Sizes are in bytes.
+fn constant(file: &str, name: &str) -> u64 {
+    let code = fs::read_to_string(root().join("src").join(file));
+    let code = code.unwrap_or_else(|error| panic!("{file}: {error}"));
+    let expression = code
+        .split_once(&format!("const {name}: "))
+        .and_then(|(_, rest)| rest.split_once(';')?.0.split_once(" = "));
+    let (_, expression) = expression.unwrap_or_else(|| panic!("{file} has no {name}"));
+    let (product, shift) = expression.split_once(" << ").unwrap_or((expression, "0"));
+    let unit = if name.ends_with("_MIB") { 1 << 20 } else { 1 };
+    (product.split(" * ").map(number).product::<u64>() * unit) << number(shift)
+}
+
+/// The value of a cell such as `64 MiB`.
+fn stated(cell: &str) -> u64 {
+    let (digits, unit) = cell.split_once(' ').unwrap_or((cell, ""));
+    let shift = match unit {
+        "KiB" => 10,
+        "MiB" => 20,
+        "GiB" => 30,
+        _ => 0,
+    };
+    number(digits) << shift
+}
+
+#[test]
+fn every_stated_limit_is_the_constant_of_the_code() {
+    let page = fs::read_to_string(root().join("docs/guides/limits.md")).expect("the page");
+    let rows: Vec<(&str, &str)> = page
+        .lines()
+        .filter_map(|line| {
+            line.strip_prefix("| ")?
+                .strip_suffix(" |")?
+                .split_once(" | ")
+        })
+        .filter(|(_, limit)| *limit != "Limit")
+        .collect();
+    assert_eq!(rows.len(), CONSTANTS.lines().count());
+    for ((input, limit), line) in rows.into_iter().zip(CONSTANTS.lines()) {
+        let fields: Vec<&str> = line.split(" | ").collect();
+        assert!(input.starts_with(fields[0]), "{input} is not {line}");
+        assert_eq!(stated(limit), constant(fields[1], fields[2]), "{line}");
+    }
+}
