@@ -50,8 +50,8 @@ pub(super) fn measure(
 
     let etcd = Some(("etcd alone: start of 3 members to healthy", alone));
     let what = "Create a CA and 3 members from clean hosts";
-    figures.seconds(what, "7 s", create, etcd);
-    figures.seconds("Second cluster on the same hosts", "4 s", second, etcd);
+    figures.seconds(what, "5 s", create, etcd);
+    figures.seconds("Second cluster on the same hosts", "3 s", second, etcd);
     let baseline = ("tofu plan of nothing and one SSH login", nothing + login);
     figures.seconds("Plan without change", "0.5 s", plan, Some(baseline));
     let baseline = Some(("one SSH login", login));
