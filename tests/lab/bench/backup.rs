@@ -1,12 +1,13 @@
 //! Benchmarks backups and restores of a small and a large database.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
 
 use serde_json::json;
 
-use super::{Error, Figures, memory, place, timed};
+use super::{Error, Figures, disk, memory, place, restore, timed};
 use crate::bridge::Family;
 use crate::bucket::{self, Bucket};
 use crate::command;
@@ -15,6 +16,10 @@ use crate::host::Host;
 use crate::program::Program;
 use crate::provider::Provider;
 
+/// The peak: three copies of the database on each member's host, and two in the bucket.
+pub(super) const DISK_GB: u64 = 31;
+/// Frequent Raft snapshots let etcd delete its WAL, which is another copy of all values.
+pub(super) const SNAPSHOT_COUNT: u32 = 500;
 /// The cluster size. The restore uses as many additional hosts.
 const MEMBERS: usize = 3;
 /// The helper, run from the command line.
@@ -24,10 +29,6 @@ const SAVE: &str = "etcdctl snapshot save /root/plain.db > /dev/null 2>&1
 sha256sum /root/plain.db > /root/plain.sum
 $CURL --upload-file /root/plain.db $URL/plain.db
 rm /root/plain.db";
-/// The baseline of a restore.
-const FETCH: &str = "$CURL --output /root/plain.db $URL/plain.db
-etcdutl snapshot restore /root/plain.db --data-dir /root/restored > /dev/null 2>&1
-rm -r /root/plain.db /root/restored";
 /// Prints the duration of each of 200 writes, in milliseconds.
 const WRITE: &str = "for number in $(seq 200); do
   started=$(date +%s%N); etcdctl put small \"$number\" > /dev/null; echo $((($(date +%s%N) - started) / 1000000))
@@ -48,6 +49,7 @@ pub(super) fn measure(
     let place = |name: &str, hosts: &[Host]| {
         let mut variables = place::variables(hosts, archives);
         variables["bucket"] = variable(&bucket, &key);
+        variables["desired"] = json!({ "snapshot_count": SNAPSHOT_COUNT });
         let directory = lab.directory().join(name);
         place::Place::new(home, provider, directory, "clusters.tf", &variables)
     };
@@ -75,6 +77,7 @@ pub(super) fn measure(
     let what = "Resident memory of the helper meanwhile";
     figures.add((what, "MiB", peak), "64 MiB", None);
 
+    discard(&bucket)?;
     let alone = times(&shell(host, WRITE)?);
     let beside = thread::scope(|scope| {
         let backup = scope.spawn(take);
@@ -90,25 +93,53 @@ pub(super) fn measure(
         figures.add((what, "ms", beside), "", Some((baseline, alone)));
     }
 
-    let plain = timed(|| {
-        thread::scope(|scope| {
-            let fetch = |host| scope.spawn(move || shell(host, FETCH).map(drop));
-            let fetched: Vec<_> = hosts.iter().map(fetch).collect();
-            let mut fetched = fetched.into_iter();
-            fetched.try_for_each(|fetched| fetched.join().expect("a shell does not panic"))
-        })
-    })?;
-    let restore = || cluster.apply("a restore", &["-var=restore=in place"]);
-    let (seconds, peak) = memory::watched(&helper, restore);
+    let plain = restore::fetch(hosts, &bucket)?;
+    shell(host, "$CURL --request DELETE $URL/plain.db")?;
+    let in_place = |trigger: &str| {
+        disk::settle();
+        let (seconds, peak) = memory::watched(&helper, || cluster.apply("a restore", &[trigger]));
+        let seconds = seconds?;
+        restore::on_all(hosts, &bucket, |_| {
+            "rm -rf /var/lib/etcd/deleted/*".to_owned()
+        })?;
+        Ok::<_, Error>((seconds, peak))
+    };
+    let (seconds, peak) = in_place("-var=restore=in place")?;
     let baseline = (
         "curl and etcdutl on the 3 hosts at once, with no member started",
         plain,
     );
     let what = "Restore of 2 GB in place";
-    figures.seconds(what, "1.3 times the baseline", seconds?, Some(baseline));
+    figures.seconds(what, "1.3 times the baseline", seconds, Some(baseline));
+    let baseline = (
+        "curl, age, etcdutl and etcd on the 3 hosts at once, until a write succeeds",
+        restore::recover(home, hosts, &bucket, &key[0])?,
+    );
+    let what = "The same restore, beside a complete manual recovery";
+    figures.seconds(what, "", seconds, Some(baseline));
     let what = "Resident memory of a helper in that restore";
     figures.add((what, "MiB", peak), "64 MiB", None);
+
+    // The restore removed the schedule.
+    cluster.apply("a schedule with compression", &["-var=compression=zstd"])?;
+    discard(&bucket)?;
+    disk::settle();
+    let (seconds, peak) = memory::watched(&helper, take);
+    let what = "Backup of 2 GB of incompressible values, with zstd";
+    figures.seconds(what, "", seconds?, None);
+    let what = "Resident memory of the helper in that backup with zstd";
+    figures.add((what, "MiB", peak), "64 MiB", None);
+    let (seconds, peak) = in_place("-var=restore=compressed")?;
+    figures.seconds("Restore of that backup in place", "", seconds, None);
+    let what = "Resident memory of a helper in that restore with zstd";
+    figures.add((what, "MiB", peak), "64 MiB", None);
     Ok(lab.down()?)
+}
+
+/// Deletes all backups of the cluster.
+pub(super) fn discard(bucket: &Bucket) -> Result<(), Error> {
+    let path = bucket.path("first");
+    fs::remove_dir_all(&path).map_err(|source| Error::File { path, source })
 }
 
 /// The variable `bucket` of `clusters.tf`.
@@ -123,11 +154,10 @@ pub(super) fn variable(bucket: &Bucket, [identity, recipient]: &[String; 2]) -> 
     })
 }
 
-/// The commands that grow a cluster from one number of values to another. Each value has 1 MB.
+/// The commands that grow a cluster from one number of values to another. Each value is 1 MB of random bytes.
 pub(super) fn fill(from: u32, to: u32) -> String {
     format!(
-        "head -c 1000000 /dev/urandom > /root/value
-seq {} {to} | xargs -P 4 -I% sh -c 'etcdctl --command-timeout=60s put large/% < /root/value > /dev/null'",
+        "seq {} {to} | xargs -P 4 -I% sh -c 'head -c 1000000 /dev/urandom | etcdctl --command-timeout=60s put large/% > /dev/null'",
         from + 1
     )
 }

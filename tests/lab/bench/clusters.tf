@@ -53,6 +53,11 @@ variable "bucket" {
   default = null
 }
 
+variable "compression" {
+  type    = string
+  default = null
+}
+
 variable "restore" {
   description = "Any text: the first cluster gets the data of its latest backup."
   type        = string
@@ -136,6 +141,7 @@ resource "etcd_backup_schedule" "first" {
   cluster         = etcd_cluster.first.cluster
   schedule        = "daily"
   recipients      = [var.bucket.recipient]
+  compression     = var.compression
   secrets_version = 1
 
   deletion_protection = false

@@ -7,16 +7,18 @@ mod baseline;
 mod ca;
 mod change;
 mod cluster;
+mod disk;
 mod far;
 mod figures;
 mod fleet;
 mod image;
 mod memory;
 mod place;
+mod restore;
 mod sizes;
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
@@ -72,6 +74,18 @@ pub enum Error {
     /// The slow link or the mirror could not be started.
     #[error("failed to start the slow link or the mirror")]
     Network(#[source] io::Error),
+    /// A benchmark would fill the disk.
+    #[error(
+        "the benchmark `{part}` needs {needed_gb} GB in {}, but only {free_gb} GB are free. Nothing was measured. \
+         Free up space, or name only other benchmarks",
+        path.display()
+    )]
+    DiskTooSmall {
+        part: &'static str,
+        needed_gb: u64,
+        free_gb: u64,
+        path: PathBuf,
+    },
     #[error("failed to access {}", path.display())]
     File { path: PathBuf, source: io::Error },
 }
@@ -87,9 +101,9 @@ pub enum Part {
     Changes,
     /// Plans of 4, 10, 20 and 40 clusters on eight hosts.
     Fleet,
-    /// Backups and restores, on dedicated clusters.
+    /// Backups and restores, on dedicated clusters. Needs 31 GB of disk.
     Backups,
-    /// Backups and restores of one member with 2 and 8 GB. Needs about 45 GB of disk, and runs only if it is named.
+    /// Backups and restores of one member with 2 and 8 GB. Needs 27 GB of disk, and runs only if it is named.
     Sizes,
     /// Talos images.
     Images,
@@ -97,6 +111,13 @@ pub enum Part {
 
 /// Measures `parts` `runs` times.
 pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
+    let directories = [home.path(), Path::new(bucket::LARGE_FILES)];
+    if parts.contains(&Part::Backups) {
+        disk::require("backups", backup::DISK_GB, &directories)?;
+    }
+    if parts.contains(&Part::Sizes) {
+        disk::require("sizes", sizes::DISK_GB, &directories)?;
+    }
     prerequisite::for_hosts(home)?;
     let archives = archive::ensure(home)?;
     // Figures are comparable only with the pinned version.

@@ -25,7 +25,7 @@ pub const KEY: &str = "ops";
 pub const SECRET: &str = "correct-horse-battery";
 const BUCKET: &str = "states";
 /// The parent directory for objects. They may be large, and `/tmp` may be in memory.
-const LARGE_FILES: &str = "/var/tmp";
+pub(crate) const LARGE_FILES: &str = "/var/tmp";
 /// Attempts to find a port that stays free until the server binds it.
 const TRIES: usize = 10;
 const LISTENS_WITHIN: Duration = Duration::from_mins(1);
