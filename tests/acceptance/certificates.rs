@@ -34,13 +34,13 @@ fn client_certificates_are_valid_for_one_cluster_only() -> Outcome {
     shell(host, "root", "useradd -m ada; useradd -m eve")?;
     let plain = fs::read_to_string(site.directory().join("main.tf"))?;
     let ca = "resource \"etcd_step_ca\" \"main\" {\n";
-    let may_issue = code(GUIDE, "## For a person", "terraform")?.concat();
+    let may_issue = code(GUIDE, "## For an operator", "terraform")?.concat();
     site.write("main.tf", &plain.replace(ca, &format!("{ca}{may_issue}")))?;
     site.write("run.tf", &code(GUIDE, "## For CI", "terraform")?.concat())?;
     site.apply()?.expect_ok();
     keeps_no_key(&site)?;
 
-    let commands = code(GUIDE, "## For a person", "shell")?
+    let commands = code(GUIDE, "## For an operator", "shell")?
         .concat()
         .replace("ssh 10.0.1.10 ", "");
     let commands = commands.replace("10.0.1.10", &host.address().to_string());

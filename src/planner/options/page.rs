@@ -27,7 +27,7 @@ extra_options = {
 You can use any current or former name of an option, with or without the `experimental-` prefix. The provider writes the
 name that each member's version expects. Changing an option triggers a rolling restart, which the plan shows.
 
-## Programs that speak HTTP
+## HTTP clients
 
 Patroni and APISIX use etcd's gRPC gateway, which serves JSON over HTTP. Enable it with [`http_gateway`](http-gateway.md).
 A cluster with `take_over` keeps its gateway unless you disable `enable-grpc-gateway`.
