@@ -6,6 +6,7 @@ use lab::Release;
 use crate::{
     harness::{Harness, failure, refused, until},
     member::{FIRST, OWNER, SECOND, install_binaries},
+    member_tls,
     proto::{
         AddLearnerRequest, CompactRequest, EtcdAlarm, EtcdFact, Outcome,
         control_unit_request::Verb, failure::Kind,
@@ -63,6 +64,7 @@ async fn lifecycle(name: &str, release: Release, version: &str) {
     shrink(&mut harness, single.member_id, second).await;
     fill(&mut harness, single.member_id).await;
     compact(&mut harness).await;
+    member_tls::check_connections(&mut harness, version).await;
     harness.down();
 }
 

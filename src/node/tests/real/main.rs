@@ -11,6 +11,7 @@ mod harness;
 mod imaging;
 mod install;
 mod member;
+mod member_tls;
 #[expect(
     unreachable_pub,
     dead_code,
