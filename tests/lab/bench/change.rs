@@ -101,6 +101,14 @@ pub(super) fn measure(
         place.plan(what, &[&twenty, "-refresh=false"])?,
     );
     figures.seconds(what, "2 s", place.plan(what, &[&twenty])?, Some(unread));
+    // The first refresh also closes the journals, and systemd looks up the state of every unit file again after a reload.
+    let what = "The same plan, repeated";
+    figures.seconds(
+        what,
+        "twice the baseline",
+        place.plan(what, &[&twenty])?,
+        Some(unread),
+    );
     let what = "Status of 20 clusters on 3 hosts";
     let seconds = place.on_call(what, &lab.hosts()[0], &["status"])?;
     figures.seconds(what, "1 s", seconds, None);
