@@ -1,6 +1,6 @@
 //! Adopts members that another tool runs.
 
-use host::proto::{CopiedFile, RetireJobRequest, TakeOverRequest};
+use host::proto::{CopiedFile, RetireJobRequest, TakeOverRequest, control_unit_request::Verb};
 use planner::{
     etcd_cluster::{self as cluster, Credentials, InitialState, Note, Origin, Pair, names},
     host::item::Item,
@@ -12,7 +12,7 @@ use super::{ClusterWork, held};
 use crate::{
     etcd_cluster::takeover::{read_roots, try_credentials},
     lifecycle::{diagnostics::HostError, executor::Ensure},
-    remote::requests::ensured,
+    remote::requests::{control, ensured},
 };
 
 impl ClusterWork<'_> {
@@ -107,6 +107,11 @@ impl ClusterWork<'_> {
         request.claims_ports = true;
         request.ports = self.desired.ports().into_iter().map(u32::from).collect();
         self.write_with_note(key, Note::Nothing, request).await?;
+        if !is_untouched {
+            // An interrupted run has enabled our unit, and a reboot may have started it with that run's files.
+            let unit = names::unit(&self.desired.name, key);
+            control(self.hosts, key, &self.owner(), &unit, Verb::Stop, true).await?;
+        }
         self.start(key).await?;
         Ok(Ensure::Updated)
     }
