@@ -9,6 +9,7 @@ use crate::{
         names,
         phases::transitions::{
             change_version,
+            rotate_ca::requires_restart,
             stage::{Halt, Progress, Stage, Task, Transition},
         },
         render::install::prepared,
@@ -67,7 +68,11 @@ pub(crate) fn stages_to_issuer(desired: &Desired, observed: &Observed) -> Vec<De
     let shows_own = |key: &NodeKey| {
         let stem = names::certificate_stem(&desired.name, key, Role::Peer.as_str());
         let text = observed.configuration(&desired.name, key);
-        text.is_some_and(|text| text.contains(&stem))
+        text.is_some_and(|text| {
+            // etcd reads the file only when it starts. A restart that the last stage owes does not matter here.
+            let is_pending = text.contains(&both.trusted_path()) && requires_restart(observed, key);
+            text.contains(&stem) && !is_pending
+        })
     };
     if desired.nodes.keys().all(shows_own) {
         vec![configured]

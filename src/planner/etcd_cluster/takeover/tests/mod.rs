@@ -1,4 +1,5 @@
 mod converging;
+mod ending;
 mod unsupported_members;
 
 use expect_test::{Expect, expect};
