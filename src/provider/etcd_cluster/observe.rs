@@ -138,7 +138,7 @@ async fn of_nodes(
             observed.hosts.insert(key.clone(), fact);
         }
     }
-    super::takeover::add_originals(hosts, &mut observed, limit).await;
+    super::takeover::add_originals(hosts, desired, &mut observed, limit).await;
     (observed.hosts, troubles)
 }
 
@@ -482,8 +482,6 @@ fn certificate_queries(desired: &Desired, key: &NodeKey) -> Vec<CertificateQuery
             path: desired.trusted_path(),
             ..CertificateQuery::default()
         });
-    }
-    if desired.trust == Trust::Kept {
         certificates.extend(Role::ALL.map(|role| {
             let stem = kept_stem(&desired.name, key, role);
             CertificateQuery {

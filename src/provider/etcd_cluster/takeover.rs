@@ -5,7 +5,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use host::proto::{CertificateQuery, ObserveRequest};
 use planner::{
-    etcd_cluster::{Credentials, Desired, Observed, Origin, Pair, Trust, View},
+    etcd_cluster::{
+        Credentials, Desired, Observed, Origin, Pair, Trust, View, original_certificates,
+    },
     lifecycle::check::Stage,
     name::NodeKey,
     observation::facts::{EtcdFact, Fact},
@@ -130,16 +132,20 @@ async fn add_processes(hosts: &Hosts, view: &mut View) {
     }
 }
 
-/// Adds the certificates that adopted members use, which the previous tool may have renewed. Only the manifests record
-/// their paths.
-pub(super) async fn add_originals(hosts: &Hosts, observed: &mut Observed, limit: Duration) {
+/// Adds the previous tool's certificates. Only the manifests record their paths.
+pub(super) async fn add_originals(
+    hosts: &Hosts,
+    desired: &Desired,
+    observed: &mut Observed,
+    limit: Duration,
+) {
     let queries = hosts.keys().filter_map(|key| {
-        let origin = observed.origin(key).filter(|origin| origin.is_untouched)?;
-        let pairs = [origin.peer, origin.server]
-            .into_iter()
-            .chain(origin.client);
-        let certificates = pairs.map(|pair| CertificateQuery {
-            path: pair.certificate,
+        let paths = original_certificates(desired, observed, key);
+        if paths.is_empty() {
+            return None;
+        }
+        let certificates = paths.into_iter().map(|path| CertificateQuery {
+            path,
             ..CertificateQuery::default()
         });
         let request = ObserveRequest {

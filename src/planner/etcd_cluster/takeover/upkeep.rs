@@ -7,12 +7,13 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
+        render::running::has_arrived,
         spec::trust::{self, Trust},
         state::origin::{Origin, Pair},
         step::Step,
     },
     name::NodeKey,
-    observation::observed::Observed,
+    observation::{facts::HostFacts, observed::Observed},
 };
 
 /// The maintenance steps. None of them stops a member.
@@ -89,34 +90,27 @@ pub(crate) fn stale_copies(desired: &Desired, observed: &Observed, key: &NodeKey
     {
         found.push(format!("{roots} is missing"));
     }
-    if desired.trust != Trust::Kept {
+    let copies = copies(desired, key, &origin);
+    let original = |pair: &Pair| {
+        let fact = host.certificates.get(&pair.certificate)?;
+        Some(&fact.fingerprint).filter(|fingerprint| !fingerprint.is_empty())
+    };
+    if desired.trust == Trust::Both {
+        // A member needs its copies until its restart, which may have to wait for its own vote. If the originals are
+        // gone, only that restart can repair it.
+        let is_needed = observed.has_data(desired, key) && !has_arrived(desired, observed, key);
+        if is_needed && copies.iter().all(|(_, pair)| original(pair).is_some()) {
+            found.extend(copies.iter().filter_map(|(stem, _)| missing(host, stem)));
+        }
         return found;
     }
-    let kept = |role| trust::stem(&desired.name, key, role);
-    let client = names::certificate_stem(&desired.name, key, Role::Client.as_str());
-    let copies = [
-        (kept(Role::Peer), &origin.peer),
-        (kept(Role::Server), &origin.server),
-    ];
-    for (stem, pair) in copies
-        .into_iter()
-        .chain(origin.client.iter().map(|pair| (kept(Role::Client), pair)))
-        .chain(origin.is_untouched.then_some((client, origin.presented())))
-    {
+    for (stem, pair) in copies {
         let Some(copy) = host.certificates.get(&format!("{stem}.crt")) else {
             continue;
         };
-        let original = host
-            .certificates
-            .get(&pair.certificate)
-            .map(|fact| &fact.fingerprint);
-        if !copy.present {
-            found.push(format!("{stem}.crt is missing"));
-        } else if copy.key_user.is_empty() {
-            found.push(format!("{stem}.key is missing"));
-        } else if original
-            .is_some_and(|original| !original.is_empty() && *original != copy.fingerprint)
-        {
+        if let Some(sentence) = missing(host, &stem) {
+            found.push(sentence);
+        } else if original(pair).is_some_and(|original| *original != copy.fingerprint) {
             found.push(format!(
                 "{} was renewed since it was copied",
                 pair.certificate
@@ -124,4 +118,50 @@ pub(crate) fn stale_copies(desired: &Desired, observed: &Observed, key: &NodeKey
         }
     }
     found
+}
+
+/// The paths of the previous tool's certificates that a plan depends on: those that it may still renew, and those from
+/// which a lost copy could be recreated.
+pub fn original_certificates(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<String> {
+    let Some((host, manifest)) = observed.host(key).zip(observed.manifest(key)) else {
+        return Vec::new();
+    };
+    let has_lost_copy = |origin: &Origin| {
+        let copies = copies(desired, key, origin);
+        copies.iter().any(|(stem, _)| missing(host, stem).is_some())
+    };
+    let running = manifest.origin.filter(|origin| origin.is_untouched);
+    let origin = running.or_else(|| manifest.former_origin.filter(has_lost_copy));
+    let pairs = origin.into_iter().flat_map(|origin| {
+        [origin.peer, origin.server]
+            .into_iter()
+            .chain(origin.client)
+    });
+    pairs.map(|pair| pair.certificate).collect()
+}
+
+/// The path of each copy without its extension, and its original.
+fn copies<'a>(desired: &Desired, key: &NodeKey, origin: &'a Origin) -> Vec<(String, &'a Pair)> {
+    let kept = |role| trust::stem(&desired.name, key, role);
+    let client = names::certificate_stem(&desired.name, key, Role::Client.as_str());
+    [
+        (kept(Role::Peer), &origin.peer),
+        (kept(Role::Server), &origin.server),
+    ]
+    .into_iter()
+    .chain(origin.client.iter().map(|pair| (kept(Role::Client), pair)))
+    .chain(origin.is_untouched.then_some((client, origin.presented())))
+    .collect()
+}
+
+/// The drift sentence for a copy that was observed without its certificate or key.
+fn missing(host: &HostFacts, stem: &str) -> Option<String> {
+    let copy = host.certificates.get(&format!("{stem}.crt"))?;
+    if copy.present {
+        copy.key_user
+            .is_empty()
+            .then(|| format!("{stem}.key is missing"))
+    } else {
+        Some(format!("{stem}.crt is missing"))
+    }
 }

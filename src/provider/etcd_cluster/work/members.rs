@@ -116,7 +116,7 @@ impl ClusterWork<'_> {
         }
         for key in down {
             // Only the restored quorum can report that the member was removed. The next plan rejoins it.
-            if self.desired.trust == cluster::Trust::Issuer
+            if self.desired.trust != cluster::Trust::Kept
                 && cluster::absent(self.desired, &observed).contains(&key)
             {
                 *held(&self.waiting) = None;
