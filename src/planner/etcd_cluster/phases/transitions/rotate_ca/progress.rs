@@ -137,11 +137,15 @@ fn stranded_nodes<'a>(
 fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
     let next = desired.issuer.root_path();
     let (mut of_former, mut of_next, mut facts) = (0, 0, 0);
+    let is_rejoin_blocked = is_rejoin_blocked(desired, observed);
     for key in desired.nodes.keys() {
         let Some(host) = observed.host(key) else {
             continue;
         };
         facts += 1;
+        if is_rejoin_blocked && !observed.has_data(desired, key) {
+            continue;
+        }
         let text = trusted(desired, observed, key);
         if lacks_certificate(desired, observed, key) {
             // It accepts new certificates without a restart.
@@ -163,6 +167,24 @@ fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
     facts > 0
         && !quorum.is_met_by(of_former.max(of_next))
         && (is_only_way || is_unavailable(desired, observed))
+}
+
+/// Whether the members that have their data are a quorum only with one that is stranded and down. A member without data
+/// then cannot rejoin, however intact its certificates are.
+///
+/// This relies on units and not on health, which depends on the CA whose client observes it.
+fn is_rejoin_blocked(desired: &Desired, observed: &Observed) -> bool {
+    let has_data = |key: &&NodeKey| observed.has_data(desired, key);
+    let is_down = |key: &&NodeKey| {
+        let name = names::unit(&desired.name, key);
+        let unit = observed.host(key).and_then(|host| host.units.get(&name));
+        unit.is_none_or(|unit| unit.active_state != "active")
+    };
+    let with_data = desired.nodes.keys().filter(has_data).count();
+    let stranded = stranded_nodes(desired, observed);
+    let down = stranded.filter(has_data).filter(is_down).count();
+    let quorum = Quorum::of(desired.nodes.len());
+    quorum.is_met_by(with_data) && !quorum.is_met_by(with_data - down)
 }
 
 /// Whether a member still runs with an earlier version of its files.

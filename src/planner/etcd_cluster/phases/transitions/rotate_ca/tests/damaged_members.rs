@@ -3,6 +3,7 @@
 use expect_test::expect;
 
 use super::*;
+use crate::etcd_cluster::fixture::{lose_data, unit_mut, without_quorum};
 
 /// An apply has written the configuration of `stage` for a member, and has not restarted it.
 fn owe_restart(stage: &Desired, observed: &mut Observed, node: &str) {
@@ -237,6 +238,29 @@ fn a_wiped_host_rejoins_after_the_full_restart() {
         add node 3 as a learner
         start node 3
         promote node 3 when it has caught up"#]].assert_eq(&announced(&configured, &facts));
+}
+
+#[test]
+fn a_member_without_data_does_not_count_if_it_cannot_rejoin() {
+    let (configured, mut facts) = (moving(), damaged(3, &["2"], Role::Peer));
+    lose_data(&configured, &mut facts, "1");
+    assert_eq!(
+        configurations(&configured, &facts).len(),
+        3,
+        "the others still serve"
+    );
+    "activating".clone_into(&mut unit_mut(&mut facts, "2").active_state);
+    silence(&mut facts, "2");
+    without_quorum(&mut facts);
+    let outlook = forecast(&configured, &facts);
+    assert_eq!(outlook.blocked, [""; 0]);
+    assert!(outlook.consent.grant(&Disruption::RestartAll).is_some());
+
+    // The apply is interrupted after the damaged certificate is replaced.
+    let peer = certificate(&mut facts, "2", Role::Peer);
+    peer.error.clear();
+    "not signed by main".clone_into(&mut peer.chain_error);
+    assert!(configurations(&configured, &facts)[0].restarts_together());
 }
 
 #[test]
