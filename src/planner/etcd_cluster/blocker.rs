@@ -135,6 +135,12 @@ pub enum Blocker {
         with_data: usize,
         quorum: Quorum,
     },
+    #[error(
+        "{node} missed a CA rotation and rejects its peers until it restarts, but the others have \
+         no quorum without it. Run `systemctl stop {unit}` on its host and apply again, which \
+         starts it with the current CA"
+    )]
+    MissedRotation { node: Location, unit: String },
     #[error("{node} cannot join: {why}")]
     CannotJoin { node: Location, why: String },
     #[error(

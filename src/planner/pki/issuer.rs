@@ -24,9 +24,12 @@ pub struct Issuer {
     pub port: u16,
 }
 
+/// File name suffix of the root certificate of a CA.
+pub(crate) const ROOT_FILE_END: &str = "-root_ca.crt";
+
 /// Path of the root certificate of a CA on hosts of its consumers.
 pub fn root_path(ca: &Name) -> String {
-    format!("/etc/etcd/ssl/{ca}-root_ca.crt")
+    format!("/etc/etcd/ssl/{ca}{ROOT_FILE_END}")
 }
 
 impl Issuer {

@@ -9,6 +9,7 @@ use super::{
     config::Takeover,
     event::Action,
     fault::{CHANGES, Fault, MAJOR, MINOR, TAKEOVER},
+    names,
     terraform::{ApplyError, Terraform},
     world::{World, locked},
 };
@@ -359,6 +360,10 @@ pub(super) async fn repair(terraform: &mut Terraform) -> Result<bool, String> {
     if matches!(&result, Err(ApplyError::Refused(reason)) if reason.contains(REVERT_NODES_HINT)) {
         result = apply_via_previous_nodes(terraform).await;
     }
+    if matches!(&result, Err(ApplyError::Refused(reason)) if stop_skipped_members(terraform, reason))
+    {
+        result = apply(terraform).await;
+    }
     check_invariants(terraform)?;
     match result {
         Err(reason) if is_two_member_refusal(&reason) => return Ok(false),
@@ -415,6 +420,27 @@ async fn apply_via_previous_nodes(terraform: &mut Terraform) -> Result<(), Apply
     apply(terraform).await?;
     with(terraform, |world| world.desired.nodes = desired);
     apply(terraform).await
+}
+
+/// Follows the hint to stop members that a CA rotation has skipped. Returns whether there were any. The hint counts only
+/// if the cluster has no quorum, and the member indeed rejects the current CA.
+fn stop_skipped_members(terraform: &Terraform, reason: &str) -> bool {
+    with(terraform, |world| {
+        let mut keys = world.keys();
+        keys.retain(|key| {
+            let process = world.process(key);
+            reason.contains(&format!("`systemctl stop {}`", names::unit(key)))
+                && !world.has_quorum()
+                && process
+                    .is_some_and(|process| !process.peer_tls.roots.contains(&world.desired.ca))
+        });
+        for key in &keys {
+            world.log(format!("{key} is stopped, as the hint says"));
+            let unit = world.unit(key);
+            (unit.is_up, unit.process) = (false, None);
+        }
+        !keys.is_empty()
+    })
 }
 
 /// One unreachable host must cause neither drift nor a plan with changes.

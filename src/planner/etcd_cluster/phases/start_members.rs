@@ -4,8 +4,11 @@ use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
         findings::Remedy,
+        names,
         phases::draft::Draft,
-        state::{cluster::ClusterState, safety::may_disrupt},
+        state::{
+            cluster::ClusterState, configuration_file::has_missed_rotation, safety::may_disrupt,
+        },
         step::Step,
     },
     name::NodeKey,
@@ -19,7 +22,8 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         .nodes_with(Remedy::Await)
         .partition(|key| findings.needs_restart(key));
     let mut waiting: Vec<NodeKey> = unhealthy.into_iter().chain(&down).cloned().collect();
-    for key in restarting {
+    let behind = left_behind(state, &restarting);
+    for key in restarting.into_iter().filter(|key| !behind.contains(key)) {
         // A member that needs a restart may never respond until then.
         let later = state.after(&Step::AwaitHealthy {
             nodes: waiting.clone(),
@@ -42,8 +46,16 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         .filter(|key| !findings.has(key, Remedy::Rejoin))
         .count()
         + state.voters().healthy_others();
-    if quorum.is_met_by(with_data) {
+    if quorum.is_met_by(with_data.saturating_sub(behind.len())) {
         plan.push(Step::AwaitHealthy { nodes: waiting });
+    } else if quorum.is_met_by(with_data) {
+        // No voter is restarted without a verified quorum, so an operator has to stop these.
+        for key in behind {
+            plan.block(Blocker::MissedRotation {
+                node: Location::of(state.desired, key),
+                unit: names::unit(&state.desired.name, key),
+            });
+        }
     } else {
         let nodes = waiting
             .iter()
@@ -55,4 +67,15 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
             quorum,
         });
     }
+}
+
+/// Those of the unhealthy `nodes` that a CA rotation has skipped. Waiting cannot help them. If they are a quorum, the
+/// configured issuer is outdated instead.
+fn left_behind<'a>(state: &ClusterState<'_>, nodes: &[&'a NodeKey]) -> Vec<&'a NodeKey> {
+    let mut behind = nodes.to_vec();
+    behind.retain(|key| has_missed_rotation(state.desired, &state.observed, key));
+    if state.quorum().is_met_by(behind.len()) {
+        behind.clear();
+    }
+    behind
 }

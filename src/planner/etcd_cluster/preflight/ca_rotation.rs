@@ -1,14 +1,13 @@
 //! Checks before a CA rotation.
 
-use formats::{member::parse, quorum::Quorum};
+use formats::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{
         change::{Desired, ca_rotation::BOTH},
-        names,
         phases::transitions::rotate_ca::{configurations, requires_restart, trusted},
         spec::trust::Trust,
-        state::{safety::is_unavailable, voters::tolerance},
+        state::{configuration_file::peer_roots, safety::is_unavailable, voters::tolerance},
     },
     name::NodeKey,
     observation::observed::Observed,
@@ -19,13 +18,7 @@ use crate::{
 /// one. If a quorum trusts the configured CA, that member is behind instead: its host was down
 /// during the rotation.
 pub(crate) fn is_ahead(desired: &Desired, observed: &Observed) -> bool {
-    let path = |key: &NodeKey| {
-        let file = names::configuration(&desired.name, key);
-        let file = observed.host(key)?.files.get(&file)?;
-        let options = parse(file.content.as_deref().filter(|_| !file.is_edited())?);
-        let path = options.get("peer-transport-security.trusted-ca-file")?;
-        Some(path.trim_matches('"').to_owned())
-    };
+    let path = |key: &NodeKey| peer_roots(desired, observed, key);
     let paths: Vec<String> = desired.nodes.keys().filter_map(path).collect();
     let is_own = |path: &&String| **path == desired.issuer.root_path();
     let own = paths.iter().filter(is_own).count();

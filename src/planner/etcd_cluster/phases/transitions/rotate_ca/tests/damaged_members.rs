@@ -3,7 +3,7 @@
 use expect_test::expect;
 
 use super::*;
-use crate::etcd_cluster::fixture::{lose_data, unit_mut, without_quorum};
+use crate::etcd_cluster::fixture::{host, lose_data, planned, stop, unit_mut, without_quorum};
 
 /// An apply has written the configuration of `stage` for a member, and has not restarted it.
 fn owe_restart(stage: &Desired, observed: &mut Observed, node: &str) {
@@ -309,4 +309,38 @@ fn a_split_brain_blocks_the_full_restart() {
         rollout.next_task(&facts),
         Some(Err(Halt::Blocked(_)))
     ));
+}
+
+#[test]
+fn a_member_that_missed_the_rotation_is_never_awaited() {
+    let rotated = moving().with(|next| next.change.former_issuer = None);
+    let mut facts = observed(&rotated);
+    *host_mut(&mut facts, "2") = host(&desired(3), &key("2"));
+    silence(&mut facts, "2");
+    without_quorum(&mut facts);
+    lose_data(&rotated, &mut facts, "3");
+    let steps = planned(&rotated, &facts);
+    assert!(
+        steps.contains("Run `systemctl stop etcd-k8s-2.service`") && !steps.contains("wait until"),
+        "{steps}"
+    );
+    stop(&mut facts, "2");
+    let steps = planned(&rotated, &facts);
+    assert!(
+        steps.contains("write configuration and units on node 2")
+            && steps.contains("start node 2\nwait until nodes 1, 2 are healthy"),
+        "{steps}"
+    );
+
+    // The others only need an election, and a restart for another option.
+    let mut facts = observed(&rotated);
+    *host_mut(&mut facts, "2") = host(&desired(3), &key("2"));
+    silence(&mut facts, "2");
+    without_quorum(&mut facts);
+    let tuned = rotated.with(|next| next.options.set("snapshot-count", "20000"));
+    let steps = planned(&tuned, &facts);
+    assert!(
+        steps.contains("wait until nodes 1, 3 are healthy"),
+        "{steps}"
+    );
 }
