@@ -1,0 +1,132 @@
+//! Calls that issue certificates, and that change a CA's register.
+
+use node::proto::{self as wire, Outcome, failure::Kind};
+
+use super::{Answer, Helper};
+use crate::cluster::{
+    effects::{outcome, owner},
+    pki::{Authority, Certificate},
+    world::failed,
+};
+
+pub(super) async fn create_certificate_request(
+    helper: &Helper,
+    request: wire::CreateCertificateRequestRequest,
+) -> Answer<wire::CreateCertificateRequestResponse> {
+    helper
+        .on_member(move |world, key| {
+            let host = world.host(key);
+            owner(host, &request.id)?;
+            if !host.users.contains(&request.user) {
+                return failed(Kind::NotFound, format!("there is no user {}", request.user));
+            }
+            let names = [
+                vec![request.common_name],
+                request.dns_names,
+                request.ip_addresses,
+            ];
+            Ok(wire::CreateCertificateRequestResponse {
+                csr_pem: names.map(|names| names.join(",")).join("\n"),
+                key: Outcome::Added.into(),
+            })
+        })
+        .await
+}
+
+pub(super) async fn install_certificate(
+    helper: &Helper,
+    request: wire::InstallCertificateRequest,
+) -> Answer<wire::InstallCertificateResponse> {
+    helper
+        .on_member(move |world, key| {
+            let now_ms = world.now_ms;
+            owner(world.host(key), &request.id)?;
+            let lines: Vec<Vec<String>> = request
+                .chain_pem
+                .lines()
+                .map(|line| line.split(',').map(str::to_owned).collect())
+                .collect();
+            let names = |line: usize| {
+                let names = lines[line].iter().filter(|name| !name.is_empty());
+                names.cloned().collect::<Vec<_>>()
+            };
+            let lifetime_s: i64 = lines[3][0].parse().expect("a lifetime");
+            let fact = wire::CertificateFact {
+                path: request.path.clone(),
+                present: true,
+                common_name: lines[0][0].clone(),
+                dns_names: names(1),
+                ip_addresses: names(2),
+                not_before_ms: now_ms,
+                not_after_ms: now_ms + lifetime_s * 1000,
+                fingerprint: world.next_fingerprint(),
+                key_present: true,
+                key_matches: true,
+                key_mode: 0o400,
+                key_user: request.user.clone(),
+                mode: request.mode,
+                user: request.user,
+                ..wire::CertificateFact::default()
+            };
+            let issuer = Authority::named(&lines[4][0]).expect("the name of a CA");
+            world.install_certificate(key, Certificate { issuer, fact })?;
+            Ok(wire::InstallCertificateResponse {
+                outcome: Outcome::Updated.into(),
+                certificate: None,
+            })
+        })
+        .await
+}
+
+pub(super) async fn sign(
+    helper: &Helper,
+    request: wire::SignRequest,
+) -> Answer<wire::SignResponse> {
+    helper
+        .on_ca(move |ca, authority| {
+            ca.register(request.consumer.unwrap_or_default())?;
+            Ok(wire::SignResponse {
+                chain_pem: format!(
+                    "{}\n{}\n{}",
+                    request.csr_pem,
+                    request.lifetime_seconds,
+                    authority.name()
+                ),
+                root_pem: authority.root_pem(),
+            })
+        })
+        .await
+}
+
+pub(super) async fn enter_consumer(
+    helper: &Helper,
+    request: wire::EnterConsumerRequest,
+) -> Answer<wire::EnterConsumerResponse> {
+    let consumer = request.consumer.unwrap_or_default();
+    helper
+        .on_ca(move |ca, _| {
+            Ok(wire::EnterConsumerResponse {
+                outcome: outcome(ca.register(consumer)?),
+            })
+        })
+        .await
+}
+
+pub(super) async fn forget_consumer(
+    helper: &Helper,
+    request: wire::ForgetConsumerRequest,
+) -> Answer<wire::ForgetConsumerResponse> {
+    let consumer = request.consumer.unwrap_or_default();
+    helper
+        .on_ca(move |ca, _| {
+            let consumers = &mut ca.consumers;
+            let is_it = consumers.get(&consumer.name) == Some(&consumer.id);
+            if is_it {
+                consumers.remove(&consumer.name);
+            }
+            Ok(wire::ForgetConsumerResponse {
+                outcome: outcome(is_it),
+            })
+        })
+        .await
+}

@@ -1,0 +1,235 @@
+//! Calls that observe a host, or change its files, units, lock and journal.
+
+use std::time::Duration;
+
+use node::proto::{self as wire, control_unit_request::Verb, failure::Kind};
+use tokio::time::{Instant, sleep};
+use tonic::{Response, Status, Streaming};
+
+use super::{Answer, Helper, Location, status};
+use crate::cluster::{
+    effects::{ensure_item, link_to, outcome, owner},
+    world::{self, CallError, File, Lock},
+};
+
+pub(super) async fn observe(
+    helper: &Helper,
+    request: wire::ObserveRequest,
+) -> Answer<wire::ObserveResponse> {
+    let location = helper.location.clone();
+    helper
+        .perform(move |world| {
+            Ok(match location {
+                Location::Member(key) => {
+                    let answer = world.observe(&key, &request);
+                    world.with_clock_skew(&key, answer)
+                }
+                Location::Ca(authority) => world.observe_ca(authority, &request),
+            })
+        })
+        .await
+}
+
+pub(super) async fn lock(
+    helper: &Helper,
+    request: wire::LockRequest,
+) -> Answer<wire::LockResponse> {
+    let until = Instant::now() + Duration::from_millis(request.wait_ms.into());
+    let connection = helper.connection;
+    loop {
+        let token = request.token.clone();
+        let answer = helper.on_member(move |world, key| {
+            let is_closed = world.closed_connections.contains(&connection);
+            let lock = &mut world.host(key).lock;
+            let is_free = lock.as_ref().is_none_or(|lock| lock.token == token);
+            if is_free && !is_closed {
+                *lock = Some(Lock { token, connection });
+            }
+            Ok(is_free)
+        });
+        if answer.await?.into_inner() {
+            return Ok(Response::new(wire::LockResponse {}));
+        }
+        if Instant::now() >= until {
+            let error = CallError::Failed(Kind::Locked, "the lock is held".to_owned());
+            return Err(status(&helper.world, error));
+        }
+        sleep(Duration::from_secs(1)).await;
+    }
+}
+
+pub(super) async fn unlock(
+    helper: &Helper,
+    request: wire::UnlockRequest,
+) -> Answer<wire::UnlockResponse> {
+    let token = request.token;
+    helper
+        .on_member(move |world, key| {
+            let lock = &mut world.host(key).lock;
+            if lock.as_ref().is_some_and(|lock| lock.token == token) {
+                *lock = None;
+            }
+            Ok(wire::UnlockResponse {})
+        })
+        .await
+}
+
+pub(super) async fn ensure(
+    helper: &Helper,
+    request: wire::EnsureRequest,
+) -> Answer<wire::EnsureResponse> {
+    let items = request.items;
+    let (id, manifest, ports) = (request.id, request.manifest, request.ports);
+    helper
+        .on_member(move |world, key| {
+            let host = world.host(key);
+            let known = owner(host, &id)?;
+            if let Some(manifest) = manifest {
+                *known = manifest;
+            }
+            if request.claims_ports {
+                host.ports = ports;
+            }
+            Ok(())
+        })
+        .await?;
+    // The host may fail between any two items.
+    let mut outcomes = Vec::new();
+    for item in items.into_iter().filter_map(|item| item.item) {
+        let done = helper.on_member(move |world, key| {
+            let is_changed = ensure_item(world, key, item)?;
+            world.check_ownership()?;
+            Ok(is_changed)
+        });
+        outcomes.push(outcome(done.await?.into_inner()));
+    }
+    Ok(Response::new(wire::EnsureResponse { outcomes }))
+}
+
+pub(super) async fn install(
+    helper: &Helper,
+    mut parts: Streaming<wire::InstallRequest>,
+) -> Answer<wire::InstallResponse> {
+    let mut header = None;
+    while let Some(part) = parts.message().await? {
+        if let Some(wire::install_request::Part::Header(found)) = part.part {
+            header = Some(found);
+        }
+    }
+    let header = header.ok_or_else(|| Status::invalid_argument("no header"))?;
+    if header.only_if_present {
+        return helper
+            .on_member(|_, _| Ok(wire::InstallResponse::default()))
+            .await;
+    }
+    helper
+        .on_member(move |world, key| {
+            let host = world.host(key);
+            owner(host, &header.id)?;
+            let file = |kind, content: &str| File {
+                kind,
+                content: content.to_owned(),
+                mode: 0o755,
+                user: "root".to_owned(),
+                group: "root".to_owned(),
+                ..File::default()
+            };
+            let mut is_changed = false;
+            for directory in ["/opt", "/opt/bin", &header.directory] {
+                is_changed |= host.write(directory, file(world::Kind::Directory, ""));
+            }
+            host.recorded
+                .insert(header.directory.clone(), header.archive_sha256.clone());
+            for binary in &header.binaries {
+                let path = format!("{}/{}", header.directory, binary.name);
+                is_changed |= host.write(&path, file(world::Kind::File, &path));
+                for link in &binary.links {
+                    is_changed |= host.write(&link.path, link_to(link.target.clone()));
+                }
+            }
+            Ok(wire::InstallResponse {
+                outcome: outcome(is_changed),
+                ..wire::InstallResponse::default()
+            })
+        })
+        .await
+}
+
+pub(super) async fn control_unit(
+    helper: &Helper,
+    request: wire::ControlUnitRequest,
+) -> Answer<wire::ControlUnitResponse> {
+    let until = Instant::now() + Duration::from_millis(request.timeout_ms.into());
+    let waits = !request.no_block && matches!(request.verb(), Verb::Start | Verb::Restart);
+    let changed = helper.on_member(move |world, key| {
+        let is_member = request.unit == world.unit_name(key);
+        world.control(key, &request).map(|done| (done, is_member))
+    });
+    let (is_changed, is_member) = changed.await?.into_inner();
+    // The start job is done when the member serves.
+    loop {
+        let started = helper
+            .on_member(move |world, key| Ok(!waits || !is_member || world.has_started(key)?));
+        if started.await?.into_inner() {
+            break;
+        }
+        if Instant::now() >= until {
+            let error = CallError::Failed(Kind::Deadline, "the job is not done yet".to_owned());
+            return Err(status(&helper.world, error));
+        }
+    }
+    Ok(Response::new(wire::ControlUnitResponse {
+        outcome: outcome(is_changed),
+    }))
+}
+
+pub(super) async fn remove(
+    helper: &Helper,
+    request: wire::RemoveRequest,
+) -> Answer<wire::RemoveResponse> {
+    let id = request.id;
+    helper
+        .on_member(move |world, key| {
+            Ok(wire::RemoveResponse {
+                outcome: outcome(world.remove(key, &id)?),
+                ..wire::RemoveResponse::default()
+            })
+        })
+        .await
+}
+
+pub(super) async fn write_journal(
+    helper: &Helper,
+    request: wire::WriteJournalRequest,
+) -> Answer<wire::WriteJournalResponse> {
+    let entry = request.entry.unwrap_or_default();
+    helper
+        .on_member(move |world, key| {
+            let started_ms = world.now_ms;
+            world.host(key).journal = Some(wire::JournalEntry {
+                started_ms,
+                ..entry
+            });
+            Ok(wire::WriteJournalResponse {})
+        })
+        .await
+}
+
+pub(super) async fn clear_journal(
+    helper: &Helper,
+    request: wire::ClearJournalRequest,
+) -> Answer<wire::ClearJournalResponse> {
+    let id = request.id;
+    helper
+        .on_member(move |world, key| {
+            let journal = &mut world.host(key).journal;
+            let is_it = journal.as_ref().is_some_and(|entry| entry.id == id);
+            if is_it {
+                *journal = None;
+            }
+            Ok(wire::ClearJournalResponse {
+                outcome: outcome(is_it),
+            })
+        })
+        .await
+}

@@ -1,0 +1,155 @@
+//! The helper's gRPC service (`node.proto`). Each call changes the model as the real helper changes a host.
+
+mod certificates;
+mod data;
+mod host;
+mod members;
+mod service;
+
+use std::time::Duration;
+
+use formats::name::NodeKey;
+use node::proto::{self as wire, failure::Kind};
+use planner::host::rendered_file::sha256;
+use prost::Message;
+use tokio::time::sleep;
+use tonic::{Code, Response, Status};
+
+use super::{
+    pki::{Authority, Ca},
+    world::{CallError, CallResult, Shared, World, locked},
+};
+
+type Answer<T> = Result<Response<T>, Status>;
+
+/// The host that a helper runs on.
+#[derive(Clone, Debug)]
+pub(crate) enum Location {
+    Member(NodeKey),
+    Ca(Authority),
+}
+
+/// The helper of one connection.
+pub(crate) struct Helper {
+    pub(crate) world: Shared,
+    pub(crate) location: Location,
+    pub(crate) connection: u64,
+}
+
+impl Drop for Helper {
+    /// A lock is released when its holder exits.
+    fn drop(&mut self) {
+        let Location::Member(key) = &self.location else {
+            return;
+        };
+        let mut world = locked(&self.world);
+        world.closed_connections.insert(self.connection);
+        let lock = &mut world.host(key).lock;
+        if lock
+            .as_ref()
+            .is_some_and(|lock| lock.connection == self.connection)
+        {
+            *lock = None;
+        }
+    }
+}
+
+impl World {
+    /// The latency of the next call to a host. It does not use the random source, so the order of parallel calls cannot change
+    /// the outcome of a run.
+    fn latency(&mut self, location: &Location) -> Duration {
+        let seed = self.scenario.setup.latency_seed;
+        let (calls, name) = match location {
+            Location::Member(key) => (&mut self.host(key).calls, key.to_string()),
+            Location::Ca(authority) => (&mut self.ca(*authority).calls, "ca".to_owned()),
+        };
+        *calls += 1;
+        let drawn = sha256(format!("{seed} {name} {calls}").as_bytes());
+        let drawn = u64::from_str_radix(&drawn[..4], 16).unwrap_or_default();
+        Duration::from_millis(30 + drawn % 700)
+    }
+
+    fn answers(&self, location: &Location) -> CallResult {
+        let answers = match location {
+            Location::Member(key) => self.hosts[key].answers(),
+            Location::Ca(authority) => self.cas[authority].is_reachable,
+        };
+        if answers {
+            Ok(())
+        } else {
+            Err(CallError::Unreachable)
+        }
+    }
+}
+
+fn status(world: &Shared, error: CallError) -> Status {
+    let (kind, message) = match error {
+        // This is how a broken stream is reported.
+        CallError::Unreachable => return Status::unknown("h2 protocol error: the host is gone"),
+        CallError::Violation(reason) => {
+            locked(world).report_violation(reason.clone());
+            (Kind::Internal, reason)
+        }
+        CallError::Failed(kind, reason) => (kind, reason),
+    };
+    let failure = wire::Failure {
+        kind: kind.into(),
+        message: message.clone(),
+        ..wire::Failure::default()
+    };
+    Status::with_details(Code::Aborted, message, failure.encode_to_vec().into())
+}
+
+impl Helper {
+    /// Runs `work` after the call's latency. It runs even if the caller is killed meanwhile.
+    async fn perform<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut World) -> CallResult<T> + Send + 'static,
+    ) -> Answer<T> {
+        let (world, location) = (self.world.clone(), self.location.clone());
+        let task = tokio::spawn(async move {
+            let latency = locked(&world).latency(&location);
+            sleep(latency).await;
+            let result = {
+                let mut world = locked(&world);
+                let passed = world.advance();
+                passed
+                    .and_then(|()| world.answers(&location))
+                    .and_then(|()| work(&mut world))
+            };
+            result.map_err(|error| status(&world, error))
+        });
+        task.await.expect("no call panics").map(Response::new)
+    }
+
+    /// Runs `work` on the host of a member.
+    async fn on_member<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut World, &NodeKey) -> CallResult<T> + Send + 'static,
+    ) -> Answer<T> {
+        let Location::Member(key) = self.location.clone() else {
+            return self.unexpected("a member's call on the host of a CA");
+        };
+        self.perform(move |world| work(world, &key)).await
+    }
+
+    /// Runs `work` on the host of a CA.
+    async fn on_ca<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Ca, Authority) -> CallResult<T> + Send + 'static,
+    ) -> Answer<T> {
+        let Location::Ca(authority) = self.location else {
+            return self.unexpected("a CA's call on the host of a member");
+        };
+        self.perform(move |world| work(world.ca(authority), authority))
+            .await
+    }
+
+    /// Fails the run: creating or updating a cluster has no reason to make this call.
+    fn unexpected<T>(&self, call: &str) -> Answer<T> {
+        Err(status(
+            &self.world,
+            CallError::Violation(format!("unexpected call: {call}")),
+        ))
+    }
+}

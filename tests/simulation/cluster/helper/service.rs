@@ -1,0 +1,302 @@
+//! Routes each call of `node.proto`.
+
+use node::proto::{self as wire, node_server::Node};
+use tonic::{Request, Status, Streaming};
+
+use super::{Answer, Helper, certificates, data, host, members};
+
+#[tonic::async_trait]
+impl Node for Helper {
+    async fn observe(
+        &self,
+        request: Request<wire::ObserveRequest>,
+    ) -> Answer<wire::ObserveResponse> {
+        host::observe(self, request.into_inner()).await
+    }
+
+    async fn lock(&self, request: Request<wire::LockRequest>) -> Answer<wire::LockResponse> {
+        host::lock(self, request.into_inner()).await
+    }
+
+    async fn unlock(&self, request: Request<wire::UnlockRequest>) -> Answer<wire::UnlockResponse> {
+        host::unlock(self, request.into_inner()).await
+    }
+
+    async fn ensure(&self, request: Request<wire::EnsureRequest>) -> Answer<wire::EnsureResponse> {
+        host::ensure(self, request.into_inner()).await
+    }
+
+    async fn install(
+        &self,
+        request: Request<Streaming<wire::InstallRequest>>,
+    ) -> Answer<wire::InstallResponse> {
+        host::install(self, request.into_inner()).await
+    }
+
+    async fn share_helper(
+        &self,
+        _: Request<wire::ShareHelperRequest>,
+    ) -> Answer<wire::ShareHelperResponse> {
+        self.unexpected("ShareHelper")
+    }
+
+    async fn control_unit(
+        &self,
+        request: Request<wire::ControlUnitRequest>,
+    ) -> Answer<wire::ControlUnitResponse> {
+        host::control_unit(self, request.into_inner()).await
+    }
+
+    async fn remove(&self, request: Request<wire::RemoveRequest>) -> Answer<wire::RemoveResponse> {
+        host::remove(self, request.into_inner()).await
+    }
+
+    async fn create_certificate_request(
+        &self,
+        request: Request<wire::CreateCertificateRequestRequest>,
+    ) -> Answer<wire::CreateCertificateRequestResponse> {
+        certificates::create_certificate_request(self, request.into_inner()).await
+    }
+
+    async fn install_certificate(
+        &self,
+        request: Request<wire::InstallCertificateRequest>,
+    ) -> Answer<wire::InstallCertificateResponse> {
+        certificates::install_certificate(self, request.into_inner()).await
+    }
+
+    async fn sign(&self, request: Request<wire::SignRequest>) -> Answer<wire::SignResponse> {
+        certificates::sign(self, request.into_inner()).await
+    }
+
+    async fn offer_key(&self, _: Request<wire::OfferKeyRequest>) -> Answer<wire::OfferKeyResponse> {
+        self.unexpected("OfferKey")
+    }
+
+    async fn seal_ca(&self, _: Request<wire::SealCaRequest>) -> Answer<wire::SealCaResponse> {
+        self.unexpected("SealCa")
+    }
+
+    async fn retire_ca(&self, _: Request<wire::RetireCaRequest>) -> Answer<wire::TakeOverResponse> {
+        self.unexpected("RetireCa")
+    }
+
+    async fn seal_token_key(
+        &self,
+        _: Request<wire::SealTokenKeyRequest>,
+    ) -> Answer<wire::SealTokenKeyResponse> {
+        self.unexpected("SealTokenKey")
+    }
+
+    async fn place_ca(&self, _: Request<wire::PlaceCaRequest>) -> Answer<wire::PlaceCaResponse> {
+        self.unexpected("PlaceCa")
+    }
+
+    async fn enter_consumer(
+        &self,
+        request: Request<wire::EnterConsumerRequest>,
+    ) -> Answer<wire::EnterConsumerResponse> {
+        certificates::enter_consumer(self, request.into_inner()).await
+    }
+
+    async fn forget_consumer(
+        &self,
+        request: Request<wire::ForgetConsumerRequest>,
+    ) -> Answer<wire::ForgetConsumerResponse> {
+        certificates::forget_consumer(self, request.into_inner()).await
+    }
+
+    async fn write_journal(
+        &self,
+        request: Request<wire::WriteJournalRequest>,
+    ) -> Answer<wire::WriteJournalResponse> {
+        host::write_journal(self, request.into_inner()).await
+    }
+
+    async fn clear_journal(
+        &self,
+        request: Request<wire::ClearJournalRequest>,
+    ) -> Answer<wire::ClearJournalResponse> {
+        host::clear_journal(self, request.into_inner()).await
+    }
+
+    async fn add_learner(
+        &self,
+        request: Request<wire::AddLearnerRequest>,
+    ) -> Answer<wire::AddLearnerResponse> {
+        members::add_learner(self, request.into_inner()).await
+    }
+
+    async fn promote_learner(
+        &self,
+        request: Request<wire::MemberRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        members::promote_learner(self, request.into_inner()).await
+    }
+
+    async fn remove_member(
+        &self,
+        request: Request<wire::MemberRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        members::remove_member(self, request.into_inner()).await
+    }
+
+    async fn move_leader(
+        &self,
+        request: Request<wire::MemberRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        members::move_leader(self, request.into_inner()).await
+    }
+
+    async fn update_member(
+        &self,
+        request: Request<wire::MemberRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        members::update_member(self, request.into_inner()).await
+    }
+
+    async fn maintain(
+        &self,
+        request: Request<wire::MaintainRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        members::maintain(self, request.into_inner()).await
+    }
+
+    async fn compact(&self, _: Request<wire::CompactRequest>) -> Answer<wire::CompactResponse> {
+        self.unexpected("Compact")
+    }
+
+    async fn read_rbac(&self, _: Request<wire::ReadRbacRequest>) -> Answer<wire::ReadRbacResponse> {
+        self.unexpected("ReadRbac")
+    }
+
+    async fn change_rbac(
+        &self,
+        _: Request<wire::ChangeRbacRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        self.unexpected("ChangeRbac")
+    }
+
+    async fn find_v2_content(
+        &self,
+        _: Request<wire::FindV2ContentRequest>,
+    ) -> Answer<wire::FindV2ContentResponse> {
+        self.on_member(|_, _| Ok(wire::FindV2ContentResponse::default()))
+            .await
+    }
+
+    async fn set_data_aside(
+        &self,
+        request: Request<wire::SetDataAsideRequest>,
+    ) -> Answer<wire::SetDataAsideResponse> {
+        data::set_data_aside(self, request.into_inner()).await
+    }
+
+    async fn take_over(
+        &self,
+        request: Request<wire::TakeOverRequest>,
+    ) -> Answer<wire::TakeOverResponse> {
+        data::take_over(self, request.into_inner()).await
+    }
+
+    async fn retire_job(
+        &self,
+        request: Request<wire::RetireJobRequest>,
+    ) -> Answer<wire::TakeOverResponse> {
+        data::retire_job(self, request.into_inner()).await
+    }
+
+    async fn renew_certificate(
+        &self,
+        _: Request<wire::RenewCertificateRequest>,
+    ) -> Answer<wire::RenewCertificateResponse> {
+        self.unexpected("RenewCertificate")
+    }
+
+    async fn initialise_ca(
+        &self,
+        _: Request<wire::InitialiseCaRequest>,
+    ) -> Answer<wire::InitialiseCaResponse> {
+        self.unexpected("InitialiseCa")
+    }
+
+    type ReadSnapshotStream = tokio_stream::Empty<Result<wire::ReadSnapshotResponse, Status>>;
+
+    async fn read_snapshot(
+        &self,
+        _: Request<wire::ReadSnapshotRequest>,
+    ) -> Answer<Self::ReadSnapshotStream> {
+        self.unexpected("ReadSnapshot")
+    }
+
+    async fn back_up(&self, _: Request<wire::BackUpRequest>) -> Answer<wire::BackUpResponse> {
+        self.unexpected("BackUp")
+    }
+
+    async fn run_backup_schedule(
+        &self,
+        _: Request<wire::RunBackupScheduleRequest>,
+    ) -> Answer<wire::RunBackupScheduleResponse> {
+        self.unexpected("RunBackupSchedule")
+    }
+
+    async fn list_backups(
+        &self,
+        _: Request<wire::ListBackupsRequest>,
+    ) -> Answer<wire::ListBackupsResponse> {
+        self.unexpected("ListBackups")
+    }
+
+    async fn keep_snapshot(
+        &self,
+        request: Request<wire::KeepSnapshotRequest>,
+    ) -> Answer<wire::StageSnapshotResponse> {
+        data::keep_snapshot(self, request.into_inner()).await
+    }
+
+    async fn stage_snapshot(
+        &self,
+        request: Request<Streaming<wire::StageSnapshotRequest>>,
+    ) -> Answer<wire::StageSnapshotResponse> {
+        data::stage_snapshot(self, request.into_inner()).await
+    }
+
+    async fn replay_deltas(
+        &self,
+        _: Request<Streaming<wire::ReplayDeltasRequest>>,
+    ) -> Answer<wire::ReplayDeltasResponse> {
+        Err(Status::unimplemented(
+            "the simulation restores from files, which have no deltas",
+        ))
+    }
+
+    async fn download_snapshot(
+        &self,
+        _: Request<wire::DownloadSnapshotRequest>,
+    ) -> Answer<wire::StageSnapshotResponse> {
+        self.unexpected("DownloadSnapshot")
+    }
+
+    async fn restore_data(
+        &self,
+        request: Request<wire::RestoreDataRequest>,
+    ) -> Answer<wire::RestoreDataResponse> {
+        data::restore_data(self, request.into_inner()).await
+    }
+
+    async fn probe_engine(
+        &self,
+        _: Request<wire::ProbeEngineRequest>,
+    ) -> Answer<wire::ProbeEngineResponse> {
+        self.unexpected("ProbeEngine")
+    }
+
+    type BuildImageStream = tokio_stream::Empty<Result<wire::BuildImageEvent, Status>>;
+
+    async fn build_image(
+        &self,
+        _: Request<wire::BuildImageRequest>,
+    ) -> Answer<Self::BuildImageStream> {
+        self.unexpected("BuildImage")
+    }
+}
