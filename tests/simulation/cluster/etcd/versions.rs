@@ -1,0 +1,58 @@
+//! The cluster version, and which versions can read the data.
+
+use formats::name::NodeKey;
+use semver::Version;
+
+use crate::cluster::world::{CallResult, World, violation};
+
+impl World {
+    /// A member can read only data of its own minor version or of the one before.
+    pub(super) fn check_data_version(&mut self, key: &NodeKey, version: &Version) -> CallResult {
+        let cluster_version = self.cluster_minor;
+        if version.minor < cluster_version || version.minor > cluster_version + 1 {
+            return violation(format!(
+                "{key} runs etcd {version} in a cluster of 3.{cluster_version}"
+            ));
+        }
+        let data = self.host(key).data.as_mut().expect("a member has data");
+        if version.minor == 7 && data.log_minor < 6 {
+            return violation(format!("{key} panics on entries of 3.5 in its log"));
+        }
+        data.log_minor = data.log_minor.min(version.minor);
+        Ok(())
+    }
+
+    /// With `snapshot-count: 1`, a member's log keeps no entries of older versions.
+    pub(super) fn compact_logs(&mut self) {
+        for key in self.connected() {
+            let process = self.process(&key).expect("a connected member");
+            let minor = process.version.minor;
+            let snapshots_every_entry =
+                process.options.get("snapshot-count").map(String::as_str) == Some("1");
+            if snapshots_every_entry && let Some(data) = &mut self.host(&key).data {
+                data.log_minor = minor;
+            }
+        }
+    }
+
+    /// The leader changes the cluster version once all members are connected.
+    pub(super) fn agree_on_version(&mut self) {
+        let connected = self.connected();
+        let versions = connected.iter().filter_map(|key| self.process(key));
+        let mut versions: Vec<u64> = versions.map(|process| process.version.minor).collect();
+        versions.sort_unstable();
+        let (Some(lowest), Some(highest)) = (versions.first(), versions.last()) else {
+            return;
+        };
+        if connected.len() != self.member_list.len() {
+            return;
+        }
+        if self.downgrade_target == Some(*highest) {
+            self.downgrade_target = None;
+        }
+        let target = self.downgrade_target.unwrap_or(*lowest);
+        if target != self.cluster_minor && self.commit() {
+            self.cluster_minor = target;
+        }
+    }
+}
