@@ -141,39 +141,31 @@ impl<'a> Findings<'a> {
     }
 }
 
-/// Whether a member can load its certificate of a role and that is valid now, whichever CA has issued it.
-pub(crate) fn has_intact_certificate(
+/// What a certificate must be good for. Each level includes the ones before it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Fitness {
+    /// The member can start with it and it is valid now, whatever names and issuer it has.
+    Loadable,
+    /// It has the name that others use for the member.
+    Intact,
+    /// It chains to a trusted root, and lists the host's source addresses.
+    Accepted,
+}
+
+/// Whether the host of a node was observed with such a certificate of a role.
+pub(crate) fn has_certificate(
     desired: &Desired,
     observed: &Observed,
     key: &NodeKey,
     role: Role,
+    fitness: Fitness,
 ) -> bool {
     let desired = as_it_runs(desired, observed, key);
-    let host = observed.host(key);
-    host.is_some_and(|host| certificates::intact(&desired, key, host, role).is_some())
-}
-
-/// Whether a member's certificate of a role is intact, chains to a trusted root, and lists the host's source addresses.
-pub(crate) fn has_accepted_certificate(
-    desired: &Desired,
-    observed: &Observed,
-    key: &NodeKey,
-    role: Role,
-) -> bool {
-    let desired = as_it_runs(desired, observed, key);
-    let host = observed.host(key);
-    host.is_some_and(|host| certificates::is_accepted(&desired, key, host, role))
-}
-
-/// Whether a member can start with its peer certificate, whatever names it has.
-pub(crate) fn can_load_peer_certificate(
-    desired: &Desired,
-    observed: &Observed,
-    key: &NodeKey,
-) -> bool {
-    let desired = as_it_runs(desired, observed, key);
-    let host = observed.host(key);
-    host.is_some_and(|host| certificates::loadable(&desired, key, host, Role::Peer).is_some())
+    observed.host(key).is_some_and(|host| match fitness {
+        Fitness::Loadable => certificates::loadable(&desired, key, host, role).is_some(),
+        Fitness::Intact => certificates::intact(&desired, key, host, role).is_some(),
+        Fitness::Accepted => certificates::is_accepted(&desired, key, host, role),
+    })
 }
 
 /// Whether any of the cluster's binaries needs to be installed on a host.

@@ -4,7 +4,7 @@ use formats::role::Role;
 
 use crate::{
     etcd_cluster::{
-        findings::{Findings, Remedy, can_load_peer_certificate, has_intact_certificate},
+        findings::{Findings, Fitness, Remedy, has_certificate},
         names,
         phases::{
             draft::Draft,
@@ -50,7 +50,7 @@ pub(crate) fn defer_peer_certificates(state: &ClusterState<'_>, plan: &mut Draft
     if is_reissuing && findings.nodes().any(|key| findings.needs_restart(key)) {
         plan.retain_findings(|key, remedy| {
             remedy != Remedy::Issue(Role::Peer)
-                || !has_intact_certificate(desired, &state.observed, key, Role::Peer)
+                || !has_certificate(desired, &state.observed, key, Role::Peer, Fitness::Intact)
         });
     }
 }
@@ -65,7 +65,13 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
             // The member may be unresponsive because these are missing, and its peers never see them.
             issue_certificates(key, &[Role::Server, Role::Client], plan);
             // It cannot start without a peer certificate. The new one also has its previous names.
-            if !can_load_peer_certificate(state.desired, &state.observed, key) {
+            if !has_certificate(
+                state.desired,
+                &state.observed,
+                key,
+                Role::Peer,
+                Fitness::Loadable,
+            ) {
                 issue_certificates(key, &[Role::Peer], plan);
             }
         }

@@ -9,7 +9,7 @@ use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
         change::{Desired, operation::Operation},
-        findings::{Finding, Remedy, has_accepted_certificate, space::Relief},
+        findings::{Finding, Fitness, Remedy, has_certificate, space::Relief},
         phases::{
             draft::{Draft, Flow},
             restore,
@@ -160,7 +160,7 @@ fn conflicts(
         | Remedy::Restart => operation != Operation::Defragment,
         Remedy::Issue(role) => {
             operation == Operation::Restart
-                && !has_accepted_certificate(state.desired, &state.observed, key, role)
+                && !has_certificate(state.desired, &state.observed, key, role, Fitness::Accepted)
         }
         Remedy::InstallTmpfilesRule
         | Remedy::Enable

@@ -10,7 +10,7 @@ use crate::{
             Desired,
             ca_rotation::{BOTH, Overlap, QuorumExceptions},
         },
-        findings::has_intact_certificate,
+        findings::{Fitness, has_certificate},
         names,
         state::safety::is_unavailable,
     },
@@ -112,7 +112,7 @@ fn runs_with_both_roots(desired: &Desired, observed: &Observed, key: &NodeKey) -
 fn lacks_certificate(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     !Role::ALL
         .into_iter()
-        .all(|role| has_intact_certificate(desired, observed, key, role))
+        .all(|role| has_certificate(desired, observed, key, role, Fitness::Intact))
 }
 
 /// Reachable nodes that the first stage cannot restart, because it issues no certificates. The second stage repairs them.
