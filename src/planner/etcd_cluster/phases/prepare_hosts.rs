@@ -10,7 +10,6 @@ use crate::{
             draft::Draft,
             join_members::{can_run, is_empty_without_quorum},
             move_data::replaces_start,
-            prepare_upgrade::change_format,
             restart_all,
         },
         render::{files::fingerprint, running::has_ownership_mismatch},
@@ -165,7 +164,7 @@ fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey
         return false;
     }
     // The older binary cannot read the member's data until the downgrade has taken effect.
-    let format = change_format(desired, observed);
+    let format = state.format_change();
     if matches!(format, Some(Step::ChangeFormat { is_older: true, .. })) && can_run(state, key) {
         return true;
     }

@@ -12,8 +12,7 @@ use crate::{
         step::Step,
     },
     name::NodeKey,
-    observation::{facts::EtcdFact, observed::Observed},
-    release::version,
+    observation::observed::Observed,
 };
 
 /// The maximum age of the snapshot when the first member changes version, in milliseconds.
@@ -28,41 +27,11 @@ pub(crate) fn snapshot(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 
 /// Enables or cancels a downgrade.
 pub(crate) fn storage_version(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    if let Some(step) = change_format(state.desired, &state.observed) {
+    if let Some(step) = state.format_change() {
         // etcd changes the storage version only after it has heard from every member.
         join_members::remove_lost(state, plan);
-        plan.push(step);
+        plan.push(step.clone());
     }
-}
-
-/// The step that enables a downgrade before the first member runs the older version, or cancels a downgrade that is no
-/// longer desired.
-pub(crate) fn change_format(desired: &Desired, observed: &Observed) -> Option<Step> {
-    let configured = Some(desired.version.minor);
-    let minor = |text: &str| version::plain(text).map(|version| version.minor);
-    let members: Vec<&EtcdFact> = desired
-        .nodes
-        .keys()
-        .filter_map(|key| observed.member(key))
-        .collect();
-    let is_too_low = members.iter().any(|etcd| {
-        let target = minor(&etcd.downgrade_target);
-        target.is_some() && target < configured
-    });
-    let runs_newer = members.iter().any(|etcd| minor(&etcd.version) > configured);
-    let writes_newer = members.iter().any(|etcd| {
-        let is_unreported = etcd.cluster_version.is_empty();
-        is_unreported
-            || minor(&etcd.cluster_version) > configured
-            || minor(&etcd.storage_version) > configured
-    });
-    let mut keys = desired.nodes.keys();
-    let node = keys.find(|key| observed.is_healthy(key))?;
-    (is_too_low || (runs_newer && writes_newer)).then(|| Step::ChangeFormat {
-        node: node.clone(),
-        line: format!("3.{}", desired.version.minor),
-        is_older: !is_too_low,
-    })
 }
 
 /// The members to check for v2 data before a snapshot, each with the etcdutl that can run the check.

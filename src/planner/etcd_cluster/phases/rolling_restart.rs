@@ -12,7 +12,7 @@ use crate::{
             join_members::can_run,
             move_leader::move_leader_first,
             prepare_hosts::{deferred_certificates, deferred_files},
-            prepare_upgrade::{self, change_format},
+            prepare_upgrade,
             update_peer_urls::peer_url_update,
         },
         render::running::former_user,
@@ -70,7 +70,7 @@ pub(crate) fn unhealthy(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         .nodes_with(Remedy::Await)
         .filter(|key| findings.needs_restart(key))
         .collect();
-    if !pending.is_empty() && change_format(state.desired, &state.observed).is_none() {
+    if !pending.is_empty() && state.format_change().is_none() {
         prepare_upgrade::snapshot(state, plan);
         one_at_a_time(state, pending, plan);
     }

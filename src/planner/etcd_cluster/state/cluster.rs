@@ -13,7 +13,7 @@ use crate::{
         change::Desired,
         state::{
             membership::{Standing, standing},
-            versions::running,
+            versions::{change_format, running},
             voters::Voters,
         },
         step::{Removal, Step},
@@ -43,6 +43,7 @@ pub(crate) struct ClusterState<'a> {
     is_bootstrapped: bool,
     quorum: Quorum,
     voters: Voters,
+    format_change: Option<Step>,
     /// Nodes whose members earlier steps of the plan wait for. Empty in an observed state.
     recovering: BTreeSet<NodeKey>,
 }
@@ -68,6 +69,7 @@ impl<'a> ClusterState<'a> {
             is_bootstrapped: observed.bootstrapped(),
             quorum: Quorum::of(voters.unwrap_or(desired.nodes.len()).max(1)),
             voters: Voters::observed(desired, observed),
+            format_change: change_format(desired, observed),
             recovering: BTreeSet::new(),
         }
     }
@@ -159,6 +161,11 @@ impl<'a> ClusterState<'a> {
             .get(key)
             .and_then(|member| member.version.as_ref());
         version.is_some_and(|version| *version != self.desired.version)
+    }
+
+    /// The step that enables or cancels a downgrade, if one is due.
+    pub(crate) fn format_change(&self) -> Option<&Step> {
+        self.format_change.as_ref()
     }
 
     /// Whether any host has recorded that the cluster reached its first quorum.

@@ -3,9 +3,9 @@
 use semver::Version;
 
 use crate::{
-    etcd_cluster::{change::Desired, names},
+    etcd_cluster::{change::Desired, names, step::Step},
     name::NodeKey,
-    observation::observed::Observed,
+    observation::{facts::EtcdFact, observed::Observed},
     release::version,
 };
 
@@ -27,4 +27,34 @@ pub(crate) fn running(desired: &Desired, observed: &Observed, key: &NodeKey) -> 
 /// Whether a member runs a version other than the configured one.
 pub(crate) fn runs_another(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     running(desired, observed, key).is_some_and(|running| running != desired.version)
+}
+
+/// The step that enables a downgrade before the first member runs the older version, or cancels a downgrade that is no
+/// longer desired.
+pub(super) fn change_format(desired: &Desired, observed: &Observed) -> Option<Step> {
+    let configured = Some(desired.version.minor);
+    let minor = |text: &str| version::plain(text).map(|version| version.minor);
+    let members: Vec<&EtcdFact> = desired
+        .nodes
+        .keys()
+        .filter_map(|key| observed.member(key))
+        .collect();
+    let is_too_low = members.iter().any(|etcd| {
+        let target = minor(&etcd.downgrade_target);
+        target.is_some() && target < configured
+    });
+    let runs_newer = members.iter().any(|etcd| minor(&etcd.version) > configured);
+    let writes_newer = members.iter().any(|etcd| {
+        let is_unreported = etcd.cluster_version.is_empty();
+        is_unreported
+            || minor(&etcd.cluster_version) > configured
+            || minor(&etcd.storage_version) > configured
+    });
+    let mut keys = desired.nodes.keys();
+    let node = keys.find(|key| observed.is_healthy(key))?;
+    (is_too_low || (runs_newer && writes_newer)).then(|| Step::ChangeFormat {
+        node: node.clone(),
+        line: format!("3.{}", desired.version.minor),
+        is_older: !is_too_low,
+    })
 }
