@@ -285,6 +285,14 @@ pub(crate) fn bare(desired: &Desired, key: &NodeKey) -> HostFacts {
 
 /// All hosts after an apply; the first member leads.
 pub(crate) fn observed(desired: &Desired) -> Observed {
+    observed_as(desired, host)
+}
+
+/// All hosts, each as `host` describes it.
+pub(crate) fn observed_as(
+    desired: &Desired,
+    host: impl Fn(&Desired, &NodeKey) -> HostFacts,
+) -> Observed {
     let host = |key: &NodeKey| (key.clone(), Fact::Known(host(desired, key)));
     Observed::of(desired.nodes.keys().map(host).collect())
 }
@@ -330,6 +338,12 @@ pub(crate) fn stop(observed: &mut Observed, node: &str) {
     unit.executable_sha256.clear();
     unit.runs_as.clear();
     silence(observed, node);
+}
+
+/// The member exits at every start, and systemd keeps restarting it.
+pub(crate) fn crash_loop(observed: &mut Observed, node: &str) {
+    stop(observed, node);
+    "activating".clone_into(&mut unit_mut(observed, node).active_state);
 }
 
 /// The member is running but unresponsive.
@@ -391,6 +405,21 @@ pub(crate) fn edit(observed: &mut Observed, node: &str, path: &str, from: &str, 
     file.sha256 = sha256(text.as_bytes());
     file.content = Some(text);
     file.modified_ms = NOW_MS;
+}
+
+/// An earlier apply has written other content to a file.
+pub(crate) fn rewrite(
+    observed: &mut Observed,
+    node: &str,
+    path: &str,
+    change: impl Fn(&str) -> String,
+) {
+    let file = file_mut(observed, node, path);
+    let text = change(file.content.as_deref().expect("a text"));
+    assert_ne!(Some(&text), file.content.as_ref(), "{path} is unchanged");
+    file.sha256 = sha256(text.as_bytes());
+    file.recorded_sha256.clone_from(&file.sha256);
+    file.content = Some(text);
 }
 
 /// The role of a node in the member list, as one word.

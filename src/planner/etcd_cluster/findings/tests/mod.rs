@@ -9,7 +9,7 @@ use crate::{
         findings::drift::drift as sentences,
         fixture::{
             NOW_MS, desired, edit, file_mut, host_mut, key, lose, lose_data, observed, planned,
-            relist, silence, stop, unit_mut, unlist, without_quorum,
+            relist, rewrite, silence, stop, unit_mut, unlist, without_quorum,
         },
         names,
     },
@@ -297,16 +297,12 @@ fn facts_missing_from_older_releases_are_not_drift() {
 fn a_unit_from_an_older_release_is_not_rewritten() {
     let desired = desired(3);
     let mut facts = observed(&desired);
-    let unit = file_mut(&mut facts, "2", UNIT);
-    let text = unit.content.take().expect("a unit");
-    let lines = text
-        .lines()
-        .filter(|line| !line.starts_with("UnsetEnvironment="));
-    let older: String = lines.flat_map(|line| [line, "\n"]).collect();
-    assert_ne!(older, text);
-    unit.sha256 = crate::host::rendered_file::sha256(older.as_bytes());
-    unit.recorded_sha256.clone_from(&unit.sha256);
-    unit.content = Some(older);
+    rewrite(&mut facts, "2", UNIT, |text| {
+        let lines = text.split_inclusive('\n');
+        lines
+            .filter(|line| !line.starts_with("UnsetEnvironment="))
+            .collect()
+    });
     let plan = crate::etcd_cluster::plan(&desired, &facts);
     assert_eq!(plan, crate::etcd_cluster::Plan::default());
 }
@@ -316,12 +312,10 @@ fn sandboxes_older_renewal_units_without_a_restart() {
     let desired = desired(3);
     let mut facts = observed(&desired);
     let path = "/etc/systemd/system/step-renew-k8s-peer.service";
-    let unit = file_mut(&mut facts, "2", path);
-    let text = unit.content.take().expect("a unit");
-    let end = text.find("TimeoutStartSec=").expect("what came later");
-    unit.sha256 = crate::host::rendered_file::sha256(&text.as_bytes()[..end]);
-    unit.recorded_sha256.clone_from(&unit.sha256);
-    unit.content = Some(text[..end].to_owned());
+    rewrite(&mut facts, "2", path, |text| {
+        let end = text.find("TimeoutStartSec=").expect("what came later");
+        text[..end].to_owned()
+    });
     let plan = crate::etcd_cluster::plan(&desired, &facts);
     let steps: Vec<String> = plan.steps.iter().map(ToString::to_string).collect();
     expect!["write configuration and units on node 2"].assert_eq(&steps.join("\n"));

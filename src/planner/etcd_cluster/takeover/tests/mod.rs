@@ -10,8 +10,8 @@ use crate::{
         change::Desired,
         findings::drift::drift,
         fixture::{
-            bare, config, desired, forecast, host, host_mut, key, observed, planned, read, relist,
-            silence, stop,
+            bare, config, desired, forecast, host, host_mut, key, observed, observed_as, planned,
+            read, relist, silence, stop,
         },
         names,
         phases::transitions::migrate_certificates::stages_to_issuer,
@@ -23,7 +23,7 @@ use crate::{
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
     observation::{
-        facts::{CertificateFact, Fact, HostFacts, OwnerFact, Process, UnitFact},
+        facts::{CertificateFact, HostFacts, OwnerFact, Process, UnitFact},
         observed::Observed,
     },
     problem::Problems,
@@ -71,16 +71,11 @@ fn process(desired: &Desired, key: &NodeKey) -> Process {
 
 /// Hosts on which etcd-ansible runs all members.
 fn previous_tool(desired: &Desired) -> Observed {
-    let of = |key: &NodeKey| {
-        let (host, member) = (bare(desired, key), host(desired, key).etcd);
-        let host = HostFacts {
-            processes: vec![process(desired, key)],
-            etcd: member,
-            ..host
-        };
-        (key.clone(), Fact::Known(host))
-    };
-    Observed::of(desired.nodes.keys().map(of).collect())
+    observed_as(desired, |desired, key| HostFacts {
+        processes: vec![process(desired, key)],
+        etcd: host(desired, key).etcd,
+        ..bare(desired, key)
+    })
 }
 
 fn record_manifest(desired: &Desired, observed: &mut Observed, place: &str, note: Note) {
@@ -324,12 +319,7 @@ fn nothing_else_changes_while_certificates_are_kept() {
 #[test]
 fn members_present_new_certificates_before_old_ones_are_rejected() {
     let kept = requested(3);
-    let mut observed = Observed::of(
-        kept.nodes
-            .keys()
-            .map(|key| (key.clone(), Fact::Known(host(&kept, key))))
-            .collect(),
-    );
+    let mut observed = observed(&kept);
     assert_eq!(planned(&kept, &observed), "");
     let own = desired(3).with(|next| next.change.was_kept = true);
     expect![[r#"
@@ -375,7 +365,7 @@ fn members_present_new_certificates_before_old_ones_are_rejected() {
 #[test]
 fn warns_about_a_kept_certificate_that_expires_soon() {
     let kept = requested(1);
-    let mut observed = Observed::of([(key("1"), Fact::Known(host(&kept, &key("1"))))].into());
+    let mut observed = observed(&kept);
     let mut diagnostics = |days: i64| {
         let host = host_mut(&mut observed, "1");
         let fact = CertificateFact {

@@ -4,32 +4,45 @@ use expect_test::expect;
 
 use super::*;
 
-fn refused(change: impl Fn(&mut Process, &mut HostFacts), expected: &Expect) {
+/// The diagnostics for a single member after a change of its facts.
+fn refusal(change: impl Fn(&mut Process, &mut HostFacts)) -> String {
     let desired = requested(1);
     let mut observed = previous_tool(&desired);
     let host = host_mut(&mut observed, "1");
     let mut process = host.processes.remove(0);
     change(&mut process, host);
     host.processes.push(process);
-    expected.assert_eq(&diagnostics(&desired, &observed));
+    diagnostics(&desired, &observed)
 }
 
-fn replaced(from: &str, to: &str, expected: &Expect) {
-    refused(
-        |process, _| process.configuration = process.configuration.replace(from, to),
-        expected,
+fn replacing(from: &'static str, to: &'static str) -> impl Fn(&mut Process, &mut HostFacts) {
+    move |process, _| process.configuration = process.configuration.replace(from, to)
+}
+
+fn refused(change: impl Fn(&mut Process, &mut HostFacts), expected: &Expect) {
+    expected.assert_eq(&refusal(change));
+}
+
+fn replaced(from: &'static str, to: &'static str, expected: &Expect) {
+    refused(replacing(from, to), expected);
+}
+
+/// Asserts a refusal that recommends a migration by joining.
+fn needs_joining(change: impl Fn(&mut Process, &mut HostFacts), why: &str) {
+    let expected = format!(
+        "The etcd member on 10.0.1.11 cannot be taken over\n\
+         For node \"1\", {why}. Nothing was changed.\n\
+         Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without \
+         take_over. See the guide \"Migrate a cluster by joining it\".\n"
     );
+    assert_eq!(refusal(change), expected);
 }
 
 #[test]
 fn refuses_unsupported_members_with_a_hint() {
-    refused(
+    needs_joining(
         |process, _| process.is_contained = true,
-        &expect![[r#"
-            The etcd member on 10.0.1.11 cannot be taken over
-            For node "1", the member runs in a container, which its runtime would restart. Nothing was changed.
-            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
-        "#]],
+        "the member runs in a container, which its runtime would restart",
     );
     refused(
         |process, _| process.unit = "session-3.scope".to_owned(),
@@ -39,14 +52,9 @@ fn refuses_unsupported_members_with_a_hint() {
             Hint: Run it as a systemd service, and plan again.
         "#]],
     );
-    replaced(
-        "https:",
-        "http:",
-        &expect![[r#"
-            The etcd member on 10.0.1.11 cannot be taken over
-            For node "1", the member uses peer connections without TLS, which this provider does not support. Nothing was changed.
-            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
-        "#]],
+    needs_joining(
+        replacing("https:", "http:"),
+        "the member uses peer connections without TLS, which this provider does not support",
     );
     replaced(
         ":2380",
@@ -75,41 +83,28 @@ fn refuses_unsupported_members_with_a_hint() {
             Hint: Make it a regular file with the options that the member runs with, and plan again.
         "#]],
     );
-    replaced(
-        "advertise-client-urls: https",
-        "advertise-client-urls: http",
-        &expect![[r#"
-            The etcd member on 10.0.1.11 cannot be taken over
-            For node "1", the member serves its clients without TLS. Nothing was changed.
-            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
-        "#]],
+    needs_joining(
+        replacing(
+            "advertise-client-urls: https",
+            "advertise-client-urls: http",
+        ),
+        "the member serves its clients without TLS",
     );
-    replaced(
-        "peer-transport-security:",
-        "peer-transport-security:\n  client-cert-file: /etc/other.crt",
-        &expect![[r#"
-            The etcd member on 10.0.1.11 cannot be taken over
-            For node "1", the member connects to its peers with a separate certificate (peer-client-cert-file), but a converged member has one peer certificate. Nothing was changed.
-            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
-        "#]],
+    needs_joining(
+        replacing(
+            "peer-transport-security:",
+            "peer-transport-security:\n  client-cert-file: /etc/other.crt",
+        ),
+        "the member connects to its peers with a separate certificate (peer-client-cert-file), but a converged member has one peer certificate",
     );
     // A package as it is installed.
-    refused(
+    needs_joining(
         |process, _| *process = Process::default(),
-        &expect![[r#"
-            The etcd member on 10.0.1.11 cannot be taken over
-            For node "1", the member uses peer connections without TLS, which this provider does not support. Nothing was changed.
-            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
-        "#]],
+        "the member uses peer connections without TLS, which this provider does not support",
     );
-    replaced(
-        "name: ",
-        "wal-dir: /wal\nname: ",
-        &expect![[r#"
-            The etcd member on 10.0.1.11 cannot be taken over
-            For node "1", the member keeps its write-ahead log outside its data directory (wal-dir). Nothing was changed.
-            Hint: Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and without take_over. See the guide "Migrate a cluster by joining it".
-        "#]],
+    needs_joining(
+        replacing("name: ", "wal-dir: /wal\nname: "),
+        "the member keeps its write-ahead log outside its data directory (wal-dir)",
     );
     let runs = |version: &'static str| {
         move |_: &mut Process, host: &mut HostFacts| {

@@ -13,18 +13,16 @@ fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
             write configuration and units on node 2
         "#]],
     );
+    let restarted = expect![[r#"
+        write configuration and units on node 2
+        restart node 2; 0 further failures tolerated meanwhile
+        wait until node 2 is healthy
+    "#]];
     let read = |observed: &mut Observed| {
         edited(observed);
         unit_mut(observed, "2").active_since_ms += 7_200_000;
     };
-    check(
-        read,
-        &expect![[r#"
-            write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
-            wait until node 2 is healthy
-        "#]],
-    );
+    check(read, &restarted);
     // The edit falls within the one-second resolution of systemd's start time.
     let at_once = |observed: &mut Observed| {
         edited(observed);
@@ -32,26 +30,12 @@ fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
         file.expect("a file").modified_ms += 999;
         unit_mut(observed, "2").active_since_ms = crate::etcd_cluster::fixture::NOW_MS;
     };
-    check(
-        at_once,
-        &expect![[r#"
-            write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
-            wait until node 2 is healthy
-        "#]],
-    );
+    check(at_once, &restarted);
     // A deleted file may have had any content when the member read it.
-    let lost_nodes = |observed: &mut Observed| {
+    let deleted = |observed: &mut Observed| {
         host_mut(observed, "2").files.remove(CONFIGURATION);
     };
-    check(
-        lost_nodes,
-        &expect![[r#"
-            write configuration and units on node 2
-            restart node 2; 0 further failures tolerated meanwhile
-            wait until node 2 is healthy
-        "#]],
-    );
+    check(deleted, &restarted);
     // A configuration change is announced from the start.
     check_of(
         3,
@@ -129,21 +113,10 @@ fn certificate_and_file_repairs_disrupt_no_member() {
 fn only_the_member_that_got_a_bad_option_is_repaired() {
     // The first member of a rolling restart got an option that makes etcd exit. The option has since been reverted.
     let bad = |observed: &mut Observed| {
-        let path = "/etc/etcd/etcd-k8s-2-conf.yaml";
-        edit(
-            observed,
-            "2",
-            path,
-            "snapshot-count: 10000",
-            "snapshot-count: 1",
-        );
-        let file = file_mut(observed, "2", path);
-        file.recorded_sha256.clone_from(&file.sha256);
-        let unit = unit_mut(observed, "2");
-        "activating".clone_into(&mut unit.active_state);
-        unit.active_since_ms = 0;
-        unit.executable_sha256.clear();
-        silence(observed, "2");
+        rewrite(observed, "2", CONFIGURATION, |text| {
+            text.replace("snapshot-count: 10000", "snapshot-count: 1")
+        });
+        crash_loop(observed, "2");
     };
     check_of(
         3,

@@ -8,14 +8,14 @@ use super::*;
 use crate::{
     etcd_cluster::{
         fixture::{
-            bare, desired, edit, etcd_mut, file_mut, half_created, host_mut, id, key, lines, lose,
-            observed, planned, silence, stop, unit_mut, without_quorum,
+            bare, crash_loop, desired, edit, etcd_mut, file_mut, half_created, host_mut, id, key,
+            lines, lose, observed, observed_as, planned, rewrite, silence, stop, unit_mut,
+            without_quorum,
         },
         phases::bootstrap::announce_creation,
         steady::is_same,
         step::Step,
     },
-    name::NodeKey,
     observation::facts::Fact,
     release::checksums::Archives,
 };
@@ -45,6 +45,12 @@ fn check_of(
 
 fn tuned(desired: &mut Desired) {
     desired.options.set("snapshot-count", "20000");
+}
+
+fn stop_two(observed: &mut Observed) {
+    stop(observed, "1");
+    stop(observed, "3");
+    without_quorum(observed);
 }
 
 fn leads(observed: &mut Observed, leader: &str) {
@@ -255,9 +261,7 @@ fn an_unhealthy_member_is_not_awaited_before_its_pending_restart() {
             "https://10.0.1.12:2380\"\nh",
             "https://10.0.1.99:2380\"\nh",
         );
-        unit_mut(observed, "2").active_since_ms = 0;
-        "activating".clone_into(&mut unit_mut(observed, "2").active_state);
-        silence(observed, "2");
+        crash_loop(observed, "2");
     };
     let with_another_down = |observed: &mut Observed| {
         edited(observed);
@@ -286,15 +290,10 @@ fn an_unhealthy_member_is_not_awaited_before_its_pending_restart() {
 
 #[test]
 fn announces_steps_that_become_safe_after_repairs() {
-    let two = |observed: &mut Observed| {
-        stop(observed, "1");
-        stop(observed, "3");
-        without_quorum(observed);
-    };
     check_of(
         3,
         tuned,
-        two,
+        stop_two,
         &expect![[r#"
             write configuration and units on node 1
             write configuration and units on node 3

@@ -7,8 +7,7 @@ use super::*;
 #[test]
 fn creates_all_members_concurrently() {
     let desired = desired(3);
-    let host = |key: &NodeKey| (key.clone(), Fact::Known(bare(&desired, key)));
-    let observed = Observed::of(desired.nodes.keys().map(host).collect());
+    let observed = observed_as(&desired, bare);
     expect![[r#"
         prepare the host of node 1
         install etcd 3.5.35 on node 1
@@ -117,8 +116,7 @@ fn an_interrupted_creation_resumes() {
 #[test]
 fn creation_is_blocked_if_a_host_cannot_reach_the_ca() {
     let desired = desired(3);
-    let half_done = |key: &NodeKey| (key.clone(), Fact::Known(half_created(&desired, key)));
-    let mut observed = Observed::of(desired.nodes.keys().map(half_done).collect());
+    let mut observed = observed_as(&desired, half_created);
     for node in ["1", "2", "3"] {
         stop(&mut observed, node);
     }

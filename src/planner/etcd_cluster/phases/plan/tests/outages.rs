@@ -6,13 +6,8 @@ use super::*;
 
 #[test]
 fn starts_stopped_members_together_and_waits() {
-    let two = |observed: &mut Observed| {
-        stop(observed, "1");
-        stop(observed, "3");
-        without_quorum(observed);
-    };
     check(
-        two,
+        stop_two,
         &expect![[r#"
             start nodes 1, 3
             wait until nodes 1, 2, 3 are healthy

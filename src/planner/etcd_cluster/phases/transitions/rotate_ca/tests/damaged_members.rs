@@ -3,7 +3,7 @@
 use expect_test::expect;
 
 use super::*;
-use crate::etcd_cluster::fixture::{host, lose_data, planned, stop, unit_mut, without_quorum};
+use crate::etcd_cluster::fixture::{crash_loop, host, lose_data, planned, stop, without_quorum};
 
 /// An apply has written the configuration of `stage` for a member, and has not restarted it.
 fn owe_restart(stage: &Desired, observed: &mut Observed, node: &str) {
@@ -249,8 +249,7 @@ fn a_member_without_data_does_not_count_if_it_cannot_rejoin() {
         3,
         "the others still serve"
     );
-    "activating".clone_into(&mut unit_mut(&mut facts, "2").active_state);
-    silence(&mut facts, "2");
+    crash_loop(&mut facts, "2");
     without_quorum(&mut facts);
     let outlook = forecast(&configured, &facts);
     assert_eq!(outlook.blocked, [""; 0]);
@@ -318,6 +317,7 @@ fn a_member_that_missed_the_rotation_is_never_awaited() {
     *host_mut(&mut facts, "2") = host(&desired(3), &key("2"));
     silence(&mut facts, "2");
     without_quorum(&mut facts);
+    let with_all_data = facts.clone();
     lose_data(&rotated, &mut facts, "3");
     let steps = planned(&rotated, &facts);
     assert!(
@@ -333,12 +333,8 @@ fn a_member_that_missed_the_rotation_is_never_awaited() {
     );
 
     // The others only need an election, and a restart for another option.
-    let mut facts = observed(&rotated);
-    *host_mut(&mut facts, "2") = host(&desired(3), &key("2"));
-    silence(&mut facts, "2");
-    without_quorum(&mut facts);
     let tuned = rotated.with(|next| next.options.set("snapshot-count", "20000"));
-    let steps = planned(&tuned, &facts);
+    let steps = planned(&tuned, &with_all_data);
     assert!(
         steps.contains("wait until nodes 1, 3 are healthy"),
         "{steps}"

@@ -12,7 +12,8 @@ use crate::{
             rollout::Rollout,
         },
         fixture::{
-            bare, desired, edit, forecast, host_mut, id, key, lines, lose, observed, silence,
+            bare, desired, edit, forecast, host_mut, id, key, lines, lose, observed, rewrite,
+            silence,
         },
         lint::lint,
         phases::plan::{plan, plan_without_ca},
@@ -327,29 +328,15 @@ fn a_member_returning_with_the_old_ca_is_repaired_without_reverting_the_others()
     let mut desired = moving();
     desired.change.former_issuer = None;
     let mut facts = observed(&desired);
-    let (next, main) = ("next-root_ca.crt", "main-root_ca.crt");
-    edit(
-        &mut facts,
-        "3",
-        "/etc/etcd/etcd-k8s-3-conf.yaml",
-        next,
-        main,
-    );
-    let recorded = |facts: &mut Observed, node: &str| {
+    let revert = |facts: &mut Observed, node: &str| {
         let path = format!("/etc/etcd/etcd-k8s-{node}-conf.yaml");
-        let file = host_mut(facts, node).files.get_mut(&path).expect("a file");
-        file.recorded_sha256.clone_from(&file.sha256);
+        rewrite(facts, node, &path, |text| {
+            text.replace("next-root_ca.crt", "main-root_ca.crt")
+        });
     };
-    recorded(&mut facts, "3");
+    revert(&mut facts, "3");
     assert!(!is_ahead(&desired, &facts));
-    edit(
-        &mut facts,
-        "2",
-        "/etc/etcd/etcd-k8s-2-conf.yaml",
-        next,
-        main,
-    );
-    recorded(&mut facts, "2");
+    revert(&mut facts, "2");
     assert!(is_ahead(&desired, &facts), "most trust the other one");
 }
 
