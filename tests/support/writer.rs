@@ -8,7 +8,7 @@ use std::{
     net::SocketAddr,
     path::PathBuf,
     thread,
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
 use etcd_client::{Certificate, Client, ConnectOptions, GetOptions, Identity, TlsOptions};
@@ -36,13 +36,20 @@ pub struct Endpoint {
     pub tls: Option<[PathBuf; 3]>,
 }
 
+/// A write that the cluster acknowledged.
+#[derive(Debug)]
+pub struct Acknowledged {
+    pub key: String,
+    pub revision: i64,
+    pub sent_at: SystemTime,
+}
+
 /// The responses that the client received.
 #[derive(Debug, Default)]
 pub struct History {
     /// The prefix of its keys.
     prefix: String,
-    /// Keys whose writes were acknowledged.
-    pub written: Vec<String>,
+    pub written: Vec<Acknowledged>,
     /// The highest revision in any response.
     revision: i64,
     /// Stale reads, which missed a write that was acknowledged before they began.
@@ -56,7 +63,7 @@ impl History {
     pub fn lost(&self, member: &Member<'_>) -> Result<Vec<&String>, Box<dyn Error>> {
         let there = member.etcdctl(&["get", &self.prefix, "--prefix", "--keys-only"])?;
         let there: BTreeSet<&str> = there.lines().collect();
-        let written = self.written.iter();
+        let written = self.written.iter().map(|write| &write.key);
         Ok(written
             .filter(|key| !there.contains(key.as_str()))
             .collect())
@@ -65,7 +72,7 @@ impl History {
 
 /// The outcome of one request.
 enum Answer {
-    Written(String, i64),
+    Written(Acknowledged),
     Read(i64),
     Stale(String),
 }
@@ -123,7 +130,7 @@ fn while_writing_with(
     let there =
         listings.find_map(|endpoint| runtime.block_on(keys(endpoint, login, &history.prefix)));
     let there = there.ok_or("no endpoint serves")?;
-    let written = history.written.iter();
+    let written = history.written.iter().map(|write| &write.key);
     let lost: Vec<&String> = written.filter(|key| !there.contains(*key)).collect();
     check(&history, &lost, &endpoints[0].url)
 }
@@ -224,8 +231,8 @@ async fn write(
                 let Some(client) = &clients[place] else { continue };
                 let writing = put(client.clone(), format!("{prefix}{number}"));
                 requests.spawn(async move { (place, writing.await) });
-                if let Some(key) = history.written.last() {
-                    let reading = get(client.clone(), key.clone(), history.revision);
+                if let Some(write) = history.written.last() {
+                    let reading = get(client.clone(), write.key.clone(), history.revision);
                     requests.spawn(async move { (place, reading.await) });
                 }
             }
@@ -234,9 +241,9 @@ async fn write(
                 (place, None) => clients[place] = None,
                 (_, Some(Answer::Stale(what))) => history.stale.push(what),
                 (_, Some(Answer::Read(revision))) => history.revision = history.revision.max(revision),
-                (_, Some(Answer::Written(key, revision))) => {
-                    history.written.push(key);
-                    history.revision = history.revision.max(revision);
+                (_, Some(Answer::Written(write))) => {
+                    history.revision = history.revision.max(write.revision);
+                    history.written.push(write);
                     history.longest_pause = history.longest_pause.max(last.elapsed());
                     last = Instant::now();
                 }
@@ -248,8 +255,13 @@ async fn write(
 }
 
 async fn put(mut client: Client, key: String) -> Option<Answer> {
+    let sent_at = SystemTime::now();
     let answer = client.put(key.as_str(), "x", None).await.ok()?;
-    Some(Answer::Written(key, answer.header()?.revision()))
+    Some(Answer::Written(Acknowledged {
+        key,
+        revision: answer.header()?.revision(),
+        sent_at,
+    }))
 }
 
 /// Reads a key that was acknowledged, when `known` was the highest revision.

@@ -1,6 +1,6 @@
 //! New members join a cluster that another tool runs, and replace its members while clients write.
 
-mod scene;
+pub(crate) mod scene;
 mod soak;
 
 use lab::{HostSpec, Release};

@@ -16,14 +16,14 @@ use crate::killed::{Kill, apply_with_kills};
 pub(super) const PKI: &str = "/etc/kubernetes/pki/etcd";
 
 /// The old members have etcd's default ports on the same hosts.
-pub(super) const NEW_PORT: u16 = 2479;
+pub(crate) const NEW_PORT: u16 = 2479;
 
-pub(super) const MOVED: &str = "clients_moved = true";
+pub(crate) const MOVED: &str = "clients_moved = true";
 
 const CREATE_CA: &str = "openssl req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.crt -subj /CN=old-ca -days 3650 \
     -addext keyUsage=critical,keyCertSign,digitalSignature";
 
-pub(super) fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
+pub(crate) fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
     Ok(host.root_text(&["sh", "-ec", script])?)
 }
 
@@ -31,8 +31,8 @@ pub(super) fn path(host: &Host, path: &str) -> PathBuf {
     host.root_directory().join(path.trim_start_matches('/'))
 }
 
-pub(super) struct Scene {
-    pub(super) site: Site,
+pub(crate) struct Scene {
+    pub(crate) site: Site,
     /// `http` or `https`.
     scheme: &'static str,
     /// The first hosts have an old member. All hosts get a new one.
@@ -48,7 +48,7 @@ impl Deref for Scene {
 }
 
 impl Scene {
-    pub(super) fn new(
+    pub(crate) fn new(
         name: &str,
         hosts: Vec<HostSpec>,
         scheme: &'static str,
@@ -83,7 +83,7 @@ impl Scene {
     }
 
     /// Creates an RSA CA, and one certificate for each old member.
-    pub(super) fn certify(&self) -> Outcome {
+    pub(crate) fn certify(&self) -> Outcome {
         shell(
             &self.hosts()[0],
             &format!("mkdir -p {PKI}; cd {PKI}; {CREATE_CA}"),
@@ -148,7 +148,7 @@ impl Scene {
     }
 
     /// Runs all old members with [`Self::options`].
-    pub(super) fn run_all_old(&self, version: &str) -> Outcome {
+    pub(crate) fn run_all_old(&self, version: &str) -> Outcome {
         for host in self.old_hosts() {
             let options = self.options(host).into_iter();
             let mut flags: Vec<String> = options
@@ -160,7 +160,7 @@ impl Scene {
         self.await_old()
     }
 
-    pub(super) fn await_old(&self) -> Outcome {
+    pub(crate) fn await_old(&self) -> Outcome {
         for url in self.urls(self.old_hosts(), 2379) {
             until("an old member is healthy", || {
                 self.get(&format!("{url}/health"), "")
@@ -189,7 +189,7 @@ impl Scene {
 
     /// Asserts how many old and new voters the member on this port of the first host lists.
     #[track_caller]
-    pub(super) fn expect_voters(&self, port: u16, old: usize, new: usize) -> Outcome {
+    pub(crate) fn expect_voters(&self, port: u16, old: usize, new: usize) -> Outcome {
         let url = &self.urls(self.hosts(), port)[0];
         let list = self.get(&format!("{url}/v3/cluster/member/list"), "{}")?;
         let members = list["members"].as_array().ok_or("a member list")?;
@@ -208,7 +208,7 @@ impl Scene {
     }
 
     /// The line that joins the old cluster.
-    pub(super) fn join(&self) -> String {
+    pub(crate) fn join(&self) -> String {
         format!(
             "join_endpoints = {}",
             json!(self.urls(self.old_hosts(), 2379))
@@ -216,7 +216,7 @@ impl Scene {
     }
 
     /// Writes a configuration with the CA, and with a cluster that has these lines.
-    pub(super) fn configure(&self, lines: Option<&str>) -> Outcome {
+    pub(crate) fn configure(&self, lines: Option<&str>) -> Outcome {
         let import = format!(
             "import_certificate_file = \"{PKI}/ca.crt\"\nimport_key_file = \"{PKI}/ca.key\""
         );
@@ -296,7 +296,7 @@ impl Scene {
     }
 
     /// Runs `work` while a client with the old credentials writes through the old members and this port of the new ones.
-    pub(super) fn while_writing(&self, port: u16, work: impl FnOnce() -> Outcome) -> Outcome {
+    pub(crate) fn while_writing(&self, port: u16, work: impl FnOnce() -> Outcome) -> Outcome {
         let file = |name: &str| path(&self.hosts()[0], &format!("{PKI}/{name}"));
         let tls = (self.scheme == "https").then(|| ["ca.crt", "peer.crt", "peer.key"].map(file));
         let urls = [

@@ -2,148 +2,129 @@
 
 use std::{
     error::Error,
+    fmt,
     fs::{self, File},
     io::{BufRead as _, BufReader},
-    process::{Child, Stdio},
+    process::Child,
     thread,
     time::{Duration, Instant},
 };
 
-use tests::{Outcome, cluster::until, plugin::kill_provider};
+use tests::{Outcome, Site, cluster::until, plugin::kill_provider, random::Random};
 
 use super::{
-    Scenario,
-    config::{Config, VERSIONS},
+    faults::{Fault, Targets},
+    log::{INTERRUPTED, Log, PROVIDER},
 };
 use crate::killed::{Kill, event};
 
 /// The number of applies on repaired hosts after which the plan must be empty.
 const TRIES: usize = 3;
+/// The duration of a fault, which exceeds an election and the provider's connection timeout.
+const OUTAGE: Duration = Duration::from_secs(25);
+const CALLS_PER_STEP: usize = 4;
+/// Every refresh makes these calls, so a kill that counted them would rarely reach the apply.
+const READS: [&str; 2] = ["Observe", "ReadRbac"];
 
-impl Scenario<'_> {
-    pub(super) fn write(&self, config: &Config) -> Outcome {
-        let resources = config.render(self.site, &self.bucket, &self.recipient);
-        self.site
-            .write("resources.tf.json", &format!("{resources:#}"))
-    }
+/// A fault and a kill for one apply.
+#[derive(Clone, Copy)]
+pub(super) struct Disturbance {
+    pub(super) fault: Option<Fault>,
+    /// Index of the host that the fault hits.
+    pub(super) victim: usize,
+    kill: Kill,
+    /// The number of steps or calls before the fault or the kill.
+    count: usize,
+}
 
-    /// Starts an apply and returns after `count` steps or calls, with the last of them, or when it has ended.
-    pub(super) fn apply_until(
-        &self,
-        kill: Kill,
-        mut count: usize,
-    ) -> Result<(Child, String), Box<dyn Error>> {
-        let path = self.site.directory().join("provider.log");
-        fs::write(&path, "")?;
-        let mut log = BufReader::new(File::open(&path)?).lines();
-        let mut apply = self.site.command(&["apply", "-auto-approve"])?;
-        apply
-            .env("TF_LOG_PROVIDER", "debug")
-            .env("TF_LOG_PATH", &path);
-        let mut cli = apply.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
-        let mut last = "the start".to_owned();
-        while count > 0 && cli.try_wait()?.is_none() {
-            let Some(line) = log.next() else {
-                thread::sleep(Duration::from_millis(20));
-                continue;
-            };
-            if let Some(event) = event(&line?, kill).filter(|event| event != "Observe") {
-                (last, count) = (event, count - 1);
-            }
+impl fmt::Display for Disturbance {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.fault {
+            Some(fault) => write!(formatter, "{fault:?} at host {}", self.victim + 1),
+            None => formatter.write_str("kill"),
         }
-        Ok((cli, last))
-    }
-
-    /// Applies until the plan is empty, and checks the clusters.
-    ///
-    /// A plan may refuse a change on top of an unfinished one, or beside a damaged member. The user then applies `detour` first.
-    pub(super) fn converge(
-        &self,
-        config: &Config,
-        detour: Option<&Config>,
-    ) -> Result<usize, Box<dyn Error>> {
-        self.write(config)?;
-        let mut printed = Vec::new();
-        for tries in 1..=TRIES {
-            let mut run = self.site.apply()?;
-            let is_refused = !run.is_ok() && !run.text.contains("Modifying...");
-            if run.is_ok() {
-                run = self.site.plan()?;
-                if run.is_ok() {
-                    return self
-                        .check(config)
-                        .map(|()| tries)
-                        .map_err(|error| format!("{error}\n{run}").into());
-                }
-            }
-            let why = run.text.find("Error: ").or_else(|| run.text.find(" # "));
-            let why: Vec<&str> = run.text[why.unwrap_or(0)..]
-                .split_whitespace()
-                .take(120)
-                .collect();
-            self.report(&format!("  try {tries}: {}", why.join(" ")));
-            if let Some(detour) = detour.filter(|_| is_refused) {
-                self.report("  refused: one change after the other");
-                return Ok(tries + self.converge(detour, None)? + self.converge(config, None)?);
-            }
-            printed.push(run.to_string());
-        }
-        Err(format!(
-            "no empty plan after {TRIES} applies:\n{}",
-            printed.join("\n")
-        )
-        .into())
-    }
-
-    /// Asks etcd and the hosts, not the provider, whether the clusters are as configured.
-    fn check(&self, config: &Config) -> Outcome {
-        for cluster in &config.clusters {
-            let members = cluster.members(self.site);
-            for member in &members {
-                let unit = format!("etcd-{}-{}", cluster.name, member.key);
-                until(&format!("{unit} serves"), || {
-                    member.etcdctl(&["get", "key"]).is_ok()
-                })?;
-                let status = member.etcdctl(&["endpoint", "status"])?;
-                let data = format!(".{}/{unit}/member", cluster.data_dir);
-                if !status.contains(VERSIONS[cluster.version])
-                    || !member.host.root_directory().join(data).exists()
-                {
-                    return Err(format!("{unit} has another version or directory: {status}").into());
-                }
-            }
-            let list = members[0].etcdctl(&["member", "list"])?;
-            if list.lines().count() != members.len() || list.contains("true") {
-                return Err(format!("{} has other members:\n{list}", cluster.name).into());
-            }
-        }
-        Ok(())
-    }
-
-    /// Cleans a host as the guides describe, after it failed during the removal of its member or
-    /// its addition was reverted.
-    pub(super) fn clear(&self, host: usize) -> Outcome {
-        for cluster in &self.config.clusters {
-            let owner = format!("\"etcd_cluster/{}\":", cluster.name);
-            let is_there = ["grep", &owner, "/var/lib/etcd-node/ledger.json"];
-            let is_free = cluster.free_hosts().contains(&host);
-            let host = &self.site.hosts()[host];
-            if is_free && host.root_text(&is_there).is_ok() {
-                let state = self.site.state(&format!("etcd_cluster.{}", cluster.name))?;
-                let (name, id) = (
-                    format!("etcd_cluster/{}", cluster.name),
-                    state["id"].as_str().ok_or("an id")?,
-                );
-                host.root_text(&["/opt/etcd-node/current/etcd-node", "leave", &name, id])?;
-                self.report(&format!("  {name} was left on host {}", host.name()));
-            }
-        }
-        Ok(())
     }
 }
 
+impl Disturbance {
+    /// Chooses one for an apply of about `steps` steps. Three in four have a fault.
+    pub(super) fn draw(
+        random: &mut Random,
+        faults: &[Fault],
+        hosts: &[usize],
+        steps: usize,
+    ) -> Self {
+        let fault = (!random.once_in(4)).then(|| random.pick(faults));
+        let victim = random.pick(hosts);
+        let (kill, most) =
+            random.pick(&[(Kill::Steps, steps), (Kill::Calls, steps * CALLS_PER_STEP)]);
+        Self {
+            fault,
+            victim,
+            kill,
+            count: 1 + random.below(most),
+        }
+    }
+
+    /// Runs the apply, and ends the fault afterwards. Returns the number of faults and kills.
+    pub(super) fn apply(
+        self,
+        site: &Site,
+        targets: &Targets<'_>,
+        log: Log,
+    ) -> Result<usize, Box<dyn Error>> {
+        let (fault, host) = (self.fault, &site.hosts()[self.victim]);
+        let first = fault.filter(|fault| fault.comes_first());
+        if let Some(fault) = first {
+            fault.strike(targets, host)?;
+        }
+        let is_ca_lost = fault == Some(Fault::LostCa);
+        let (cli, last) = apply_until(site, self.kill, if is_ca_lost { 0 } else { self.count })?;
+        if let Some(fault) = fault.filter(|_| first.is_none()) {
+            fault.strike(targets, host)?;
+        }
+        let lasts = fault != first || is_ca_lost;
+        let is_killed = kill_after(cli, if lasts { OUTAGE } else { Duration::ZERO })?;
+        if let Some(fault) = fault {
+            fault.heal(targets, host)?;
+        }
+        log.report(&format!("  after \"{last}\"; killed: {is_killed}"));
+        Ok(usize::from(fault.is_some()) + usize::from(is_killed))
+    }
+}
+
+/// Starts an apply and returns after `count` steps or calls, with the last of them, or when it has ended.
+fn apply_until(
+    site: &Site,
+    kill: Kill,
+    mut count: usize,
+) -> Result<(Child, String), Box<dyn Error>> {
+    let path = site.directory().join(PROVIDER);
+    fs::write(&path, "")?;
+    let mut log = BufReader::new(File::open(&path)?).lines();
+    let output = File::create(site.directory().join(INTERRUPTED))?;
+    let mut apply = site.command(&["apply", "-auto-approve", "-no-color"])?;
+    apply
+        .env("TF_LOG_PROVIDER", "debug")
+        .env("TF_LOG_PATH", &path);
+    let mut cli = apply.stdout(output.try_clone()?).stderr(output).spawn()?;
+    let mut last = "the start".to_owned();
+    while count > 0 && cli.try_wait()?.is_none() {
+        let Some(line) = log.next() else {
+            thread::sleep(Duration::from_millis(20));
+            continue;
+        };
+        // `etcd_rbac` has no executor, and logs its steps with another message.
+        let line = line?.replace("changing users and roles", "step done");
+        if let Some(event) = event(&line, kill).filter(|event| !READS.contains(&event.as_str())) {
+            (last, count) = (event, count - 1);
+        }
+    }
+    Ok((cli, last))
+}
+
 /// Runs an apply for `time`, then kills the provider. Returns whether it was still running.
-pub(super) fn kill_after(mut cli: Child, time: Duration) -> Result<bool, Box<dyn Error>> {
+fn kill_after(mut cli: Child, time: Duration) -> Result<bool, Box<dyn Error>> {
     let (started, mut is_killed) = (Instant::now(), false);
     until("the time has elapsed", || started.elapsed() >= time)?;
     // The CLI starts one provider after another.
@@ -153,4 +134,62 @@ pub(super) fn kill_after(mut cli: Child, time: Duration) -> Result<bool, Box<dyn
         !runs
     })?;
     Ok(is_killed)
+}
+
+/// A working directory whose user applies one configuration after another.
+pub(super) trait Workspace {
+    type Config;
+
+    fn site(&self) -> &Site;
+
+    fn log(&self) -> Log;
+
+    fn write(&self, config: &Self::Config) -> Outcome;
+
+    /// Asks etcd and the hosts, not the provider, whether they are as configured.
+    fn check(&self, config: &Self::Config) -> Outcome;
+
+    /// Whether the output of a failed apply, with its whitespace collapsed, makes the user apply another configuration first.
+    fn needs_detour(output: &str, is_last_try: bool) -> bool;
+
+    /// Applies until the plan is empty, and checks the result. Returns the number of applies.
+    fn converge(
+        &self,
+        config: &Self::Config,
+        detour: Option<&Self::Config>,
+    ) -> Result<usize, Box<dyn Error>> {
+        self.write(config)?;
+        let mut printed = Vec::new();
+        for tries in 1..=TRIES {
+            let mut run = self.site().apply()?;
+            let output = run.text.split_whitespace().collect::<Vec<_>>().join(" ");
+            let is_refused = !run.is_ok() && Self::needs_detour(&output, tries == TRIES);
+            printed.push(format!("apply {tries}: {run}"));
+            if run.is_ok() {
+                run = self.site().plan()?;
+                printed.push(format!("plan {tries}: {run}"));
+                if run.is_ok() {
+                    let checked = self.check(config).map(|()| tries);
+                    return checked
+                        .map_err(|error| format!("{}\n{error}", printed.join("\n")).into());
+                }
+            }
+            let why = run.text.find("Error: ").or_else(|| run.text.find(" # "));
+            let why: Vec<&str> = run.text[why.unwrap_or(0)..]
+                .split_whitespace()
+                .take(120)
+                .collect();
+            self.log()
+                .report(&format!("  try {tries}: {}", why.join(" ")));
+            if let Some(detour) = detour.filter(|_| is_refused) {
+                self.log().report("  refused: one change after the other");
+                return Ok(tries + self.converge(detour, None)? + self.converge(config, None)?);
+            }
+        }
+        Err(format!(
+            "{}\nno empty plan after {TRIES} applies",
+            printed.join("\n")
+        )
+        .into())
+    }
 }

@@ -6,6 +6,8 @@ use lab::bucket::{self, Bucket};
 use serde_json::{Value, json};
 use tests::{Site, cluster::Member, random::Random};
 
+use super::rbac::Rbac;
+
 /// Node keys; there are as many hosts.
 pub(super) const KEYS: [&str; 4] = ["1", "2", "3", "4"];
 pub(super) const VERSIONS: [&str; 3] = ["3.5.35", "3.6.16", "3.7.3"];
@@ -26,11 +28,23 @@ pub(super) struct Cluster {
     snapshots: usize,
 }
 
+/// A scratch cluster that is created from the backups of `demo`.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Restore {
+    pub(super) cluster: Cluster,
+    pub(super) from: String,
+    /// `to_time` or `to_revision`, and its value.
+    pub(super) target: (&'static str, Value),
+}
+
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Config {
+    /// The first one, `demo`, has RBAC and the backup schedule.
     pub(super) clusters: [Cluster; 2],
     /// Index of the host that signs: 0 or 1.
     pub(super) active_ca: usize,
+    pub(super) rbac: Rbac,
+    pub(super) restores: Vec<Restore>,
 }
 
 /// Changes a cluster or the active node of the CA, or nothing where it does not apply.
@@ -75,6 +89,48 @@ const EDITS: [(&str, Edit); 10] = [
 ];
 
 impl Cluster {
+    pub(super) fn new(
+        name: &'static str,
+        port: u16,
+        sizes: [usize; 2],
+        hosts: impl Iterator<Item = usize>,
+        version: usize,
+    ) -> Self {
+        Self {
+            name,
+            port,
+            sizes,
+            nodes: KEYS.into_iter().zip(hosts).collect(),
+            version,
+            // Low, so that new members also receive raft snapshots.
+            snapshot_count: 1000,
+            data_dir: "/var/lib/etcd",
+            renewals: 0,
+            snapshots: 0,
+        }
+    }
+
+    fn render(&self, site: &Site) -> Value {
+        let nodes = self.nodes.iter();
+        let nodes = nodes.map(|(key, host)| (*key, node(site, *host)));
+        json!({
+            "name": self.name,
+            "issuer": "${etcd_step_ca.main.issuer}",
+            "nodes": nodes.collect::<Value>(),
+            "client_port": self.port,
+            "peer_port": self.port + 1,
+            "version": VERSIONS[self.version],
+            "snapshot_count": self.snapshot_count,
+            "data_dir": self.data_dir,
+            "renew_trigger": self.renewals.to_string(),
+            "timeouts": { "create": "5m", "update": "5m" },
+            "lifecycle": { "postcondition": {
+                "condition": "${self.status == \"ready\"}",
+                "error_message": "etcd cluster: ${self.status}",
+            } },
+        })
+    }
+
     pub(super) fn free_hosts(&self) -> Vec<usize> {
         let is_free = |host: &usize| !self.nodes.values().any(|taken| taken == host);
         (0..KEYS.len()).filter(is_free).collect()
@@ -106,24 +162,14 @@ impl Cluster {
 
 impl Config {
     pub(super) fn new() -> Self {
-        let cluster = |name, port, sizes, number: usize| Cluster {
-            name,
-            port,
-            sizes,
-            nodes: KEYS.into_iter().zip(number..number + 3).collect(),
-            version: number,
-            // Low, so that new members also receive raft snapshots.
-            snapshot_count: 1000,
-            data_dir: "/var/lib/etcd",
-            renewals: 0,
-            snapshots: 0,
-        };
         Self {
             clusters: [
-                cluster("demo", 2379, [3, 4], 0),
-                cluster("events", 2479, [1, 3], 1),
+                Cluster::new("demo", 2379, [3, 4], 0..3, 0),
+                Cluster::new("events", 2479, [1, 3], 1..4, 1),
             ],
             active_ca: 0,
+            rbac: Rbac::new(),
+            restores: Vec::new(),
         }
     }
 
@@ -140,7 +186,6 @@ impl Config {
 
     /// The resources, in Terraform's JSON.
     pub(super) fn render(&self, site: &Site, bucket: &Bucket, recipient: &str) -> Value {
-        let node = |host: usize| json!({ "host": site.hosts()[host].address() });
         let s3 = json!({
             "bucket": bucket.name(),
             "endpoint": bucket.endpoint(),
@@ -150,7 +195,7 @@ impl Config {
         let mut all = json!({});
         all["etcd_step_ca"]["main"] = json!({
             "name": "main",
-            "nodes": { "1": node(0), "2": node(1) },
+            "nodes": { "1": node(site, 0), "2": node(site, 1) },
             "active_node": KEYS[self.active_ca],
         });
         all["etcd_backup_schedule"]["demo"] = json!({
@@ -160,25 +205,11 @@ impl Config {
             "recipients": [recipient],
             "secrets_version": 1,
             "s3": s3,
+            "point_in_time_recovery": { "interval": "1m" },
         });
+        all["etcd_rbac"]["demo"] = self.rbac.render();
         for cluster in &self.clusters {
-            let nodes = cluster.nodes.iter().map(|(key, host)| (*key, node(*host)));
-            all["etcd_cluster"][cluster.name] = json!({
-                "name": cluster.name,
-                "issuer": "${etcd_step_ca.main.issuer}",
-                "nodes": nodes.collect::<Value>(),
-                "client_port": cluster.port,
-                "peer_port": cluster.port + 1,
-                "version": VERSIONS[cluster.version],
-                "snapshot_count": cluster.snapshot_count,
-                "data_dir": cluster.data_dir,
-                "renew_trigger": cluster.renewals.to_string(),
-                "timeouts": { "update": "5m" },
-                "lifecycle": { "postcondition": {
-                    "condition": "${self.status == \"ready\"}",
-                    "error_message": "etcd cluster: ${self.status}",
-                } },
-            });
+            all["etcd_cluster"][cluster.name] = cluster.render(site);
             all["etcd_snapshot"][cluster.name] = json!({
                 "cluster": format!("${{etcd_cluster.{}.cluster}}", cluster.name),
                 "triggers": { "number": cluster.snapshots.to_string() },
@@ -186,6 +217,31 @@ impl Config {
                 "s3": s3,
             });
         }
+        all["etcd_cluster"]["demo"]["admin_user"] = json!("root");
+        for Restore {
+            cluster,
+            from,
+            target: (attribute, target),
+        } in &self.restores
+        {
+            let mut resource = cluster.render(site);
+            // The snapshot may have authentication enabled.
+            resource["admin_user"] = json!("root");
+            resource["deletion_protection"] = json!(false);
+            resource["delete_data"] = json!(true);
+            resource["restore"] = json!({
+                "cluster": "demo",
+                "from": from,
+                "identity": "${file(\"identity.txt\")}",
+                "s3": s3,
+            });
+            resource["restore"][*attribute] = target.clone();
+            all["etcd_cluster"][cluster.name] = resource;
+        }
         json!({ "resource": all })
     }
+}
+
+fn node(site: &Site, host: usize) -> Value {
+    json!({ "host": site.hosts()[host].address() })
 }

@@ -1,11 +1,10 @@
 //! The faults of the random scenario, and the operator's manual remedies.
 
-use std::fs;
+use std::{error::Error, fs, path::PathBuf};
 
-use lab::Host;
+use lab::{Host, bucket::Bucket};
 use tests::{Outcome, cluster::Member};
 
-use super::Scenario;
 use crate::{
     renewal::{EXPIRED, sign_again},
     soak::changes::Fault as Outage,
@@ -21,6 +20,9 @@ pub(super) enum Fault {
     Frozen,
     CutOff,
     FullDisk,
+    /// The bucket disappears, and returns with its objects.
+    MissingBucket,
+    /// The bucket disappears, and returns empty.
     LostBucket,
     Wiped,
     Expired,
@@ -29,12 +31,24 @@ pub(super) enum Fault {
     LostCa,
 }
 
+/// What a fault can damage besides its host.
+pub(super) struct Targets<'a> {
+    pub(super) bucket: Option<&'a Bucket>,
+    /// The host that signs.
+    pub(super) ca: &'a Host,
+    /// The members of each cluster, and their `data_dir`.
+    pub(super) clusters: Vec<(Vec<Member<'a>>, &'a str)>,
+    /// The unit of a member that another tool runs on each host.
+    pub(super) unmanaged_unit: Option<&'a str>,
+}
+
 impl Fault {
-    pub(super) const ALL: [Self; 9] = [
+    pub(super) const ALL: [Self; 10] = [
         Self::Off,
         Self::Frozen,
         Self::CutOff,
         Self::FullDisk,
+        Self::MissingBucket,
         Self::LostBucket,
         Self::Wiped,
         Self::Expired,
@@ -50,42 +64,38 @@ impl Fault {
         )
     }
 
-    pub(super) fn strike(self, scenario: &Scenario<'_>, host: &Host) -> Outcome {
+    pub(super) fn strike(self, targets: &Targets<'_>, host: &Host) -> Outcome {
         match self {
             Self::Off | Self::LostCa => Outage::Off.set(host, true),
-            Self::Frozen => Outage::Frozen.set(host, true),
+            Self::Frozen => targets.freeze(host, true),
             Self::CutOff => Outage::CutOff.set(host, true),
             // The members may write between the measuring and the filling.
             Self::FullDisk => Ok(host
                 .fill_disk(64 << 10)
                 .or_else(|_| host.fill_disk(1 << 20))?),
-            Self::LostBucket => {
-                let aside = scenario
-                    .bucket
-                    .path(&format!("../../lost-{}", scenario.faults));
-                Ok(fs::rename(scenario.bucket.path(""), aside)?)
+            Self::MissingBucket | Self::LostBucket => {
+                let (bucket, aside) = targets.bucket_paths()?;
+                Ok(fs::rename(bucket, aside)?)
             }
-            Self::Wiped | Self::Expired | Self::ClockAhead => self.damage_members(scenario, host),
+            Self::Wiped | Self::Expired | Self::ClockAhead => self.damage_members(targets, host),
         }
     }
 
-    fn damage_members(self, scenario: &Scenario<'_>, host: &Host) -> Outcome {
-        let ca = &scenario.site.hosts()[scenario.config.active_ca];
-        for cluster in &scenario.config.clusters {
-            let members = cluster.members(scenario.site);
+    fn damage_members(self, targets: &Targets<'_>, host: &Host) -> Outcome {
+        for (members, data_dir) in &targets.clusters {
             let is_here = |member: &&Member<'_>| member.host.address() == host.address();
             let Some(member) = members.iter().find(is_here) else {
                 continue;
             };
-            let unit = format!("etcd-{}-{}", cluster.name, member.key);
+            let unit = format!("etcd-{}-{}", member.cluster, member.key);
             match self {
-                Self::Expired => sign_again(member, ca, EXPIRED)?,
-                Self::ClockAhead => sign_again(member, ca, NOT_YET_VALID)?,
+                Self::Expired => sign_again(member, targets.ca, EXPIRED)?,
+                Self::ClockAhead => sign_again(member, targets.ca, NOT_YET_VALID)?,
                 // The writes of a single member would be unrecoverable.
                 _ if members.len() == 1 => continue,
                 _ => {
                     host.root_text(&["systemctl", "stop", &unit])?;
-                    host.root_text(&["rm", "-r", &format!("{}/{unit}/member", cluster.data_dir)])?;
+                    host.root_text(&["rm", "-r", &format!("{data_dir}/{unit}/member")])?;
                 }
             }
             host.root_text(&["systemctl", "restart", "--no-block", &unit])?;
@@ -93,13 +103,25 @@ impl Fault {
         Ok(())
     }
 
-    pub(super) fn heal(self, scenario: &Scenario<'_>, host: &Host) -> Outcome {
+    pub(super) fn heal(self, targets: &Targets<'_>, host: &Host) -> Outcome {
         match self {
             Self::Off => Outage::Off.set(host, false),
-            Self::Frozen => Outage::Frozen.set(host, false),
+            Self::Frozen => targets.freeze(host, false),
             Self::CutOff => Outage::CutOff.set(host, false),
             Self::FullDisk => Ok(host.free_disk()?),
-            Self::LostBucket => Ok(fs::create_dir_all(scenario.bucket.path(""))?),
+            Self::MissingBucket => {
+                let (bucket, aside) = targets.bucket_paths()?;
+                // An upload that was in progress may have recreated the directory.
+                if bucket.exists() {
+                    fs::remove_dir_all(&bucket)?;
+                }
+                Ok(fs::rename(aside, bucket)?)
+            }
+            Self::LostBucket => {
+                let (bucket, aside) = targets.bucket_paths()?;
+                fs::remove_dir_all(aside)?;
+                Ok(fs::create_dir_all(bucket)?)
+            }
             Self::LostCa => {
                 fs::remove_dir_all(host.root_directory().join("etc/step-ca"))?;
                 Outage::Off.set(host, false)
@@ -107,5 +129,24 @@ impl Fault {
             // The provider must repair these.
             Self::Wiped | Self::Expired | Self::ClockAhead => Ok(()),
         }
+    }
+}
+
+impl Targets<'_> {
+    /// The bucket's directory, and a place for it that the server does not serve.
+    fn bucket_paths(&self) -> Result<(PathBuf, PathBuf), Box<dyn Error>> {
+        let bucket = self.bucket.ok_or("this lab has no bucket")?.path("");
+        let served = bucket.parent().ok_or("the bucket has no parent")?;
+        let aside = served.with_file_name("missing");
+        Ok((bucket, aside))
+    }
+
+    fn freeze(&self, host: &Host, is_frozen: bool) -> Outcome {
+        if let Some(unit) = self.unmanaged_unit {
+            let signal = if is_frozen { "SIGSTOP" } else { "SIGCONT" };
+            // This fails if the member has exited after its removal.
+            host.root(&["systemctl", "kill", "--signal", signal, unit])?;
+        }
+        Outage::Frozen.set(host, is_frozen)
     }
 }

@@ -1,17 +1,21 @@
-//! Random changes and random faults on two clusters that share hosts, while clients write.
+//! Random changes, restores and migrations with random faults, while clients write.
 //!
-//! `SOAK_SEED` decides what is tried, though not how processes race. Rounds begin for `SOAK_MINUTES`, on average at most one in
-//! `SOAK_PACE` seconds.
+//! `SOAK_SEED` decides what is tried, though not how processes race. After [`OPENING`], rounds begin until `SOAK_MINUTES` have
+//! passed, on average at most one in `SOAK_PACE` seconds.
 
 mod apply;
 mod config;
 mod faults;
+mod fleet;
+mod log;
+mod migration;
+mod rbac;
+mod restore;
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     env,
     error::Error,
-    io::{self, Write as _},
     thread,
     time::{Duration, Instant, UNIX_EPOCH},
 };
@@ -19,118 +23,95 @@ use std::{
 use lab::{Family, HostSpec, Release, bucket::Bucket};
 use tests::{
     Outcome, Site,
-    cluster::until,
     random::Random,
     writer::{History, record},
 };
 
 use self::{
-    apply::kill_after,
+    apply::Workspace as _,
     config::{Cluster, Config, KEYS},
-    faults::Fault,
+    fleet::Fleet,
+    log::Log,
 };
-use crate::{
-    backups::{Age, TAKE},
-    killed::Kill,
-};
+use crate::backups::Age;
 
 /// The interval between writes to a cluster.
 const WRITES: Duration = Duration::from_millis(500);
-/// The duration of a fault, which exceeds an election and the provider's connection timeout.
-const OUTAGE: Duration = Duration::from_secs(25);
 
-struct Scenario<'a> {
-    site: &'a Site,
-    bucket: Bucket,
-    recipient: String,
-    seed: u64,
-    started: Instant,
-    /// The result of the last round.
-    config: Config,
-    operations: usize,
-    faults: usize,
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Round {
+    Change,
+    Rbac,
+    Restore,
+    Migration,
 }
 
-impl Scenario<'_> {
-    fn report(&self, line: &str) {
-        let (seed, seconds) = (self.seed, self.started.elapsed().as_secs());
-        let _ = writeln!(io::stderr(), "seed {seed}, {seconds} s: {line}");
-    }
+/// The rounds of even the shortest run.
+const OPENING: [Round; 6] = [
+    Round::Migration,
+    Round::Rbac,
+    Round::Change,
+    Round::Restore,
+    Round::Change,
+    Round::Change,
+];
 
-    fn rounds(&mut self) -> Outcome {
-        let length = Duration::from_mins(setting("SOAK_MINUTES", 60)?);
-        let pace = Duration::from_secs(setting("SOAK_PACE", 0)?);
-        let (mut random, mut next) = (Random::new(self.seed), Duration::ZERO);
-        while self.started.elapsed() < length {
-            self.round(&mut random)?;
-            next = length.min(next + pace);
-            thread::sleep(next.saturating_sub(self.started.elapsed()));
+impl Round {
+    /// The long rounds are the rare ones.
+    fn draw(random: &mut Random) -> Self {
+        match random.below(20) {
+            0 => Self::Migration,
+            1 | 2 => Self::Restore,
+            3..=5 => Self::Rbac,
+            _ => Self::Change,
         }
-        let host = self.config.clusters[0].members(self.site)[0].host;
-        until("a backup is taken", || host.root_text(&TAKE).is_ok())
     }
+}
 
-    /// One edit, one apply with faults, possibly a revert, and applies until convergence.
-    fn round(&mut self, random: &mut Random) -> Outcome {
-        let (mut before, cluster) = (self.config.clone(), random.below(2));
-        let (mut expected, edit) = before.edited(cluster, random);
-        let fault = (!random.once_in(4)).then(|| random.pick(&Fault::ALL));
-        // A host with a member of the larger cluster, so that each fault hits something.
-        let hosts: Vec<usize> = before.clusters[0].nodes.values().copied().collect();
-        let mut victim = random.pick(&hosts);
-        let (kill, most) = random.pick(&[(Kill::Steps, 8), (Kill::Calls, 30)]);
-        // Hosts are prepared for as long again before a member joins.
-        let joins = matches!(edit, "grow" | "replace" | "other disks");
-        let count = 1 + random.below(if joins { 2 * most } else { most });
-        let (mut last, then) = match random.below(4) {
-            0 => (before.clone(), "revert"),
-            1 => expected.edited(cluster, random),
-            _ => (expected.clone(), "go on"),
-        };
-        if fault == Some(Fault::LostCa) {
-            victim = before.active_ca;
-            for config in [&mut before, &mut expected, &mut last] {
-                config.active_ca = 1 - victim;
+/// The results of the rounds so far.
+#[derive(Default)]
+struct Tally {
+    completed: BTreeMap<Round, usize>,
+    /// These have their own labs, so the run continues after them.
+    failed_migrations: usize,
+}
+
+fn rounds(fleet: &mut Fleet<'_>, host: &HostSpec, tally: &mut Tally) -> Outcome {
+    let length = Duration::from_mins(setting("SOAK_MINUTES", 60)?);
+    let pace = Duration::from_secs(setting("SOAK_PACE", 0)?);
+    let (log, mut opening) = (fleet.log, OPENING.into_iter());
+    let (mut random, mut next) = (Random::new(log.seed), Duration::ZERO);
+    while let Some(round) = opening
+        .next()
+        .or_else(|| (log.started.elapsed() < length).then(|| Round::draw(&mut random)))
+    {
+        let earlier = tally.completed.get(&round).copied().unwrap_or_default();
+        match round {
+            Round::Change => fleet.change(&mut random)?,
+            Round::Rbac => fleet.change_rbac(&mut random, earlier == 0)?,
+            Round::Restore => fleet.restore(&mut random)?,
+            Round::Migration => {
+                let number = earlier + tally.failed_migrations;
+                match migration::migrate(host, number, &mut random, log) {
+                    Ok((operations, faults)) => {
+                        fleet.operations += operations;
+                        fleet.faults += faults;
+                    }
+                    Err(error) => {
+                        let text = error.to_string();
+                        let summary = text.lines().last().unwrap_or_default();
+                        log.report(&format!("the migration has failed: {summary}"));
+                        tally.failed_migrations += 1;
+                        continue;
+                    }
+                }
             }
         }
-        let (host, name) = (&self.site.hosts()[victim], before.clusters[cluster].name);
-        let what = fault.map_or_else(
-            || "kill".to_owned(),
-            |fault| format!("{fault:?} at host {}", host.name()),
-        );
-        self.report(&format!("{name}: {edit}, {what}, then {then}"));
-        self.operations += 1 + usize::from(last != expected);
-
-        self.write(&expected)?;
-        let first = fault.filter(|fault| fault.comes_first());
-        if let Some(fault) = first {
-            fault.strike(self, host)?;
-        }
-        let (cli, event) = self.apply_until(
-            kill,
-            if first == Some(Fault::LostCa) {
-                0
-            } else {
-                count
-            },
-        )?;
-        if let Some(fault) = fault.filter(|_| first.is_none()) {
-            fault.strike(self, host)?;
-        }
-        let lasts = fault != first || fault == Some(Fault::LostCa);
-        let is_killed = kill_after(cli, if lasts { OUTAGE } else { Duration::ZERO })?;
-        self.faults += usize::from(fault.is_some()) + usize::from(is_killed);
-        if let Some(fault) = fault {
-            fault.heal(self, host)?;
-        }
-        self.report(&format!("  after \"{event}\"; killed: {is_killed}"));
-
-        let detour = if last == expected { &before } else { &expected };
-        let applies = self.converge(&last, Some(detour))?;
-        self.report(&format!("  applies until the plan was empty: {applies}"));
-        self.config = last;
-        (0..KEYS.len()).try_for_each(|host| self.clear(host))
+        tally.completed.insert(round, earlier + 1);
+        next = length.min(next + pace);
+        thread::sleep(next.saturating_sub(log.started.elapsed()));
     }
+    fleet.check_backups()
 }
 
 fn setting(name: &str, default: u64) -> Result<u64, String> {
@@ -138,9 +119,12 @@ fn setting(name: &str, default: u64) -> Result<u64, String> {
     number.map_err(|error| format!("{name} must be a whole number: {error}"))
 }
 
-/// The number of acknowledged writes that a serving member lacks. After a failed round, members may
-/// be on any host.
-fn lost(site: &Site, cluster: &Cluster, history: &History) -> Result<usize, Box<dyn Error>> {
+/// The acknowledged writes that a serving member lacks. After a failed round, members may be on any host.
+fn lost<'a>(
+    site: &Site,
+    cluster: &Cluster,
+    history: &'a History,
+) -> Result<BTreeSet<&'a String>, Box<dyn Error>> {
     let members = cluster.possible_members(site);
     let answers: Vec<_> = members
         .iter()
@@ -149,50 +133,61 @@ fn lost(site: &Site, cluster: &Cluster, history: &History) -> Result<usize, Box<
     if answers.is_empty() || history.written.is_empty() {
         return Err(format!("{} does not serve", cluster.name).into());
     }
-    Ok(answers.iter().flatten().collect::<BTreeSet<_>>().len())
+    Ok(answers.into_iter().flatten().collect())
 }
 
 #[test]
 fn no_write_is_lost_whatever_users_and_hosts_do() -> Outcome {
     let seed = setting("SOAK_SEED", UNIX_EPOCH.elapsed()?.as_secs())?;
     let host = HostSpec::new(Release::Bookworm).disk(8 << 30);
-    let site = Site::new("random", vec![host; KEYS.len()])?;
+    let site = Site::new("random", vec![host.clone(); KEYS.len()])?;
     let network = site.lab.network().ok_or("a network")?;
-    let mut scenario = Scenario {
+    let mut fleet = Fleet {
         site: &site,
         bucket: Bucket::start_at(network.gateway(Family::V4))?,
         recipient: Age::new(site.directory())?.recipient,
-        seed,
-        started: Instant::now(),
+        log: Log {
+            seed,
+            started: Instant::now(),
+        },
         config: Config::new(),
         operations: 0,
         faults: 0,
+        restored: Vec::new(),
     };
     site.write("main.tf", &site.head())?;
     site.init()?;
-    scenario.converge(&scenario.config, None)?;
+    if let Err(error) = fleet.converge(&fleet.config, None) {
+        fleet.log.failure(&site, error.as_ref());
+        return Err("the clusters were not created".into());
+    }
 
-    scenario.started = Instant::now();
-    let [demo, events] = scenario.config.clusters.clone();
+    fleet.log.started = Instant::now();
+    let (log, mut tally) = (fleet.log, Tally::default());
+    let [demo, events] = fleet.config.clusters.clone();
     let (inner, first) = record(&demo.possible_members(&site), WRITES, || {
         record(&events.possible_members(&site), WRITES, || {
-            scenario.rounds()
+            rounds(&mut fleet, &host, &mut tally)
         })
     })?;
     let (result, second) = inner?;
-    let minutes = scenario.started.elapsed().as_secs() / 60;
+    let minutes = log.started.elapsed().as_secs() / 60;
     if let Err(error) = &result {
-        scenario.report(&format!("failed: {error}"));
+        log.failure(&site, error.as_ref());
     }
-    let lost =
-        lost(&site, &demo, &first).and_then(|count| Ok(count + lost(&site, &events, &second)?));
-    scenario.report(&format!(
+    let missing = lost(&site, &demo, &first).and_then(|mut keys| {
+        keys.extend(lost(&site, &events, &second)?);
+        Ok(keys)
+    });
+    log.report(&format!("completed rounds: {:?}", tally.completed));
+    log.report(&format!(
         "| {seed} | {minutes} | {} | {} | {} | {} | {:.1} s | {:.1} s |",
-        scenario.operations,
-        scenario.faults,
+        fleet.operations,
+        fleet.faults,
         first.written.len() + second.written.len(),
-        lost.as_ref()
-            .map_or_else(ToString::to_string, ToString::to_string),
+        missing
+            .as_ref()
+            .map_or_else(ToString::to_string, |keys| keys.len().to_string()),
         first.longest_pause.as_secs_f64(),
         second.longest_pause.as_secs_f64(),
     ));
@@ -201,14 +196,23 @@ fn no_write_is_lost_whatever_users_and_hosts_do() -> Outcome {
         [""; 0],
         "stale reads"
     );
-    assert_eq!(lost?, 0, "lost writes");
-    assert!(result.is_ok(), "a round has failed: SOAK_SEED={seed}");
-    for (cluster, history) in scenario.config.clusters.iter().zip([first, second]) {
+    let missing = missing?;
+    assert!(missing.is_empty(), "lost writes: {missing:?}");
+    for restored in &fleet.restored {
+        restored.check(&first)?;
+    }
+    assert!(
+        result.is_ok() && tally.failed_migrations == 0,
+        "a round has failed: SOAK_SEED={seed}"
+    );
+    for round in [Round::Change, Round::Rbac, Round::Restore, Round::Migration] {
+        assert!(tally.completed.contains_key(&round), "{round:?} never ran");
+    }
+    for (cluster, history) in fleet.config.clusters.iter().zip([&first, &second]) {
         for member in cluster.members(&site) {
-            assert!(
-                history.lost(&member)?.is_empty(),
-                "every member has every write"
-            );
+            let keys = history.lost(&member)?;
+            let (name, key) = (cluster.name, member.key);
+            assert!(keys.is_empty(), "node {key} of {name} lacks {keys:?}");
         }
     }
     site.down()
