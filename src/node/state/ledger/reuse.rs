@@ -3,10 +3,7 @@
 //! The ledger grows with the number of resources on a host, and a refresh needs it once for each of them. Both files are
 //! read on every call, so the result is never stale.
 
-use std::{
-    fs,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use super::{COPY, FILE, FORMAT, Ledger};
 use crate::files::root::Root;
@@ -16,8 +13,9 @@ static LAST: Mutex<Option<(Vec<u8>, Arc<Ledger>)>> = Mutex::new(None);
 
 /// The ledger, if it is valid and equal to its copy.
 pub(super) fn intact(root: &Root) -> Option<Arc<Ledger>> {
-    let text = fs::read(root.at(FILE)).ok()?;
-    if text != fs::read(root.at(COPY)).ok()? {
+    let read = |path| input::read(root.at(path), input::TEXT_FILE_BYTES).ok();
+    let text = read(FILE)?;
+    if text != read(COPY)? {
         return None;
     }
     // Held while parsing, so that concurrent callers parse only once.
