@@ -138,6 +138,11 @@ impl World {
             .collect();
         let is_new = options["initial-cluster-state"] == "new";
         if is_new && self.member_list.is_empty() {
+            if self.desired.restore.is_some() {
+                return violation(format!(
+                    "{key} starts an empty cluster, although it awaits a backup"
+                ));
+            }
             for (name, url) in &initial {
                 let id = self.next_id;
                 self.next_id += 1;

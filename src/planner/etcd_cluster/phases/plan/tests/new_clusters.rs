@@ -3,6 +3,14 @@
 use expect_test::expect;
 
 use super::*;
+use crate::{
+    etcd_cluster::{
+        fixture::lose_data,
+        render::{files::InitialState, install::written},
+        spec::restore::Restore,
+    },
+    host::item::Item,
+};
 
 #[test]
 fn creates_all_members_concurrently() {
@@ -131,4 +139,56 @@ fn creation_is_blocked_if_a_host_cannot_reach_the_ca() {
         |observed| host_mut(observed, "2").ca_error = "connection refused".to_owned(),
         &expect![[""]],
     );
+}
+
+fn from_backup(from: &str) -> Desired {
+    let restore = Restore {
+        from: from.to_owned(),
+        ..Restore::default()
+    };
+    desired(3).with(|next| next.restore = Some(restore))
+}
+
+#[test]
+fn a_unit_that_awaits_a_backup_requires_data_before_it_is_enabled() {
+    let items = written(&from_backup("a"), &key("1"), InitialState::New);
+    let unit = "/etc/systemd/system/etcd-k8s-1.service";
+    let assertions = "AssertPathExists=|/var/lib/etcd/etcd-k8s-1/member/wal\n\
+                      AssertPathExists=|/etc/etcd/etcd-k8s-1-joins\n";
+    let guarded = items.iter().position(|item| {
+        matches!(item, Item::File(file) if file.path == unit && file.content.contains(assertions))
+    });
+    let enabled = items
+        .iter()
+        .position(|item| matches!(item, Item::Link { target, .. } if target == unit));
+    assert!(guarded.expect("the unit") < enabled.expect("its link"));
+}
+
+#[test]
+fn a_resumed_creation_restores_the_members_without_data_before_it_starts_them() {
+    let desired = from_backup("a");
+    let mut observed = observed_as(&desired, half_created);
+    // After an interrupted restore and a reboot, only the restored member runs.
+    for node in ["2", "3"] {
+        lose_data(&desired, &mut observed, node);
+    }
+    without_quorum(&mut observed);
+    expect![[r#"
+        restore backup a on nodes 2, 3
+        start nodes 2, 3
+        wait until nodes 1, 2, 3 are healthy
+        record on node 1 that the cluster exists
+        record on node 2 that the cluster exists
+        record on node 3 that the cluster exists
+    "#]]
+    .assert_eq(&planned(&desired, &observed));
+    assert_eq!(plan(&desired, &observed).wave().len(), 1);
+}
+
+/// A resumed creation skips the nodes that have data, so that data must come from its own backup.
+#[test]
+fn a_creation_with_other_data_is_not_resumed() {
+    let fingerprint = from_backup("a").fingerprint();
+    assert_ne!(fingerprint, desired(3).fingerprint());
+    assert_ne!(fingerprint, from_backup("b").fingerprint());
 }
