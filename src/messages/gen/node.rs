@@ -2174,7 +2174,7 @@ pub struct TakeOverRequest {
     /// The service that the previous tool runs the member with.
     #[prost(string, tag = "3")]
     pub unit: ::prost::alloc::string::String,
-    /// The member's current data directory.
+    /// The member's current data directory. May be empty without `stops`, to make only the copies.
     #[prost(string, tag = "4")]
     pub from: ::prost::alloc::string::String,
     /// The owner's data directory, where the data is moved. Must be on the same file system as `from`.

@@ -57,7 +57,9 @@ pub(crate) fn take_over(
             Ok::<_, Failed>(())
         })?;
     }
-    check_data(root, request)?;
+    if request.stops || !request.from.is_empty() {
+        check_data(root, request)?;
+    }
     if request.stops {
         check_stop(root, request)?;
         retire(root, request)?;
@@ -356,6 +358,13 @@ mod tests {
             let ledger = Ledger::load(host.root()).expect("a ledger");
             assert!(ledger.is_data(DATA) && ledger.is_created(DATA));
         }
+    }
+
+    #[test]
+    fn copying_needs_no_data_unless_a_directory_is_named() {
+        let host = TestHost::new();
+        take_over(host.root(), &request(""), "a test").expect("no data is needed");
+        take_over(host.root(), &request("/srv/etcd"), "a test").expect_err("there is no data");
     }
 
     #[test]

@@ -132,7 +132,7 @@ async fn add_processes(hosts: &Hosts, view: &mut View) {
     }
 }
 
-/// Adds the previous tool's certificates. Only the manifests record their paths.
+/// Adds the previous tool's certificates, and whether their keys exist. Only the manifests record their paths.
 pub(super) async fn add_originals(
     hosts: &Hosts,
     desired: &Desired,
@@ -140,12 +140,13 @@ pub(super) async fn add_originals(
     limit: Duration,
 ) {
     let queries = hosts.keys().filter_map(|key| {
-        let paths = original_certificates(desired, observed, key);
-        if paths.is_empty() {
+        let pairs = original_certificates(desired, observed, key);
+        if pairs.is_empty() {
             return None;
         }
-        let certificates = paths.into_iter().map(|path| CertificateQuery {
-            path,
+        let certificates = pairs.into_iter().map(|pair| CertificateQuery {
+            path: pair.certificate,
+            key_path: pair.key,
             ..CertificateQuery::default()
         });
         let request = ObserveRequest {

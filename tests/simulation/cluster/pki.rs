@@ -185,6 +185,10 @@ impl Host {
             path,
             ..certificate.fact.clone()
         };
+        if query.key_path.is_empty() {
+            (fact.key_present, fact.key_matches) = (false, false);
+            (fact.key_user, fact.key_mode) = (String::new(), 0);
+        }
         if !fact.present || !fact.error.is_empty() {
             fact.fingerprint.clear();
         } else if let Some(root) = self.roots(&query.root_path).first()

@@ -159,7 +159,9 @@ impl World {
             let issuer = original.issuer;
             host.certificates.insert(path, Certificate { issuer, fact });
         }
-        if host.data.is_none() || ![&request.from, &request.to].contains(&&host.data_paths[0]) {
+        let has_data =
+            host.data.is_some() && [&request.from, &request.to].contains(&&host.data_paths[0]);
+        if !has_data && (request.stops || !request.from.is_empty()) {
             return failed(
                 Kind::Conflict,
                 format!("{} holds no data of a member", request.from),

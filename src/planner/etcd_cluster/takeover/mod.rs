@@ -26,7 +26,7 @@ pub use options::options_of;
 pub(crate) use options::read_options;
 pub(crate) use report::report;
 pub(crate) use retirement::warn_of_last_backup;
-pub use upkeep::original_certificates;
+pub use upkeep::{needs_copies, original_certificates};
 pub(crate) use upkeep::{stale_copies, upkeep};
 
 #[cfg(test)]

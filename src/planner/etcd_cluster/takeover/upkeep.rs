@@ -90,16 +90,49 @@ pub(crate) fn stale_copies(desired: &Desired, observed: &Observed, key: &NodeKey
     {
         found.push(format!("{roots} is missing"));
     }
-    let copies = copies(desired, key, &origin);
+    found.extend(stale_pairs(desired, observed, key, &origin));
+    found
+}
+
+/// Whether `KeepCertificates` must copy certificates and keys. The roots alone can be restored without those originals.
+pub fn needs_copies(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+    origin: &Origin,
+) -> bool {
+    origin.is_untouched || !stale_pairs(desired, observed, key, origin).is_empty()
+}
+
+/// The drift sentences for the copies of certificates and keys.
+fn stale_pairs(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+    origin: &Origin,
+) -> Vec<String> {
+    let mut found = Vec::new();
+    let Some(host) = observed.host(key) else {
+        return found;
+    };
+    let copies = copies(desired, key, origin);
+    let has_key = |pair: &Pair| {
+        let fact = host.certificates.get(&pair.certificate);
+        fact.is_some_and(|fact| !fact.key_user.is_empty())
+    };
     let original = |pair: &Pair| {
         let fact = host.certificates.get(&pair.certificate)?;
         Some(&fact.fingerprint).filter(|fingerprint| !fingerprint.is_empty())
     };
     if desired.trust == Trust::Both {
-        // A member needs its copies until its restart, which may have to wait for its own vote. If the originals are
-        // gone, only that restart can repair it.
+        // A member needs its copies until its restart, which may have to wait for its own vote. If an original
+        // certificate or key is missing, only that restart can repair it.
         let is_needed = observed.has_data(desired, key) && !has_arrived(desired, observed, key);
-        if is_needed && copies.iter().all(|(_, pair)| original(pair).is_some()) {
+        if is_needed
+            && copies
+                .iter()
+                .all(|(_, pair)| original(pair).is_some() && has_key(pair))
+        {
             found.extend(copies.iter().filter_map(|(stem, _)| missing(host, stem)));
         }
         return found;
@@ -120,9 +153,9 @@ pub(crate) fn stale_copies(desired: &Desired, observed: &Observed, key: &NodeKey
     found
 }
 
-/// The paths of the previous tool's certificates that a plan depends on: those that it may still renew, and those from
+/// The previous tool's certificates and keys that a plan depends on: those that it may still renew, and those from
 /// which a lost copy could be recreated.
-pub fn original_certificates(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<String> {
+pub fn original_certificates(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<Pair> {
     let Some((host, manifest)) = observed.host(key).zip(observed.manifest(key)) else {
         return Vec::new();
     };
@@ -137,7 +170,7 @@ pub fn original_certificates(desired: &Desired, observed: &Observed, key: &NodeK
             .into_iter()
             .chain(origin.client)
     });
-    pairs.map(|pair| pair.certificate).collect()
+    pairs.collect()
 }
 
 /// The path of each copy without its extension, and its original.

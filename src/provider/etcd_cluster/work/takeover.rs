@@ -29,7 +29,10 @@ impl ClusterWork<'_> {
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         self.ensure(key, cluster::before_takeover(self.desired))
             .await?;
-        self.request_takeover(key, &origin, false).await?;
+        let needs_copies = cluster::needs_copies(self.desired, &held(&self.last), key, &origin);
+        if needs_copies {
+            self.request_takeover(key, &origin, false).await?;
+        }
         let mut older = Vec::new();
         for path in &origin.roots {
             older.push(read_roots(self.hosts, key, path.clone()).await?.1);
@@ -140,7 +143,12 @@ impl ClusterWork<'_> {
             owner: self.owner(),
             id: self.desired.id.clone(),
             unit: origin.unit.clone(),
-            from: origin.data.clone(),
+            // A member that was taken over gets its copies even if it has lost its data.
+            from: if stops || origin.is_untouched {
+                origin.data.clone()
+            } else {
+                String::new()
+            },
             to: self.current_configuration(key).paths(key).data,
             copies: copies.collect(),
             replaced: files.into_iter().map(|file| file.path).collect(),

@@ -1,7 +1,12 @@
 //! Members that give up the previous tool's certificates after `take_over` is removed.
 
 use super::*;
-use crate::etcd_cluster::{fixture::unlist, original_certificates};
+use crate::etcd_cluster::{
+    fixture::{lose_data, unlist},
+    needs_copies, original_certificates,
+    spec::trust::roots_path,
+    takeover::stale_copies,
+};
 
 fn at_stage(trust: Trust) -> Desired {
     desired(3).with(|next| next.trust = trust)
@@ -19,16 +24,22 @@ fn first_stage_is_resumed_while_a_member_owes_its_restart() {
     }
 }
 
-#[test]
-fn lost_copy_is_recreated_for_a_member_that_cannot_restart_yet() {
-    let (kept, stage) = (requested(3), at_stage(Trust::Both));
+/// The facts of a cluster whose members have all converged.
+fn all_taken_over() -> Observed {
+    let kept = requested(3);
     let mut facts = previous_tool(&kept);
     for node in ["1", "2", "3"] {
         prepare(&kept, &mut facts, node);
         take(&kept, &mut facts, node);
     }
+    facts
+}
+
+#[test]
+fn lost_copy_is_recreated_for_a_member_that_cannot_restart_yet() {
+    let (mut facts, stage) = (all_taken_over(), at_stage(Trust::Both));
     let originals = |facts: &Observed| original_certificates(&stage, facts, &key("2"));
-    assert_eq!(originals(&facts), [""; 0]);
+    assert_eq!(originals(&facts), Vec::new());
     stop(&mut facts, "1");
     unlist(&mut facts, "1");
     silence(&mut facts, "2");
@@ -40,11 +51,39 @@ fn lost_copy_is_recreated_for_a_member_that_cannot_restart_yet() {
     };
     assert!(!copies(&facts), "the originals are gone");
 
-    for path in originals(&facts) {
-        let original = host_mut(&mut facts, "2").certificates.entry(path);
-        "f00d".clone_into(&mut original.or_default().fingerprint);
-    }
+    let add_originals = |facts: &mut Observed, key_user: &str| {
+        for pair in originals(facts) {
+            let certificates = &mut host_mut(facts, "2").certificates;
+            let original = certificates.entry(pair.certificate).or_default();
+            "f00d".clone_into(&mut original.fingerprint);
+            key_user.clone_into(&mut original.key_user);
+        }
+    };
+    add_originals(&mut facts, "");
+    assert!(!copies(&facts), "the original keys are gone");
+    add_originals(&mut facts, "etcd");
     assert!(copies(&facts));
+    let origin = Origin::of_copies(&stage, &facts, &key("2")).expect("an origin");
+    assert!(needs_copies(&stage, &facts, &key("2"), &origin));
+
+    let mut wiped = facts.clone();
+    lose_data(&stage, &mut wiped, "2");
+    let stale = stale_copies(&stage, &wiped, &key("2"));
+    assert_eq!(stale, [""; 0], "the member rejoins with new certificates");
     record_manifest(&stage, &mut facts, "2", Note::Started);
     assert!(!copies(&facts), "the member no longer reads them");
+}
+
+#[test]
+fn lost_roots_are_restored_without_the_original_keys() {
+    let (mut facts, stage) = (all_taken_over(), at_stage(Trust::Both));
+    let roots = roots_path(&stage.name);
+    let certificates = &mut host_mut(&mut facts, "2").certificates;
+    certificates.insert(roots.clone(), CertificateFact::default());
+    assert_eq!(
+        stale_copies(&stage, &facts, &key("2")),
+        [format!("{roots} is missing")]
+    );
+    let origin = Origin::of_copies(&stage, &facts, &key("2")).expect("an origin");
+    assert!(!needs_copies(&stage, &facts, &key("2"), &origin));
 }
