@@ -141,10 +141,7 @@ impl Bucket {
             // An empty page counts too, so that every listing ends.
             count += page.contents().len().max(1);
             if count > max_objects {
-                let why = format!(
-                    "it has more objects than the limit of {max_objects}. Delete old backups, or use another prefix"
-                );
-                return Err(Error::new(Kind::Other, self.doing("listing", folder), why));
+                return Err(self.too_many("objects", folder, max_objects));
             }
             files.extend(page.contents().iter().filter_map(|object| {
                 Some(Listed {
@@ -155,6 +152,14 @@ impl Bucket {
             }));
         }
         Ok(files)
+    }
+
+    /// The error for a listing with more than `limit` entries.
+    fn too_many(&self, entries: &str, folder: &str, limit: usize) -> Error {
+        let why = format!(
+            "it has more {entries} than the limit of {limit}. Delete old backups, or use another prefix"
+        );
+        Error::new(Kind::Other, self.doing("listing", folder), why)
     }
 
     /// Reads an object. Fails if it is larger than `max_bytes`.

@@ -20,6 +20,7 @@ pub(crate) fn operation(request: &Request) -> &'static str {
     let has = |name| request.query.contains_key(name);
     match request.method.as_str() {
         "GET" if has("list-type") => "ListObjectsV2",
+        "GET" if has("versions") => "ListObjectVersions",
         "GET" => "GetObject",
         "PUT" if has("uploadId") => "UploadPart",
         "PUT" => "PutObject",
@@ -52,7 +53,8 @@ impl Objects {
         let upload = query("uploadId");
         let is_new = !request.headers.contains_key("if-none-match");
         match operation(&request) {
-            "ListObjectsV2" => Reply::new(200, self.list(bucket, &query("prefix"))),
+            "ListObjectsV2" => Reply::new(200, self.list(bucket, &query("prefix"), false)),
+            "ListObjectVersions" => Reply::new(200, self.list(bucket, &query("prefix"), true)),
             "GetObject" => match self.whole.get(&key) {
                 Some(bytes) => Reply::new(200, bytes.clone()),
                 None => error(404, "NoSuchKey"),
@@ -127,16 +129,25 @@ impl Objects {
         self.uploads.len()
     }
 
-    fn list(&self, bucket: &str, prefix: &str) -> String {
-        let mut text =
-            format!("<ListBucketResult><Name>{bucket}</Name><IsTruncated>false</IsTruncated>");
+    /// The bucket is not versioned, so each object has the single version `null`.
+    fn list(&self, bucket: &str, prefix: &str, has_versions: bool) -> String {
+        let (result, entry, version) = if has_versions {
+            (
+                "ListVersionsResult",
+                "Version",
+                "<VersionId>null</VersionId><IsLatest>true</IsLatest>",
+            )
+        } else {
+            ("ListBucketResult", "Contents", "")
+        };
+        let mut text = format!("<{result}><Name>{bucket}</Name><IsTruncated>false</IsTruncated>");
         for (key, bytes) in self.whole.iter().filter(|(key, _)| key.starts_with(prefix)) {
             let _ = write!(
                 text,
-                "<Contents><Key>{key}</Key><LastModified>2026-12-21T09:30:00.000Z</LastModified><Size>{}</Size></Contents>",
+                "<{entry}><Key>{key}</Key>{version}<LastModified>2026-12-21T09:30:00.000Z</LastModified><Size>{}</Size></{entry}>",
                 bytes.len()
             );
         }
-        text + "</ListBucketResult>"
+        format!("{text}</{result}>")
     }
 }

@@ -8,7 +8,7 @@ use aws_sdk_s3::{
 };
 use formats::backup::Listed;
 
-use super::{Bucket, checksum::md5};
+use super::{Bucket, MAX_LISTED, checksum::md5};
 use crate::error::{self, Error, Kind};
 
 /// The maximum number of objects in one `DeleteObjects` request.
@@ -60,8 +60,16 @@ impl Bucket {
 
     /// Like [`Self::list`], but includes the objects behind delete markers.
     pub async fn list_with_hidden(&self, folder: &str) -> Result<Vec<Listed>, Error> {
+        self.list_with_hidden_at_most(folder, MAX_LISTED).await
+    }
+
+    pub(super) async fn list_with_hidden_at_most(
+        &self,
+        folder: &str,
+        max_versions: usize,
+    ) -> Result<Vec<Listed>, Error> {
         let mut all = BTreeMap::new();
-        for Version { file, .. } in self.versions(folder).await? {
+        for Version { file, .. } in self.versions(folder, max_versions).await? {
             all.entry(file.path.clone()).or_insert(file);
         }
         Ok(all.into_values().collect())
@@ -75,7 +83,7 @@ impl Bucket {
         folder: &str,
         select: impl Fn(&[Listed]) -> Vec<String>,
     ) -> Result<Deleted, Error> {
-        let versions = self.versions(folder).await?;
+        let versions = self.versions(folder, MAX_LISTED).await?;
         let (mut current, mut all) = (BTreeMap::new(), BTreeMap::new());
         for Version {
             file, is_current, ..
@@ -108,7 +116,7 @@ impl Bucket {
     }
 
     /// All versions under the prefix `folder`, then all delete markers, with the prefix removed.
-    async fn versions(&self, folder: &str) -> Result<Vec<Version>, Error> {
+    async fn versions(&self, folder: &str, max_versions: usize) -> Result<Vec<Version>, Error> {
         let file = |key: Option<&str>, size: Option<i64>, written: Option<&DateTime>| {
             Some(Listed {
                 path: key?.strip_prefix(folder)?.to_owned(),
@@ -116,13 +124,18 @@ impl Bucket {
                 written_s: written.map_or(0, DateTime::secs),
             })
         };
-        let (mut versions, mut markers) = (Vec::new(), Vec::new());
+        let (mut versions, mut markers, mut count) = (Vec::new(), Vec::new(), 0);
         let mut call = self.client.list_object_versions();
         call = call.bucket(&self.name).prefix(folder);
         loop {
             let page = Box::pin(call.clone().send()).await;
             let page =
                 page.map_err(|error| self.failed("listing the versions of", folder, &error))?;
+            // An empty page counts too, so that every listing ends.
+            count += (page.versions().len() + page.delete_markers().len()).max(1);
+            if count > max_versions {
+                return Err(self.too_many("versions and delete markers", folder, max_versions));
+            }
             versions.extend(page.versions().iter().filter_map(|version| {
                 Some(Version {
                     file: file(version.key(), version.size(), version.last_modified())?,

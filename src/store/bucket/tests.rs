@@ -123,6 +123,14 @@ async fn refuses_a_listing_or_an_object_beyond_the_limit() {
             .starts_with("listing s3://acme/k8s/ failed: it has more objects than the limit of 1."),
         "{refused}"
     );
+    let listed = bucket.list_with_hidden_at_most("k8s/", 2).await;
+    assert_eq!(listed.expect("at the limit").len(), 2);
+    let refused = bucket.list_with_hidden_at_most("k8s/", 1).await;
+    let refused = refused.expect_err("beyond the limit").to_string();
+    assert!(
+        refused.contains("more versions and delete markers than the limit of 1."),
+        "{refused}"
+    );
     let read = bucket.read("k8s/a", 100).await;
     assert_eq!(read.expect("at the limit").len(), 100);
     let refused = bucket.read("k8s/a", 99).await;
