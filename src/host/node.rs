@@ -53,9 +53,9 @@ const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 /// The maximum size of a request.
 const MESSAGE_LIMIT: usize = 16 << 20;
 
-/// The maximum size of a response. The ledger of a host with 40 clusters is below 1 MiB, and a response with many
-/// empty fields takes up to 200 times its size in memory.
-const ANSWER_LIMIT: usize = 1 << 20;
+/// The maximum size of a response. `status` gets about 20 KiB for each cluster on the host, so 200 clusters fit.
+/// It is no higher because a response with many empty fields takes up to 200 times its size in memory.
+const ANSWER_LIMIT: usize = 4 << 20;
 
 /// Archives are sent in chunks of this size.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -350,6 +350,10 @@ impl Node {
     pub async fn error(&self, call: &'static str, status: Status) -> NodeError {
         let kind = if let Some(failure) = failure(&status) {
             NodeErrorKind::Failed(Box::new(failure))
+        } else if is_too_large(&status) {
+            NodeErrorKind::TooLarge {
+                limit_mib: ANSWER_LIMIT >> 20,
+            }
         } else if is_lost(&status) {
             NodeErrorKind::Lost {
                 ending: self.connection.carrier.ending().await,
@@ -400,6 +404,14 @@ fn now_ms() -> u64 {
 fn is_lost(status: &Status) -> bool {
     status.source().is_some()
         || (status.code() == Code::Unknown && status.message().contains("h2 protocol error"))
+}
+
+/// Whether tonic refused a response for its size. The helper accepts larger requests than the provider sends.
+fn is_too_large(status: &Status) -> bool {
+    status.code() == Code::OutOfRange
+        && status
+            .message()
+            .contains("decoded message length too large")
 }
 
 /// The helper's failure details; `None` if the status does not come from the helper.

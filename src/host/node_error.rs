@@ -80,6 +80,8 @@ pub enum NodeErrorKind {
     },
     /// The helper is running but did not respond. The outcome of the call is unknown.
     Silent { seconds: u64 },
+    /// The response exceeds the size limit.
+    TooLarge { limit_mib: usize },
     /// The archive to be sent could not be read.
     Archive(io::Error),
     /// A status without failure details, which is a bug in the provider or the helper.
@@ -110,6 +112,11 @@ impl fmt::Display for NodeErrorKind {
                 f.write_str("the connection was lost before the host answered")
             }
             Self::Silent { seconds } => write!(f, "there was no answer within {seconds} s"),
+            // `status` and `discover` print no hint, so the message names the likely cause.
+            Self::TooLarge { limit_mib } => write!(
+                f,
+                "the response exceeds the limit of {limit_mib} MiB; the host may have too many clusters"
+            ),
             Self::Archive(error) => write!(f, "the archive could not be read: {error}"),
             Self::Status(status) => {
                 write!(f, "{:?}: {}", status.code(), text::shown(status.message()))
@@ -145,7 +152,9 @@ impl NodeError {
                     Kind::Locked | Kind::NotYet | Kind::CaUnavailable
                 )
             }
-            NodeErrorKind::Archive(_) | NodeErrorKind::Status(_) => false,
+            NodeErrorKind::TooLarge { .. }
+            | NodeErrorKind::Archive(_)
+            | NodeErrorKind::Status(_) => false,
         }
     }
 
@@ -161,7 +170,9 @@ impl NodeError {
             {
                 "The unit may or may not be running. This operation changed no files."
             }
-            NodeErrorKind::Failed(_) | NodeErrorKind::Status(_) => {
+            NodeErrorKind::Failed(_)
+            | NodeErrorKind::TooLarge { .. }
+            | NodeErrorKind::Status(_) => {
                 "Changes that completed before the error remain on the host."
             }
         }
@@ -184,6 +195,9 @@ impl NodeError {
                     "check the load and the journal of {}, then run the command again.",
                     self.host
                 )
+            }
+            NodeErrorKind::TooLarge { .. } => {
+                "if the host has about 200 clusters or more, move some to other hosts. Otherwise, please report this.".to_owned()
             }
             NodeErrorKind::Archive(_) => {
                 "clear the download cache and run the command again.".to_owned()

@@ -39,6 +39,33 @@ fn through(sshd: &Sshd, proxy: &Proxy) -> Target {
 }
 
 #[tokio::test]
+async fn a_response_beyond_the_limit_is_refused_with_its_cause() {
+    let sshd = Sshd::start().await;
+    let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
+    let with_log = |log_lines| {
+        let request = proto::ObserveRequest {
+            log_lines,
+            ..proto::ObserveRequest::default()
+        };
+        node.call("Observe", |mut client| async move {
+            client.observe(request).await
+        })
+    };
+    let response = with_log(4000).await.expect("below the limit");
+    assert_eq!(response.log.len(), 4000);
+    let error = with_log(4096)
+        .await
+        .map(drop)
+        .expect_err("beyond the limit");
+    assert_eq!(
+        error.to_string(),
+        "reading the current state on 127.0.0.1 failed: the response exceeds the limit of 4 MiB; \
+         the host may have too many clusters"
+    );
+    assert!(!error.is_transient());
+}
+
+#[tokio::test]
 async fn a_failure_is_typed_and_has_a_hint() {
     let sshd = Sshd::start().await;
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");

@@ -1,6 +1,6 @@
 //! A helper with five calls, for connection tests.
 //!
-//! `Observe` answers with the operator, `Lock` never answers, `Unlock` fails, `Install` counts, and `ShareHelper` serves
+//! `Observe` answers with the operator and log lines of 1 KiB, `Lock` never answers, `Unlock` fails, `Install` counts, and `ShareHelper` serves
 //! a script that fails.
 
 use std::{
@@ -84,6 +84,7 @@ async fn answer(request: http::Request<Body>) -> http::Response<Body> {
                 };
                 Ok(Response::new(ObserveResponse {
                     host: Some(host),
+                    log: vec!["x".repeat(1 << 10); request.get_ref().log_lines as usize],
                     ..ObserveResponse::default()
                 }))
             });

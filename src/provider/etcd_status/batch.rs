@@ -78,7 +78,7 @@ fn extend_unique<T: PartialEq>(merged: &mut Vec<T>, more: Vec<T>) {
 }
 
 /// Returns the response for each part. Members and CAs are matched by their order in the request, and all other facts
-/// by name.
+/// by name. Of the large facts, a part gets only its own, or memory would grow with the square of the number of clusters.
 pub(super) fn split(parts: Vec<Part>, mut result: HostResult) -> Vec<(Part, HostResult)> {
     let (mut etcd, mut cas) = match &mut result {
         Ok(response) => (
@@ -87,14 +87,31 @@ pub(super) fn split(parts: Vec<Part>, mut result: HostResult) -> Vec<(Part, Host
         ),
         Err(_) => Default::default(),
     };
+    let mut large = ObserveResponse::default();
     if let Ok(response) = &mut result {
+        large.files = std::mem::take(&mut response.files);
+        large.units = std::mem::take(&mut response.units);
+        large.certificates = std::mem::take(&mut response.certificates);
+        large.owners = std::mem::take(&mut response.owners);
         // With several source addresses, it is unknown which one each cluster uses.
         if response.sources.len() > 1 && parts.len() > 1 {
             response.sources.clear();
         }
     }
     let for_part = |part: Part| {
+        let request = &part.request;
         let result = result.clone().map(|response| ObserveResponse {
+            files: matching(&large.files, |fact| {
+                request.files.iter().any(|query| query.path == fact.path)
+            }),
+            units: matching(&large.units, |fact| request.units.contains(&fact.name)),
+            certificates: matching(&large.certificates, |fact| {
+                request
+                    .certificates
+                    .iter()
+                    .any(|query| query.path == fact.path)
+            }),
+            owners: matching(&large.owners, |fact| request.owners.contains(&fact.owner)),
             etcd: etcd.by_ref().take(part.request.etcd.len()).collect(),
             cas: cas.by_ref().take(part.request.cas.len()).collect(),
             ..response
@@ -104,9 +121,17 @@ pub(super) fn split(parts: Vec<Part>, mut result: HostResult) -> Vec<(Part, Host
     parts.into_iter().map(for_part).collect()
 }
 
+fn matching<T: Clone>(facts: &[T], is_requested: impl Fn(&T) -> bool) -> Vec<T> {
+    facts
+        .iter()
+        .filter(|fact| is_requested(fact))
+        .cloned()
+        .collect()
+}
+
 #[cfg(test)]
 mod tests {
-    use host::proto::{EtcdFact, EtcdQuery, FileQuery};
+    use host::proto::{EtcdFact, EtcdQuery, FileFact, FileQuery};
 
     use super::*;
 
@@ -121,6 +146,24 @@ mod tests {
                 ..ObserveRequest::default()
             },
         }
+    }
+
+    #[test]
+    fn each_resource_gets_only_the_files_that_it_requested() {
+        let files = ["/a", "/b"].map(|path| FileFact {
+            path: path.to_owned(),
+            ..FileFact::default()
+        });
+        let response = ObserveResponse {
+            files: files.to_vec(),
+            ..ObserveResponse::default()
+        };
+        let parts = vec![part(0, "/a", false, 0), part(1, "/b", false, 0)];
+        let results = split(parts, Ok(response)).into_iter();
+        let found: Vec<_> = results
+            .map(|(_, result)| result.expect("a response").files)
+            .collect();
+        assert_eq!(found, files.map(|file| vec![file]));
     }
 
     #[test]
