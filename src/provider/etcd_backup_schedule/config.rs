@@ -238,6 +238,8 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
     };
     let (cluster, ca) = (values.get("cluster"), values.get("issuer"));
     let ca = match ca {
+        // `check` reports that both are missing.
+        Value::Null if cluster.is_null() => None,
         Value::Null => {
             cluster_handle::read_issuer(cluster, diagnostics);
             None
@@ -331,5 +333,21 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
             Path::attribute("secrets_version"),
             "secrets_version",
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_cluster_and_issuer_is_reported_once() {
+        let values = Value::object([("name", Value::string("nightly"))]);
+        let mut diagnostics = Diagnostics::new();
+        assert!(read(&values, &mut diagnostics).desired.is_none());
+        diagnostics.extend(check(&values));
+        let summaries = diagnostics.iter().map(|found| found.summary.as_str());
+        let summaries: Vec<_> = summaries.filter(|text| text.contains("cluster")).collect();
+        assert_eq!(summaries, ["Exactly one of cluster and issuer is required"]);
     }
 }
