@@ -103,7 +103,8 @@ resource "etcd_cluster" "demo" {{
     pub(super) fn converge(&self) -> Outcome {
         let apply = self.site.apply()?;
         assert!(apply.is_ok(), "{apply}\n{}", self.journal());
-        assert_eq!(self.site.state("etcd_cluster.demo")?["status"], "ready");
+        let status = &self.site.state("etcd_cluster.demo")?["status"];
+        assert_eq!(status, "ready", "{apply}\n{}", self.journal());
         self.site.expect_no_change()
     }
 
