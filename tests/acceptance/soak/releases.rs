@@ -132,7 +132,12 @@ fn check_upgrade(case: &Case) -> Outcome {
 
     scene.upgrade_provider(case)?;
     scene.copy_modules(&repository::root())?;
-    scene.follow("tofu init && tofu plan -detailed-exitcode && tofu apply")?;
+    scene.follow("tofu init")?;
+    if case.name == "v0" {
+        // Its modules passed other values for three settings. The changelog lists this update.
+        scene.apply_only(stores_settings)?;
+    }
+    scene.follow("tofu plan -detailed-exitcode && tofu apply")?;
     assert_eq!(running(&site, case)?, before);
 
     if !case.has_backups {
@@ -273,11 +278,18 @@ impl<'a> Scene<'a> {
             upgraded.expect_says("No changes.");
             return self.apply();
         }
+        self.apply_only(|change| is_repair(change, case.repairs))
+    }
+
+    /// Applies a plan in which every resource is unchanged or has an expected update.
+    fn apply_only(&self, is_expected: impl Fn(&Json) -> bool) -> Outcome {
         let shown = self.follow("tofu plan -out=repairs && tofu show -json repairs > plan.json")?;
         let plan: Json = serde_json::from_slice(&fs::read(self.user.home().join("plan.json"))?)?;
         for resource in plan["resource_changes"].as_array().ok_or("resources")? {
+            let change = &resource["change"];
+            let action = &change["actions"][0];
             assert!(
-                is_unchanged_or_repaired(&resource["change"], case.repairs),
+                action == "no-op" || (action == "update" && is_expected(change)),
                 "{} has a change that the changelog does not list: {shown}",
                 resource["address"]
             );
@@ -333,12 +345,17 @@ fn example(sources: &Path, resource: &str) -> Result<String, Box<dyn Error>> {
     Ok(block.replace("var.recipient", "\"age1…\"") + "\n}\n")
 }
 
-fn is_unchanged_or_repaired(change: &Json, repairs: &[&str]) -> bool {
-    let is_repair = |step: &Json| {
+/// Whether an update has steps, and all of them are among `repairs`.
+fn is_repair(change: &Json, repairs: &[&str]) -> bool {
+    let is_listed = |step: &Json| {
         let text = step.as_str().unwrap_or_default();
         repairs.iter().any(|repair| text.contains(repair))
     };
     let steps = change["after"]["change_plan"].as_array();
-    let only_repairs = steps.is_some_and(|steps| !steps.is_empty() && steps.iter().all(is_repair));
-    change["actions"][0] == "no-op" || (change["actions"][0] == "update" && only_repairs)
+    steps.is_some_and(|steps| !steps.is_empty() && steps.iter().all(is_listed))
+}
+
+/// Whether an update announces no new step.
+fn stores_settings(change: &Json) -> bool {
+    change["after"]["change_plan"] == change["before"]["change_plan"]
 }
