@@ -54,6 +54,10 @@ impl Figures {
         goal: &'static str,
         baseline: Option<(&'static str, f64)>,
     ) {
+        // A later failure must not lose what took minutes to measure.
+        let beside = baseline.map(|(_, baseline)| format!(", baseline {baseline:.1}"));
+        let beside = beside.unwrap_or_default();
+        crate::progress::say(&format!("{what}: {value:.1} {unit}{beside}"));
         let new = |what| Figure {
             what,
             unit,
