@@ -64,7 +64,7 @@ pub(super) fn measure(
 ) -> Result<(), Error> {
     let lab = place::lab(home, 1)?;
     let network = lab.network().expect("hosts of a lab have a network");
-    let bucket = Bucket::start_at(network.gateway(Family::V4))?;
+    let bucket = Bucket::start_for_large_objects(network.gateway(Family::V4))?;
     let mut variables = place::variables(lab.hosts(), archives);
     variables["bucket"] = backup::variable(&bucket, &backup::key(home)?);
     variables["desired"] = serde_json::json!({ "quota_backend_bytes": 10_u64 << 30, "snapshot_count": backup::SNAPSHOT_COUNT });

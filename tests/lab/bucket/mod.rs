@@ -70,7 +70,16 @@ impl Bucket {
 
     /// Starts such a server at an address that the lab's hosts can reach.
     pub fn start_at(address: IpAddr) -> Result<Self, Error> {
-        let bucket = Self::bare(Server::Versity, address, false, None)?;
+        Self::with_bucket(address, Layout::Plain)
+    }
+
+    /// Starts such a server for objects of many gigabytes.
+    pub fn start_for_large_objects(address: IpAddr) -> Result<Self, Error> {
+        Self::with_bucket(address, Layout::Sidecar)
+    }
+
+    fn with_bucket(address: IpAddr, layout: Layout) -> Result<Self, Error> {
+        let bucket = Self::bare(Server::Versity, address, layout, None)?;
         fs::create_dir(bucket.path(""))?;
         Ok(bucket)
     }
@@ -78,7 +87,7 @@ impl Bucket {
     /// Starts another kind of server with an empty, unversioned bucket. Check
     /// [`Server::is_available_or_skip`] first.
     pub fn start_on(server: Server, address: IpAddr) -> Result<Self, Error> {
-        let bucket = Self::bare(server, address, false, None)?;
+        let bucket = Self::bare(server, address, Layout::Plain, None)?;
         // Some servers listen before they are ready.
         let end = Instant::now() + LISTENS_WITHIN;
         loop {
@@ -92,30 +101,35 @@ impl Bucket {
 
     /// Starts a server with versioning and no bucket.
     pub fn absent() -> Result<Self, Error> {
-        Self::bare(Server::Versity, Ipv4Addr::LOCALHOST.into(), true, None)
+        Self::bare(
+            Server::Versity,
+            Ipv4Addr::LOCALHOST.into(),
+            Layout::Versioned,
+            None,
+        )
     }
 
     /// Starts such a server at another address, with TLS.
     pub fn absent_with_tls(address: IpAddr, tls: [&Path; 2]) -> Result<Self, Error> {
-        Self::bare(Server::Versity, address, true, Some(tls))
+        Self::bare(Server::Versity, address, Layout::Versioned, Some(tls))
     }
 
     fn bare(
         server: Server,
         ip: IpAddr,
-        keeps_versions: bool,
+        layout: Layout,
         tls: Option<[&Path; 2]>,
     ) -> Result<Self, Error> {
         let binary = server.binary()?;
         let directory = tempfile::tempdir_in(LARGE_FILES)?;
-        for name in ["objects", "versions"] {
+        for name in ["objects", "versions", "metadata"] {
             fs::create_dir(directory.path().join(name))?;
         }
         for _ in 0..TRIES {
             let address = TcpListener::bind((ip, 0))?.local_addr()?;
             let mut process = server.command(&binary, address, directory.path())?;
             if server == Server::Versity {
-                add_versity_options(&mut process, directory.path(), keeps_versions, tls);
+                add_versity_options(&mut process, directory.path(), layout, tls);
             }
             if server == Server::SeaweedFs {
                 // It logs every step of its start there.
@@ -169,22 +183,33 @@ impl Drop for Bucket {
     }
 }
 
+/// How the Versity gateway stores objects.
+#[derive(Clone, Copy)]
+enum Layout {
+    Plain,
+    Versioned,
+    /// With metadata in files. An extended attribute on ext4 cannot hold the list of 1,500 parts.
+    Sidecar,
+}
+
 fn add_versity_options(
     server: &mut Command,
     directory: &Path,
-    keeps_versions: bool,
+    layout: Layout,
     tls: Option<[&Path; 2]>,
 ) {
     if let Some([certificate, key]) = tls {
         server.arg("--cert").arg(certificate).arg("--key").arg(key);
     }
     server.arg("posix");
-    if keeps_versions {
-        server
+    match layout {
+        Layout::Plain => server,
+        Layout::Versioned => server
             .arg("--versioning-dir")
-            .arg(directory.join("versions"));
+            .arg(directory.join("versions")),
+        Layout::Sidecar => server.arg("--sidecar").arg(directory.join("metadata")),
     }
-    server.arg(directory.join("objects"));
+    .arg(directory.join("objects"));
 }
 
 /// Waits until the port is open. Returns false if the server exited because its port was taken.
