@@ -436,11 +436,14 @@ impl Error {
                 _ => "check that an SSH server listens on this port, and read its log.".to_owned(),
             },
             Self::KnownHosts(error) => {
-                format!("make {} readable, or set known_hosts_file to another file.", error.path.display())
+                format!("make sure that {} is a readable file, or set known_hosts_file to another file.", error.path.display())
             }
             Self::HostKey(error) => error.hint(),
             Self::Login { tried, .. } if tried.is_empty() => {
                 "set private_key_file, or add a key to an SSH agent. No usable agent was found, and no id_ed25519, id_ecdsa or id_rsa in ~/.ssh.".to_owned()
+            }
+            Self::Login { is_cut: false, was_rejected: false, .. } => {
+                "no credential reached the server. Fix the problem with the key or agent named above, or set private_key_file to another key.".to_owned()
             }
             Self::Login { host, user, accepted, is_cut, .. } => {
                 let accepted = if accepted.is_empty() {
