@@ -68,8 +68,11 @@ fn lost_copy_is_recreated_for_a_member_that_cannot_restart_yet() {
 
     let mut wiped = facts.clone();
     lose_data(&stage, &mut wiped, "2");
-    let stale = stale_copies(&stage, &wiped, &key("2"));
-    assert_eq!(stale, [""; 0], "the member rejoins with new certificates");
+    let outdated = stale_copies(&stage, &wiped, &key("2"));
+    assert_eq!(
+        outdated, [""; 0],
+        "the member rejoins with new certificates"
+    );
     record_manifest(&stage, &mut facts, "2", Note::Started);
     assert!(!copies(&facts), "the member no longer reads them");
 }
