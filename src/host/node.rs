@@ -302,6 +302,7 @@ impl Node {
     ) -> Result<T, NodeError> {
         tokio::pin!(call, feed);
         let answer = tokio::select! {
+            biased;
             answer = &mut call => answer,
             sent = &mut feed => match sent {
                 Ok(()) => call.await,

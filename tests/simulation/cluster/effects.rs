@@ -429,10 +429,10 @@ impl World {
         }
         let was_there = host.owner.is_some();
         let member_id = host.data.map(|data| data.member_id);
-        let (online, calls, lock) = (host.online.clone(), host.calls, host.lock.clone());
+        let (online, latency, lock) = (host.online.clone(), host.latency, host.lock.clone());
         *host = Host {
             online,
-            calls,
+            latency,
             lock,
             ..Host::empty(key)
         };

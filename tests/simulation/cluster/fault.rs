@@ -476,9 +476,9 @@ impl World {
     pub(super) fn reinstall(&mut self, key: &NodeKey) {
         let host = self.host(key);
         host.online.send_replace(false);
-        let calls = host.calls;
+        let latency = host.latency;
         *host = Host::empty(key);
-        host.calls = calls;
+        host.latency = latency;
     }
 
     fn remove_member_manually(&mut self, key: &NodeKey) -> &'static str {

@@ -9,6 +9,7 @@ mod event;
 mod fault;
 mod generate;
 mod helper;
+mod latency;
 mod migration;
 mod names;
 mod network;

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 
 use super::{
     config::Takeover,
+    latency::Latency,
     names,
     world::{CallResult, Host, Process, World, failed, quorum, violation},
 };
@@ -83,7 +84,7 @@ pub(crate) struct Ca {
     /// The host never comes back.
     pub(crate) is_lost: bool,
     pub(crate) online: watch::Sender<bool>,
-    pub(crate) calls: u64,
+    pub(crate) latency: Latency,
     /// The register: IDs of clusters, by name.
     pub(crate) consumers: BTreeMap<String, String>,
 }
@@ -94,7 +95,7 @@ impl Ca {
             is_reachable: true,
             is_lost: false,
             online: watch::Sender::new(true),
-            calls: 0,
+            latency: Latency::default(),
             consumers: BTreeMap::new(),
         }
     }

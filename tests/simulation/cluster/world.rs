@@ -15,6 +15,7 @@ use tokio::{sync::watch, time::Instant};
 use super::{
     config::{Config, Node},
     event::{Action, Event, Scenario, Setup},
+    latency::Latency,
     names,
     pki::{Authority, Ca, Certificate, Tls},
 };
@@ -136,8 +137,7 @@ pub(crate) struct Host {
     pub(crate) has_unobserved_fault: bool,
     /// Sending false closes all connections to the host.
     pub(crate) online: watch::Sender<bool>,
-    /// The number of calls so far, which determines the latency of the next.
-    pub(crate) calls: u64,
+    pub(crate) latency: Latency,
     pub(crate) files: BTreeMap<String, File>,
     /// The ledger's hashes of the files that the provider wrote.
     pub(crate) recorded: BTreeMap<String, String>,
@@ -171,7 +171,7 @@ impl Host {
             denies_member_list: false,
             has_unobserved_fault: false,
             online: watch::Sender::new(true),
-            calls: 0,
+            latency: Latency::default(),
             files: BTreeMap::new(),
             recorded: BTreeMap::new(),
             certificates: BTreeMap::new(),

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use formats::name::NodeKey;
 use node::proto::{self as wire, failure::Kind};
-use planner::host::rendered_file::sha256;
 use prost::Message;
 use tokio::time::sleep;
 use tonic::{Code, Response, Status};
@@ -55,18 +54,13 @@ impl Drop for Helper {
 }
 
 impl World {
-    /// The latency of the next call to a host. It does not use the random source, so the order of parallel calls cannot change
-    /// the outcome of a run.
+    /// The latency of the next call to a host.
     fn latency(&mut self, location: &Location) -> Duration {
         let seed = self.scenario.setup.latency_seed;
-        let (calls, name) = match location {
-            Location::Member(key) => (&mut self.host(key).calls, key.to_string()),
-            Location::Ca(authority) => (&mut self.ca(*authority).calls, "ca".to_owned()),
-        };
-        *calls += 1;
-        let drawn = sha256(format!("{seed} {name} {calls}").as_bytes());
-        let drawn = u64::from_str_radix(&drawn[..4], 16).unwrap_or_default();
-        Duration::from_millis(30 + drawn % 700)
+        match location {
+            Location::Member(key) => self.host(key).latency.next(seed, key.as_str()),
+            Location::Ca(authority) => self.ca(*authority).latency.next(seed, "ca"),
+        }
     }
 
     fn answers(&self, location: &Location) -> CallResult {
