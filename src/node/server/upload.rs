@@ -24,18 +24,16 @@ pub(super) async fn install(
         return Err(missing_header(&call).into());
     };
     let call = call.of(&header.owner, &header.directory);
-    let (sender, chunks) = install::channel();
-    let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
+    let chunk = |message: wire::InstallRequest| match message.part {
         Some(Part::Chunk(chunk)) => Some(chunk),
         _ => None,
-    }));
-    let answer = service
-        .change_async(call, |root, operator| {
+    };
+    with_chunks(stream, chunk, |chunks| {
+        service.change_async(call, |root, operator| {
             install::transfer::install(root, header, chunks, operator)
         })
-        .await;
-    pump.abort();
-    answer
+    })
+    .await
 }
 
 pub(super) async fn stage_snapshot(
@@ -49,18 +47,16 @@ pub(super) async fn stage_snapshot(
         return Err(missing_header(&call).into());
     };
     let call = call.of(&header.owner, &header.path);
-    let (sender, chunks) = install::channel();
-    let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
+    let chunk = |message: wire::StageSnapshotRequest| match message.part {
         Some(Part::Chunk(chunk)) => Some(chunk),
         _ => None,
-    }));
-    let answer = service
-        .change(call, move |root, operator| {
+    };
+    with_chunks(stream, chunk, |chunks| {
+        service.change(call, move |root, operator| {
             restore::stage(root, &header, chunks, operator)
         })
-        .await;
-    pump.abort();
-    answer
+    })
+    .await
 }
 
 pub(super) async fn replay_deltas(
@@ -75,20 +71,31 @@ pub(super) async fn replay_deltas(
     };
     let staged = header.staged.clone().unwrap_or_default();
     let call = call.of(&staged.owner, &staged.path);
-    let (sender, chunks) = install::channel();
-    let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
+    let chunk = |message: wire::ReplayDeltasRequest| match message.part {
         Some(Part::Chunk(chunk)) => Some(chunk.into()),
         _ => None,
-    }));
-    let answer = service
-        .change(call, move |root, _| replay::replay(root, header, chunks))
-        .await;
-    pump.abort();
-    answer
+    };
+    with_chunks(stream, chunk, |chunks| {
+        service.change(call, move |root, _| replay::replay(root, header, chunks))
+    })
+    .await
 }
 
 fn missing_header(call: &Call) -> Failed {
     Failed::invalid(call.name, "the stream does not start with a header")
+}
+
+/// Runs `work` on the remaining chunks of `stream`, and stops reading the stream when it returns.
+async fn with_chunks<M: Send + 'static, F: Future>(
+    stream: Streaming<M>,
+    chunk: impl Fn(M) -> Option<Bytes> + Send + Sync + 'static,
+    work: impl FnOnce(install::Chunks) -> F,
+) -> F::Output {
+    let (sender, chunks) = install::channel();
+    let pump = tokio::spawn(pump(stream, sender, chunk));
+    let answer = work(chunks).await;
+    pump.abort();
+    answer
 }
 
 /// Forwards chunks until the stream ends. A broken stream is forwarded as an error, so that the
