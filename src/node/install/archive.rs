@@ -163,7 +163,8 @@ fn read_dictionary(root: &Root, recompressed: &Recompressed) -> Result<Vec<u8>, 
         return Ok(Vec::new());
     }
     let path = root.checked_path(&recompressed.dictionary_path)?;
-    std::fs::read(&path).map_err(|error| Failed::io("reading", &path, &error))
+    // The dictionary is a binary from another archive, so the same limit applies.
+    input::read(&path, LIMIT_MIB << 20).map_err(|error| Failed::io("reading", &path, &error))
 }
 
 fn extract_recompressed(
