@@ -12,7 +12,7 @@ mod source;
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, atomic::AtomicBool},
 };
 
 use host::proto::SharedArchive;
@@ -163,6 +163,8 @@ pub(crate) struct Transfer {
     archive: OnceCell<Archive>,
     /// The host that most recently offered it to others. Locked while it is uploaded, so that other hosts wait for the offer.
     pub(crate) offer: Mutex<Option<Offer>>,
+    /// Set once its recompression has failed, which would happen again for every other host.
+    pub(crate) has_failed_recompression: AtomicBool,
 }
 
 /// A recompressed archive that a host offers to others.

@@ -1,6 +1,6 @@
 //! Installs the binaries of a release archive on a host, by the route that `download.delivery` prefers.
 
-use std::net::IpAddr;
+use std::{net::IpAddr, sync::atomic::Ordering};
 
 use host::proto::{InstallBinary, InstallHeader, InstallResponse, Link, Recompressed};
 use planner::{
@@ -201,9 +201,17 @@ impl<'a> Route<'a> {
             let mut latest = transfer.offer.lock().await;
             let is_usable = |offer: &_| tried.len() < OFFERS_TRIED && !tried.contains(offer);
             let Some(offer) = latest.clone().filter(is_usable) else {
-                let (response, offer) = self.upload_to_share(step).await?;
-                *latest = offer;
-                return Ok(response);
+                let has_failed = &transfer.has_failed_recompression;
+                if !has_failed.load(Ordering::Relaxed)
+                    && let Some((response, offer)) = self.upload_to_share(step).await?
+                {
+                    *latest = offer;
+                    return Ok(response);
+                }
+                has_failed.store(true, Ordering::Relaxed);
+                // A plain upload results in no offer, so other hosts need not wait for it.
+                drop(latest);
+                return self.upload().await;
             };
             drop(latest);
             let from_peer = InstallHeader {
@@ -217,10 +225,11 @@ impl<'a> Route<'a> {
         }
     }
 
+    /// Uploads the archive recompressed. Returns `None` if it cannot be recompressed.
     async fn upload_to_share(
         &self,
         step: Option<&Self>,
-    ) -> Result<(InstallResponse, Option<Offer>), HostError> {
+    ) -> Result<Option<(InstallResponse, Option<Offer>)>, HostError> {
         let dictionary = match step {
             Some(step) => Some(Dictionary {
                 archive: step.archive().await?,
@@ -243,13 +252,13 @@ impl<'a> Route<'a> {
                     error,
                     "recompressing failed; uploading the archive as it is"
                 );
-                return Ok((self.upload().await?, None));
+                return Ok(None);
             }
         };
         let mut response = response?;
         let offer = response.shared.take().zip(sha256);
         let offer = offer.map(|(shared, sha256)| Offer { shared, sha256 });
-        Ok((response, offer))
+        Ok(Some((response, offer)))
     }
 
     fn recompressed_header(&self, step: Option<&Self>, sha256: String) -> InstallHeader {
