@@ -173,10 +173,15 @@ impl Run {
 mod tests {
     use std::collections::BTreeSet;
 
+    use formats::role::Role;
+
     use super::*;
     use crate::etcd_cluster::{
         apply::notes::{Note, Notes},
-        fixture::{desired, host_mut, key, lose, lose_data, observed, relist, silence, stop},
+        fixture::{
+            bare, desired, host_mut, key, lose, lose_data, observed, observed_as, relist, silence,
+            stop,
+        },
         phases::transitions::roll_back::roll_back_join,
         render::files::{InitialState, fingerprint},
         spec::restore::{Restore, Restored},
@@ -189,6 +194,30 @@ mod tests {
             announced: announced
                 .map(|steps| steps.iter().filter_map(|step| step.grant()).collect()),
         }
+    }
+
+    #[test]
+    fn only_certificates_of_a_new_cluster_overlap_its_binaries() {
+        let desired = desired(3);
+        let (new, existing) = (observed_as(&desired, bare), observed(&desired));
+        let install = Step::InstallBinaries {
+            node: key("1"),
+            version: "3.6.16".to_owned(),
+        };
+        let issue = Step::IssueCertificate {
+            node: key("1"),
+            role: Role::Peer,
+        };
+        let write = Step::WriteFiles {
+            node: key("1"),
+            requires_restart: false,
+        };
+        let (create, update) = (run(None), run(Some(&[])));
+        assert!(create.may_overlap(&new, &install, &issue));
+        assert!(!create.may_overlap(&new, &install, &write));
+        assert!(!create.may_overlap(&new, &write, &issue));
+        assert!(!create.may_overlap(&existing, &install, &issue));
+        assert!(!update.may_overlap(&new, &install, &issue));
     }
 
     #[test]
