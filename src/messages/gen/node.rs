@@ -1061,7 +1061,11 @@ pub struct LockRequest {
 }
 #[allow(clippy::all)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct LockResponse {}
+pub struct LockResponse {
+    /// The token already held the lock, so no other run has had it since the previous request.
+    #[prost(bool, tag = "1")]
+    pub was_held: bool,
+}
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UnlockRequest {

@@ -37,8 +37,8 @@ impl Node for Service {
     }
 
     async fn lock(&self, request: Request<wire::LockRequest>) -> Answer<wire::LockResponse> {
-        locks::lock(self, request.into_inner()).await?;
-        Ok(Response::new(wire::LockResponse {}))
+        let was_held = locks::lock(self, request.into_inner()).await?;
+        Ok(Response::new(wire::LockResponse { was_held }))
     }
 
     async fn unlock(&self, request: Request<wire::UnlockRequest>) -> Answer<wire::UnlockResponse> {

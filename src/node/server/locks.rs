@@ -9,7 +9,7 @@ use crate::{
     state::{ledger, lock},
 };
 
-pub(super) async fn lock(service: &Service, request: LockRequest) -> Result<(), Failed> {
+pub(super) async fn lock(service: &Service, request: LockRequest) -> Result<bool, Failed> {
     let (root, held) = (service.root.clone(), service.held_locks());
     let LockRequest {
         name,

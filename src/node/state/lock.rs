@@ -48,7 +48,7 @@ impl Drop for Lock {
 pub(crate) struct Held(Mutex<HashMap<String, (String, Lock)>>);
 
 impl Held {
-    /// Acquires a lock. Succeeds immediately if the same token already holds it.
+    /// Acquires a lock. Returns `true` immediately if the same token already holds it.
     pub(crate) fn take(
         &self,
         root: &Root,
@@ -56,16 +56,16 @@ impl Held {
         holder: &str,
         token: &str,
         wait: Duration,
-    ) -> Result<(), Failed> {
+    ) -> Result<bool, Failed> {
         if !token.is_empty() && self.has(name, token) {
-            return Ok(());
+            return Ok(true);
         }
         // Two resources that share this helper still exclude each other, because `flock`
         // distinguishes open files rather than processes.
         let lock = take(root, name, holder, wait)?;
         let mut held = self.0.lock().expect("the mutex is not poisoned");
         held.insert(name.to_owned(), (token.to_owned(), lock));
-        Ok(())
+        Ok(false)
     }
 
     fn has(&self, name: &str, token: &str) -> bool {
@@ -257,8 +257,8 @@ mod tests {
             let wait = Duration::from_millis(30);
             held.take(&root, "etcd_cluster/k8s", holder, token, wait)
         };
-        lock("apply by ops", "1").expect("free");
-        lock("apply by ops", "1").expect("ours already");
+        assert!(!lock("apply by ops", "1").expect("free"));
+        assert!(lock("apply by ops", "1").expect("ours already"));
         lock("another apply", "2").expect_err("taken");
         lock("apply by ops", "").expect_err("an empty token");
         // Two resources in one process have the same holder name, but still exclude each other.

@@ -21,7 +21,7 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
 use planner::{
-    etcd_cluster::{Desired, View, names},
+    etcd_cluster::{Answers, Desired, View, names},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
     observation::observed::Observed,
@@ -120,6 +120,10 @@ impl Kind for EtcdCluster {
         };
         ca_firewalls::add(&target.ca, &mut facts).await;
         (facts, failures)
+    }
+
+    async fn query_early(target: &Target<Desired>, stage: Stage) -> (Answers, Diagnostics) {
+        questions::query_ca(target, stage).await
     }
 
     async fn query(

@@ -6,8 +6,8 @@ use futures::future::join_all;
 use host::proto::ObserveRequest;
 use planner::{
     etcd_cluster::{
-        self as cluster, Desired, Observed, Registered, View, backup_in_progress, leftovers, names,
-        scope_of,
+        self as cluster, Answers, Desired, Observed, Registered, View, backup_in_progress,
+        leftovers, names, scope_of,
     },
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
@@ -36,18 +36,10 @@ pub(super) async fn query(
     match stage {
         Stage::PlanCreation => {
             offered(target, &view.observed.hosts, diagnostics).await;
-            // A CA that does not exist yet has no consumers.
-            if target.desired.issuer.fingerprint.is_some() {
-                view.answers.registered = registered(target, diagnostics).await;
-            }
             query_leftovers(target, view).await;
             query_access(target, view).await;
         }
-        Stage::Creation => {
-            // If the CA does not respond, signing fails too and reports the cause.
-            view.answers.registered = registered(target, diagnostics).await;
-            query_leftovers(target, view).await;
-        }
+        Stage::Creation => query_leftovers(target, view).await,
         Stage::PlanChange => {
             query_joining(target, view, diagnostics).await;
             let before = view.before.as_ref();
@@ -63,6 +55,16 @@ pub(super) async fn query(
         }
         _ => {}
     }
+}
+
+/// Queries the CA's register before a creation. If the CA does not respond, signing fails too and reports the cause.
+pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers, Diagnostics) {
+    let (mut answers, mut warnings) = (Answers::default(), Diagnostics::new());
+    // A CA that does not exist yet has no consumers.
+    if stage == Stage::Creation || target.desired.issuer.fingerprint.is_some() {
+        answers.registered = registered(target, &mut warnings).await;
+    }
+    (answers, warnings)
 }
 
 /// The consumer that holds the cluster's name at its CA. Warns if a CA that should exist is unreachable, because the

@@ -87,7 +87,6 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
 impl CaWork<'_> {
     /// Observes all reachable nodes, and fails with the first error.
     async fn observe_all(&self) -> Result<Observed, HostError> {
-        self.locked.keep().await?;
         let reachable = self
             .hosts
             .keys()
@@ -328,7 +327,7 @@ impl Work for CaWork<'_> {
     type Error = HostError;
 
     async fn next(&self) -> Result<Next<Step>, HostError> {
-        let observed = self.observe_all().await?;
+        let observed = self.locked.observe(|| self.observe_all()).await??;
         let (mut steps, blocked) = planner_ca::plan(self.desired, &observed);
         steps.retain(|step| self.claims || !matches!(step, Step::ClaimCreation { .. }));
         *held(&self.last) = observed;

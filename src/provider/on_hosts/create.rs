@@ -1,5 +1,6 @@
 //! Creates a resource, or resumes an interrupted creation.
 
+use futures::future::join;
 use planner::{
     lifecycle::{
         check::Stage,
@@ -52,9 +53,13 @@ async fn admitted<K: Kind>(
     let Target { hosts, desired, .. } = target;
     let limit = timeouts::limit(&change.planned, "read");
     let request = |key: &_| K::request(desired, key, Stage::Creation);
-    let mut facts = observe(hosts, &desired.owner(), limit, request).await?;
+    let owner = desired.owner();
+    let early = K::query_early(target, Stage::Creation);
+    let (facts, (answers, _)) = join(observe(hosts, &owner, limit, request), early).await;
+    let mut facts = facts?;
     creation::drop_finished(hosts, &mut facts, &desired.creation_fingerprint());
     let mut view = View::of(desired.clone(), Observed::of(facts));
+    view.answers = answers;
     let (config, ignored) = (&change.config, &mut Diagnostics::new());
     K::query(target, Stage::Creation, &mut view, config, ignored).await;
     let problems = K::Desired::check(Stage::Creation, &view);

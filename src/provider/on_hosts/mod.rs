@@ -133,6 +133,17 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         target.hosts.observe_all(&owner, limit, request).await
     }
 
+    /// Runs the queries before a creation that need no facts, concurrently with the observation of its hosts.
+    async fn query_early(
+        _target: &Target<Self::Desired>,
+        _stage: Stage,
+    ) -> (<Self::Desired as OnHosts>::Answers, Diagnostics) {
+        (
+            <Self::Desired as OnHosts>::Answers::default(),
+            Diagnostics::new(),
+        )
+    }
+
     /// Runs this resource's additional queries before a creation or the plan of a change.
     async fn query(
         target: &Target<Self::Desired>,
@@ -260,11 +271,10 @@ pub(crate) async fn observe_all<K: Kind>(
     desired: &K::Desired,
     locked: &Locked<'_>,
 ) -> Result<(Observed, Option<HostError>), HostError> {
-    locked.keep().await?;
+    let owner = desired.owner();
     let request = |key: &NodeKey| K::request(desired, key, Stage::Change);
-    let (facts, failures) = hosts
-        .observe_all(&desired.owner(), OBSERVE_TIMEOUT, request)
-        .await;
+    let observe = || hosts.observe_all(&owner, OBSERVE_TIMEOUT, request);
+    let (facts, failures) = locked.observe(observe).await?;
 
     let unobserved = facts.values().find_map(|fact| match fact {
         Fact::Unknown(why) => Some(why.clone()),

@@ -1,5 +1,6 @@
 //! Plans a creation or an update: its steps, warnings and errors.
 
+use futures::future::join;
 use planner::{
     consent::Consent,
     lifecycle::{
@@ -134,9 +135,13 @@ async fn observe<K: Kind>(
     let Target { hosts, desired, .. } = target;
     let owner = desired.owner();
     let request = |key: &_| K::request(desired, key, Stage::PlanCreation);
-    let started_ms = now_ms();
-    let mut facts = probe(hosts, &owner, request, diagnostics).await;
-    let period_ms = started_ms..=now_ms();
+    let timed = async {
+        let started_ms = now_ms();
+        let facts = probe(hosts, &owner, request, diagnostics).await;
+        (facts, started_ms..=now_ms())
+    };
+    let early = K::query_early(target, Stage::PlanCreation);
+    let ((mut facts, period_ms), (answers, warnings)) = join(timed, early).await;
     creation::drop_finished(hosts, &mut facts, &desired.creation_fingerprint());
     creation::take_ports(hosts, &desired.claimed_ports(), diagnostics);
     match creation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
@@ -149,6 +154,8 @@ async fn observe<K: Kind>(
         &view.observed,
         &period_ms,
     )));
+    view.answers = answers;
+    diagnostics.extend(warnings);
     K::query(target, Stage::PlanCreation, view, config, diagnostics).await;
 }
 

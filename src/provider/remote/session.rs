@@ -1,25 +1,22 @@
 //! The bookkeeping around a change: the resource's locks, its ID, and the journal of its creation.
 
+mod locking;
+mod renewal;
+
 use aws_lc_rs::rand;
 use futures::future::join_all;
-use host::proto::{
-    ClearJournalRequest, JournalEntry, LockRequest, RemoveRequest, UnlockRequest,
-    WriteJournalRequest,
-};
+use host::proto::{ClearJournalRequest, JournalEntry, RemoveRequest, WriteJournalRequest};
 use planner::{
     name::NodeKey,
     observation::facts::{Fact, JournalFact},
-    quorum::Quorum,
 };
+
+pub(crate) use locking::{Locked, lock, lock_reached};
 
 use crate::{
     lifecycle::{diagnostics::HostError, executor::Ensure, state_index::InState},
     remote::{facts::Facts, hosts::Hosts, requests::ensured},
 };
-
-/// How long to wait for another apply of the same resource. A killed apply releases its locks when its
-/// helpers notice, which takes seconds.
-const LOCK_WAIT_MS: u32 = 20_000;
 
 /// The journal phase of a creation in progress.
 const CREATING: &str = "creating";
@@ -62,136 +59,6 @@ pub(crate) fn drop_finished(
             };
             let entry = host.journal.take();
             host.journal = entry.filter(|entry| !entry.is_finished || may_be_lost(entry));
-        }
-    }
-}
-
-/// The lock of a resource, held by the helpers on its hosts.
-pub(crate) struct Locked<'a> {
-    hosts: &'a Hosts,
-    name: String,
-    /// Distinguishes this change from others in the same process.
-    token: String,
-    /// Nodes whose machines are known, in the order of their machine IDs.
-    order: Vec<NodeKey>,
-    /// How many nodes there are.
-    nodes: usize,
-}
-
-/// Takes the lock of a resource on all hosts that can be reached, in the order of their machine IDs.
-///
-/// # Errors
-/// [`HostError`] if another run has it, or if fewer than a majority can be reached.
-pub(crate) async fn lock<'a>(
-    hosts: &'a Hosts,
-    name: &str,
-    facts: &Facts,
-) -> Result<Locked<'a>, HostError> {
-    let (locked, count) = lock_reached(hosts, name, facts).await?;
-    if locked.is_sufficient(count) {
-        return Ok(locked);
-    }
-    locked.release().await;
-    Err(HostError::Refused {
-        why: format!(
-            "only {count} of {} hosts can be reached. A change needs more than half of them, so that two \
-             applies cannot change {name} at once",
-            facts.len()
-        ),
-        hint: "bring the hosts back and run apply again; nothing was changed.".to_owned(),
-    })
-}
-
-/// Takes the lock on the hosts that can be reached, however few, and returns their number. A deletion
-/// continues later on hosts that are down.
-///
-/// # Errors
-/// [`HostError`] if another run has it.
-pub(crate) async fn lock_reached<'a>(
-    hosts: &'a Hosts,
-    name: &str,
-    facts: &Facts,
-) -> Result<(Locked<'a>, usize), HostError> {
-    let mut order: Vec<(&str, &NodeKey)> = facts
-        .iter()
-        .filter_map(|(key, fact)| Some((fact.known()?.machine_id.as_str(), key)))
-        .collect();
-    order.sort();
-    let locked = Locked {
-        hosts,
-        name: name.to_owned(),
-        token: new_id(),
-        order: order.into_iter().map(|(_, key)| key.clone()).collect(),
-        nodes: facts.len(),
-    };
-    let mut count = 0;
-    for key in &locked.order {
-        match locked.take(key, LOCK_WAIT_MS).await {
-            Ok(()) => count += 1,
-            Err(error) if error.is_unreachable() => {}
-            Err(error) => {
-                locked.release().await;
-                return Err(error);
-            }
-        }
-    }
-    Ok((locked, count))
-}
-
-impl Locked<'_> {
-    fn is_sufficient(&self, count: usize) -> bool {
-        Quorum::of(self.nodes).is_met_by(count)
-    }
-
-    async fn take(&self, key: &NodeKey, wait_ms: u32) -> Result<(), HostError> {
-        let request = LockRequest {
-            name: self.name.clone(),
-            holder: self.hosts.context().operator.clone(),
-            wait_ms,
-            token: self.token.clone(),
-        };
-        let taken = self.hosts.call(key, "Lock", |mut client| async move {
-            client.lock(request).await
-        });
-        taken.await.map(|_| ())
-    }
-
-    /// Checks that the lock is still held, and reacquires it where its helper has exited, so that the next
-    /// step cannot overlap with another run.
-    ///
-    /// # Errors
-    /// [`HostError`] if another run took it meanwhile, or if fewer than a majority can be reached.
-    pub(crate) async fn keep(&self) -> Result<(), HostError> {
-        let taken = join_all(self.order.iter().map(|key| self.take(key, 0))).await;
-        let (mut count, mut unreachable) = (0, None);
-        for one in taken {
-            match one {
-                Ok(()) => count += 1,
-                Err(error) if error.is_unreachable() => unreachable = Some(error),
-                Err(error) => return Err(error),
-            }
-        }
-        match unreachable {
-            Some(error) if !self.is_sufficient(count) => Err(error),
-            _ => Ok(()),
-        }
-    }
-
-    /// Releases the lock. On an unreachable host, it ends with the connection.
-    pub(crate) async fn release(self) {
-        let releases = self.order.iter().map(|key| {
-            let request = UnlockRequest {
-                name: self.name.clone(),
-                token: self.token.clone(),
-            };
-            self.hosts.call(key, "Unlock", |mut client| async move {
-                client.unlock(request).await
-            })
-        });
-        for release in join_all(releases).await {
-            if let Err(error) = release {
-                tracing::debug!(error = %error, "releasing a lock failed");
-            }
         }
     }
 }

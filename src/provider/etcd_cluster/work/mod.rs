@@ -48,6 +48,7 @@ use crate::{
     mutex::held,
     on_hosts::Job,
     remote::{
+        facts::Facts,
         hosts::Hosts,
         requests::{self, control},
         session::{self, Locked},
@@ -176,6 +177,12 @@ impl<'a> ClusterWork<'a> {
         Ok(done)
     }
 
+    async fn observe_hosts(&self) -> Result<(Facts, Vec<HostError>), HostError> {
+        self.await_cluster_version().await?;
+        let is_creation = self.run.announced.is_none();
+        Ok(observe::all(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation).await)
+    }
+
     /// The error for a host that became unreachable during this run, while it is still being waited for.
     fn became_unreachable(&self, troubles: Vec<HostError>) -> Option<HostError> {
         let last = held(&self.last);
@@ -200,11 +207,7 @@ impl Work for ClusterWork<'_> {
     type Error = HostError;
 
     async fn next(&self) -> Result<Next<Step>, HostError> {
-        self.locked.keep().await?;
-        self.await_cluster_version().await?;
-        let is_creation = self.run.announced.is_none();
-        let (mut facts, mut troubles) =
-            observe::all(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation).await;
+        let (mut facts, mut troubles) = self.locked.observe(|| self.observe_hosts()).await??;
         ca_firewalls::add(self.ca, &mut facts).await;
         let observed = Observed::of(facts).with_revoked(&self.revoked);
         let is_observed = observed.hosts.values().any(|fact| fact.known().is_some());

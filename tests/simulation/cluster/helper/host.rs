@@ -41,14 +41,15 @@ pub(super) async fn lock(
         let answer = helper.on_member(move |world, key| {
             let is_closed = world.closed_connections.contains(&connection);
             let lock = &mut world.host(key).lock;
-            let is_free = lock.as_ref().is_none_or(|lock| lock.token == token);
+            let was_held = lock.as_ref().is_some_and(|lock| lock.token == token);
+            let is_free = was_held || lock.is_none();
             if is_free && !is_closed {
                 *lock = Some(Lock { token, connection });
             }
-            Ok(is_free)
+            Ok(is_free.then_some(wire::LockResponse { was_held }))
         });
-        if answer.await?.into_inner() {
-            return Ok(Response::new(wire::LockResponse {}));
+        if let Some(response) = answer.await?.into_inner() {
+            return Ok(Response::new(response));
         }
         if Instant::now() >= until {
             let error = CallError::Failed(Kind::Locked, "the lock is held".to_owned());
