@@ -40,6 +40,19 @@ async fn refused(sshd: &Sshd, target: &Target) -> Arc<HostKeyError> {
 }
 
 #[tokio::test]
+async fn the_hint_names_a_known_hosts_file_that_cannot_be_read() {
+    let sshd = Sshd::start().await;
+    let directory = sshd.path().join("directory");
+    fs::create_dir(&directory).expect("a writable directory");
+    let target = target_with(&sshd, |profile| {
+        profile.known_hosts = vec![KnownHosts::File(directory.clone())];
+    });
+    let error = pool(&sshd).node(&target).await.expect_err("not a file");
+    let expected = format!("make sure that {} is a readable file", directory.display());
+    assert!(error.hint().contains(&expected), "{}", error.hint());
+}
+
+#[tokio::test]
 async fn rejects_an_unknown_key_and_prints_its_known_hosts_line() {
     let sshd = Sshd::start().await;
     let target = target_with(&sshd, |profile| {

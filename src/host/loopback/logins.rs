@@ -13,6 +13,9 @@ use crate::{
     },
 };
 
+/// The hint for a login that failed on the controller.
+const NOT_OFFERED: &str = "no credential reached the server";
+
 fn file(path: std::path::PathBuf) -> Identity {
     Identity::KeyFile {
         path,
@@ -68,6 +71,7 @@ async fn a_key_with_a_passphrase_needs_the_right_one() {
             .await
             .expect_err("the key cannot be decrypted");
         assert!(error.to_string().contains(expected), "{error}");
+        assert!(error.hint().contains(NOT_OFFERED), "{}", error.hint());
     }
 }
 
@@ -192,6 +196,7 @@ async fn a_rejected_login_lists_its_attempts_without_secrets() {
         assert!(shown.contains(expected), "{expected}: {shown}");
     }
     assert_eq!(accepted[..], ["publickey", "password"]);
+    assert!(!error.hint().contains(NOT_OFFERED), "{}", error.hint());
     assert!(!format!("{error:?} {error} {} {target:?}", error.hint()).contains("hunter2"));
 }
 
