@@ -248,8 +248,7 @@ impl Run<'_> {
             Stage::Real => self.with_peers(finished, |program| !is_acceptance(program)),
             Stage::Acceptance => self.with_peers(finished, is_acceptance),
             Stage::Seeds => {
-                let prefixes = self.selection.prefixes();
-                if prefixes.is_some_and(|prefixes| !prefixes.contains(&SIMULATION)) {
+                if !self.selects_simulation()? {
                     return Ok(());
                 }
                 prerequisite::for_builds(self.home)?;
@@ -264,6 +263,21 @@ impl Run<'_> {
                 let in_root = self.in_root(finished);
                 self.with_peers(finished, |_| true).and(in_root)
             }
+        }
+    }
+
+    /// Whether the optimised simulation is needed, which takes minutes to build. Unless a filter names the suite, this lists
+    /// the tests of the ordinary build, which the scenarios need anyway.
+    fn selects_simulation(&self) -> Result<bool, Error> {
+        let prefixes = self.selection.prefixes().unwrap_or_default();
+        if self.selection.filters().is_empty() || prefixes.contains(&SIMULATION) {
+            return Ok(true);
+        }
+        let mut programs = self.built()?.standalone.iter();
+        match programs.find(|program| program.target == SIMULATION) {
+            Some(program) => Ok(!suite::list(program, self.selection)?.is_empty()),
+            // Every filter names another suite.
+            None => Ok(false),
         }
     }
 
