@@ -52,7 +52,9 @@ pub(crate) async fn remove_unfinished(
     ca: &Hosts,
     consumer: &Consumer,
 ) -> Option<Diagnostics> {
-    let (state, target) = registered(context, consumer)?;
+    let (mut state, target) = registered(context, consumer)?;
+    // Members that are down may have had quorum without recording it, so their data is only ever moved aside.
+    state.set("delete_data", Value::Bool(false));
     let Target { hosts, desired, .. } = &target;
     let observed = abandoned(hosts, desired, &state).await?;
     let owner = names::owner(&desired.name);

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use formats::role::Role;
+use formats::{quorum::Quorum, role::Role};
 
 use crate::{
     config::address,
@@ -93,17 +93,19 @@ pub(crate) fn check_leftovers(
         describe_creation(left),
         hosts.join(", ")
     );
-    if let Some(why) = left
+    let risk = left
         .iter()
         .find_map(|left| data_risk(desired, left, probes.get(&left.key)))
-    {
+        .map(|why| (why, String::new()))
+        .or_else(|| unrecorded_quorum(desired, left, probes));
+    if let Some((why, remedy)) = risk {
         problems.error(
             &["name"],
             format!("An earlier creation of cluster {name} may hold data"),
             format!(
                 "{context}. They cannot be removed safely: {why}. Nothing was changed.\nHint: \
                  Configure those nodes and ports again and apply to finish creating that cluster, \
-                 which you can then destroy. Alternatively, choose another name."
+                 which you can then destroy. Alternatively, choose another name.{remedy}"
             ),
         );
         return;
@@ -174,6 +176,50 @@ fn data_risk(
         )),
         _ => None,
     }
+}
+
+/// The reason and an additional remedy, if enough members may have run to form a quorum. Quorum is recorded only after
+/// clients can write, and a member that is stopped or has restarted without quorum does not reveal its past.
+fn unrecorded_quorum(
+    desired: &Desired,
+    left: &[Leftover],
+    probes: &BTreeMap<NodeKey, Fact<HostFacts>>,
+) -> Option<(String, String)> {
+    let name = &desired.name;
+    let members = left.iter().filter_map(|left| {
+        // The data of an adopted member belongs to the previous tool, and is not removed.
+        let manifest = left.manifest.as_ref().filter(|own| own.origin.is_none())?;
+        let has_run = is_started(&left.reach(name)?, probes.get(&left.key));
+        Some((&left.key, manifest, has_run))
+    });
+    let (started, unstarted): (Vec<_>, Vec<_>) = members.partition(|(.., has_run)| *has_run);
+    let (first, manifest, _) = started.first()?;
+    // A host without a manifest may have been wiped since its member ran.
+    let voters = manifest.nodes.len();
+    if !Quorum::of(voters).is_met_by(voters.saturating_sub(unstarted.len())) {
+        return None;
+    }
+    let commands = started.iter().map(|(key, manifest, _)| {
+        let directories = manifest.disks.paths(name, &manifest.node).directories();
+        let moves = directories
+            .iter()
+            .map(|path| format!("mv {path} {path}.before"));
+        format!(
+            "  {}: systemctl stop {} && {}",
+            desired.called(key),
+            names::unit(name, &manifest.node),
+            moves.collect::<Vec<_>>().join(" && ")
+        )
+    });
+    let why = format!(
+        "the member on {} was started, and may have had quorum with its peers",
+        desired.called(first)
+    );
+    let remedy = format!(
+        " If no client has written to that cluster, run these commands as root and apply again:\n{}",
+        commands.collect::<Vec<_>>().join("\n")
+    );
+    Some((why, remedy))
 }
 
 fn is_started(reach: &Reach, probe: Option<&Fact<HostFacts>>) -> bool {

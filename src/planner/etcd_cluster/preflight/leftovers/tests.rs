@@ -35,6 +35,17 @@ fn with_ports() -> Desired {
 
 /// The diagnostics for the given responses from the members of the earlier creation.
 fn reported(desired: &Desired, observed: &Observed, etcd: &EtcdFact, wal: bool) -> String {
+    let started: &[&str] = if wal { &["1", "2", "3"] } else { &[] };
+    reported_with(desired, observed, etcd, started)
+}
+
+/// Like [`reported`], if only the members in `started` have a write-ahead log.
+fn reported_with(
+    desired: &Desired,
+    observed: &Observed,
+    etcd: &EtcdFact,
+    started: &[&str],
+) -> String {
     let left = leftovers(desired, observed);
     let probes = left.iter().map(|left| {
         let mut host = HostFacts {
@@ -42,7 +53,7 @@ fn reported(desired: &Desired, observed: &Observed, etcd: &EtcdFact, wal: bool) 
             ..HostFacts::default()
         };
         let reach = left.reach(&desired.name).expect("a member");
-        if wal {
+        if started.contains(&left.key.as_str()) {
             host.files.insert(reach.wal, FileFact::default());
         }
         (left.key.clone(), Fact::Known(host))
@@ -91,9 +102,25 @@ fn keeps_leftovers_if_any_member_has_a_leader() {
 }
 
 #[test]
+fn keeps_leftovers_if_a_majority_may_have_run() {
+    let stopped = EtcdFact::default();
+    let mut with_wiped_host = left(&[]);
+    *host_mut(&mut with_wiped_host, "2") = HostFacts::default();
+    for (observed, started) in [(left(&[]), &["1", "3"][..]), (with_wiped_host, &["1"][..])] {
+        let reported = reported_with(&with_ports(), &observed, &stopped, started);
+        assert!(
+            reported.starts_with("error: An earlier creation of cluster k8s may hold data"),
+            "{reported}"
+        );
+        let remedy = "systemctl stop etcd-k8s-1.service && mv /var/lib/etcd/etcd-k8s-1 ";
+        assert!(reported.contains(remedy), "{reported}");
+    }
+}
+
+#[test]
 fn warns_before_removing_leftovers_that_never_had_quorum() {
     let unresponsive = EtcdFact::default();
-    let reported = reported(&with_ports(), &left(&[]), &unresponsive, true);
+    let reported = reported_with(&with_ports(), &left(&[]), &unresponsive, &["1"]);
     assert!(
         reported.starts_with(
             "warning: Leftovers of an earlier creation of cluster k8s will be removed"
