@@ -4,7 +4,7 @@ use std::{error::Error, fs, path::PathBuf, sync::Arc};
 
 use lab::{Host, HostSpec, Release, link::Link, mirror};
 use serde_json::json;
-use tests::{Outcome, Site};
+use tests::{Outcome, Run, Site};
 
 const ETCD: &str = "etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz";
 const STEP_CA: &str = "step-ca/v0.30.2/step-ca_linux_0.30.2_amd64.tar.gz";
@@ -34,14 +34,46 @@ fn configure(site: &Site, delivery: &str, mirror: &str) -> Result<Arc<Link>, Box
     Ok(link)
 }
 
+/// Runs the CLI, and returns the provider's log.
+fn run_logged(site: &Site, arguments: &[&str]) -> Result<String, Box<dyn Error>> {
+    let log = site.directory().join("delivery.log");
+    let mut command = site.command(arguments)?;
+    command
+        .env("TF_LOG_PROVIDER", "info")
+        .env("TF_LOG_PATH", &log);
+    Run::from(command.output()?).expect_ok();
+    Ok(fs::read_to_string(log)?)
+}
+
+/// How many lines of a log contain all `parts`.
+fn count(log: &str, parts: &[&str]) -> usize {
+    let lines = log.lines();
+    lines
+        .filter(|line| parts.iter().all(|part| line.contains(part)))
+        .count()
+}
+
+/// How many archives took each route, in the order upload, relay, direct.
+fn routes(log: &str) -> [usize; 3] {
+    ["route=upload", "route=relay", "route=direct"]
+        .map(|route| count(log, &["archive delivered", route]))
+}
+
 /// Creates the CA and the members, and checks that `uploaded` crossed the link once, recompressed.
-fn expect_uploads(site: &Site, delivery: &str, mirror: &str, uploaded: &[&str]) -> Outcome {
+fn expect_uploads(
+    site: &Site,
+    delivery: &str,
+    mirror: &str,
+    uploaded: &[&str],
+    expected_routes: [usize; 3],
+) -> Outcome {
     let link = configure(site, delivery, mirror)?;
     // The plan delivers the helper to every host.
     site.run(&["plan", "-out=plan"])?.expect_ok();
     link.take_sent_bytes();
 
-    site.run(&["apply", "plan"])?.expect_ok();
+    let log = run_logged(site, &["apply", "plan"])?;
+    assert_eq!(routes(&log), expected_routes, "{log}");
     let sent = link.take_sent_bytes();
     let mut archives = 0;
     for path in uploaded {
@@ -66,7 +98,7 @@ fn site(name: &str) -> Result<(Site, PathBuf), Box<dyn Error>> {
 fn hosts_download_archives_themselves() -> Outcome {
     let (site, cache) = site("direct")?;
     let url = mirror::serve(&site.lab, site.archives())?;
-    expect_uploads(&site, "direct", &url, &[])?;
+    expect_uploads(&site, "direct", &url, &[], [0, 0, 5])?;
     assert!(
         !cache.join("terraform-provider-etcd").exists(),
         "the controller downloads no archive"
@@ -79,7 +111,13 @@ fn hosts_that_cannot_reach_the_mirror_share_one_upload() -> Outcome {
     let (site, _) = site("relay")?;
     // It listens on the controller's loopback interface.
     let mirror = crate::downloads::Mirror::new(site.archives())?;
-    expect_uploads(&site, "direct", &mirror.url(), &[STEP_CA, STEP, ETCD])?;
+    expect_uploads(
+        &site,
+        "direct",
+        &mirror.url(),
+        &[STEP_CA, STEP, ETCD],
+        [3, 2, 0],
+    )?;
     site.down()
 }
 

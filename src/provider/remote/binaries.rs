@@ -11,6 +11,7 @@ use planner::{
     },
 };
 use tokio::io::AsyncRead;
+use tracing::{info, warn};
 
 use crate::{
     download::{
@@ -248,9 +249,9 @@ impl<'a> Route<'a> {
             // For example, because of padding after the gzip stream, which the host ignores.
             Err(error) => {
                 let error = diagnostics::chain(&error);
-                tracing::warn!(
-                    error,
-                    "recompressing failed; uploading the archive as it is"
+                warn!(
+                    archive = self.release.file_name(),
+                    error, "recompressing failed; uploading the archive as it is"
                 );
                 return Ok(None);
             }
@@ -299,24 +300,52 @@ impl<'a> Route<'a> {
         header: InstallHeader,
         archive: impl AsyncRead + Send + Unpin,
     ) -> Result<InstallResponse, HostError> {
+        let route = route_name(&header);
         let node = self.hosts.node(self.key).await?;
         let response = Box::pin(node.install(header, archive)).await;
         let response = response.map_err(|source| HostError::Call {
             key: self.key.clone(),
             source: Box::new(source),
         })?;
-        if !response.transfer_error.is_empty() {
-            tracing::warn!(
-                node = %self.key,
-                archive = self.release.file_name(),
-                error = host::shown(&response.transfer_error),
-                "falling back to another route for the archive"
-            );
+        if let Some(route) = route {
+            self.log(route, &response);
         }
         Ok(response)
     }
 
+    fn log(&self, route: &str, response: &InstallResponse) {
+        let (node, archive) = (self.key.as_str(), self.release.file_name());
+        let error = host::shown(&response.transfer_error);
+        if response.binaries.is_empty() {
+            warn!(
+                node,
+                archive, route, error, "falling back to another route for the archive"
+            );
+            return;
+        }
+        info!(node, archive, route, "archive delivered");
+        if !error.is_empty() {
+            warn!(
+                node,
+                archive, error, "the host cannot offer the archive to other hosts"
+            );
+        }
+    }
+
     fn downloads(&self) -> &Downloads {
         &self.hosts.context().downloads
+    }
+}
+
+/// The route of the archive, as `download.delivery` names it; `None` if the call transfers nothing.
+fn route_name(header: &InstallHeader) -> Option<&'static str> {
+    if header.only_if_present {
+        None
+    } else if header.peer.is_some() {
+        Some("relay")
+    } else if header.download_url.is_empty() {
+        Some("upload")
+    } else {
+        Some("direct")
     }
 }
