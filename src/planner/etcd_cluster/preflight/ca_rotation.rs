@@ -16,14 +16,23 @@ use crate::{
 
 /// Whether an interrupted rotation left some member trusting only a CA other than the configured
 /// one. If a quorum trusts the configured CA, that member is behind instead: its host was down
-/// during the rotation.
+/// during the rotation. An empty host trusts no CA, so it then suffices that half of the remaining members do.
 pub(crate) fn is_ahead(desired: &Desired, observed: &Observed) -> bool {
     let path = |key: &NodeKey| peer_roots(desired, observed, key);
     let paths: Vec<String> = desired.nodes.keys().filter_map(path).collect();
     let is_own = |path: &&String| **path == desired.issuer.root_path();
     let own = paths.iter().filter(is_own).count();
     let is_other = |path: &String| !is_own(&path) && !path.ends_with(BOTH);
+    let is_empty = |key: &&NodeKey| {
+        observed.host(key).is_some_and(|host| host.owner.is_none())
+            && observed.configuration(&desired.name, key).is_none()
+    };
+    let empty = desired.nodes.keys().filter(is_empty).count();
+    // Members that this change removes or moves may trust either CA.
+    let members = desired.nodes.len() - empty + desired.change.former.len();
+    let is_behind = empty > 0 && 2 * own >= members;
     desired.change.former_issuer.is_none()
+        && !is_behind
         && own < Quorum::of(desired.nodes.len()).size()
         && paths.iter().any(is_other)
 }

@@ -340,3 +340,24 @@ fn a_member_that_missed_the_rotation_is_never_awaited() {
         "{steps}"
     );
 }
+
+#[test]
+fn a_wiped_host_does_not_make_a_missed_rotation_look_unfinished() {
+    let rotated = moving().with(|next| next.change.former_issuer = None);
+    let with = |skipped: &[&str], wiped: &[&str]| {
+        let mut facts = observed(&rotated);
+        for node in skipped {
+            *host_mut(&mut facts, node) = host(&desired(3), &key(node));
+        }
+        for node in wiped {
+            *host_mut(&mut facts, node) = bare(&rotated, &key(node));
+        }
+        facts
+    };
+    assert!(!is_ahead(&rotated, &with(&["2"], &["2"])));
+    assert!(!is_ahead(&rotated, &with(&["2"], &["3"])));
+    assert!(is_ahead(&rotated, &with(&["1", "2"], &["3"])));
+    let mut facts = with(&["2"], &[]);
+    lose(&mut facts, "3");
+    assert!(is_ahead(&rotated, &facts), "2 and 3 may be a quorum");
+}
