@@ -1,6 +1,6 @@
 //! The routes by which archives and the helper reach hosts, observed as bytes on the controller's link.
 
-use std::{error::Error, fs, path::PathBuf, sync::Arc};
+use std::{error::Error, fs, path::PathBuf, process::Command, sync::Arc};
 
 use lab::{Host, HostSpec, Release, link::Link, mirror};
 use serde_json::json;
@@ -118,6 +118,34 @@ fn hosts_that_cannot_reach_the_mirror_share_one_upload() -> Outcome {
         &[STEP_CA, STEP, ETCD],
         [3, 2, 0],
     )?;
+    site.down()
+}
+
+#[test]
+fn archives_that_cannot_be_relayed_are_uploaded() -> Outcome {
+    // Padding after the gzip stream makes the recompression of etcd fail. The first checksum of a file counts.
+    const COPY_AND_PAD: &str = r#"mkdir "$1"; cp --parents "$2" "$3" "$4" "$1"
+        truncate --size +512 "$1/$2"; sha256sum "$1/$2" | cat - SHA256SUMS > "$1/SHA256SUMS""#;
+    // Only a relay connects two ephemeral ports. TCP is given by number, because the hosts have no /etc/protocols.
+    const BLOCK_RELAY: &str = "ip rule add ipproto 6 sport 32768-65534 dport 32768-65534 prohibit";
+    let (mut site, _) = site("fallback")?;
+    let mirror = site.directory().join("mirror");
+    let mut copy = Command::new("sh");
+    copy.args(["-ec", COPY_AND_PAD, "sh"])
+        .arg(&mirror)
+        .args([ETCD, STEP_CA, STEP]);
+    Run::from(copy.current_dir(site.archives()).output()?).expect_ok();
+    site.environment
+        .push(("ETCD_DOWNLOAD_SHA256SUMS", mirror.join("SHA256SUMS")));
+    site.hosts()[1].root_text(&["sh", "-c", BLOCK_RELAY])?;
+    let _link = configure(&site, "relay", &mirror.display().to_string())?;
+
+    let log = run_logged(&site, &["apply", "-auto-approve", "-no-color"])?;
+    assert_eq!(routes(&log), [5, 0, 0], "{log}");
+    let fallback = ["falling back", "route=relay", "step_linux", "connecting to"];
+    assert_eq!(count(&log, &fallback), 1, "{log}");
+    assert_eq!(count(&log, &["recompressing failed"]), 1, "{log}");
+    site.expect_no_change()?;
     site.down()
 }
 
