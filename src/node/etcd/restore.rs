@@ -96,17 +96,20 @@ fn receive(
         }
     };
     let checked = written.map_err(|error| failed(&error)).and_then(|()| {
-        // etcdutl reads from the page cache while the disk catches up.
-        std::thread::scope(|scope| {
-            let syncing = scope.spawn(|| match durability {
-                Durability::Synced => file.sync_all(),
-                Durability::Cached => Ok(()),
-            });
-            let checked = check(root, header, content);
-            let checked = checked.and_then(|()| storage_version(&header.binary, ids, &part));
-            let synced = syncing.join().expect("a sync does not panic");
-            synced.map_err(|error| failed(&error)).and(checked)
-        })
+        let verify = || {
+            check(root, header, content)?;
+            storage_version(&header.binary, ids, &part)
+        };
+        match durability {
+            Durability::Cached => verify(),
+            // etcdutl reads from the page cache while the disk catches up.
+            Durability::Synced => std::thread::scope(|scope| {
+                let syncing = scope.spawn(|| file.sync_all());
+                let checked = verify();
+                let synced = syncing.join().expect("a sync does not panic");
+                synced.map_err(|error| failed(&error)).and(checked)
+            }),
+        }
     });
     if checked.is_err() {
         let _ = fs::remove_file(&part);
