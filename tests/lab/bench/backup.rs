@@ -1,6 +1,5 @@
 //! Benchmarks backups and restores of a small and a large database.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
@@ -139,7 +138,7 @@ pub(super) fn measure(
 /// Deletes all backups of the cluster.
 pub(super) fn discard(bucket: &Bucket) -> Result<(), Error> {
     let path = bucket.path("first");
-    fs::remove_dir_all(&path).map_err(|source| Error::File { path, source })
+    bucket.discard("first").map_err(|source| Error::File { path, source })
 }
 
 /// The variable `bucket` of `clusters.tf`.

@@ -173,6 +173,17 @@ impl Bucket {
     pub fn path(&self, key: &str) -> PathBuf {
         self.directory.path().join("objects").join(BUCKET).join(key)
     }
+
+    /// Deletes all objects below a prefix, without a request. Only for [`Server::Versity`].
+    pub fn discard(&self, prefix: &str) -> io::Result<()> {
+        fs::remove_dir_all(self.path(prefix))?;
+        // A conditional write fails as long as the metadata of its key exists.
+        let metadata = self.directory.path().join("metadata");
+        match fs::remove_dir_all(metadata.join(BUCKET).join(prefix)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            other => other,
+        }
+    }
 }
 
 impl Drop for Bucket {
