@@ -1,6 +1,10 @@
 //! Multipart uploads whose checksum and size are verified with the store.
 
+use std::time::Duration;
+
 use aws_sdk_s3::{
+    Config,
+    config::timeout::TimeoutConfig,
     primitives::ByteStream,
     types::{ChecksumAlgorithm, CompletedMultipartUpload, CompletedPart},
 };
@@ -21,6 +25,12 @@ const MAX_PARTS: u64 = 9000;
 
 /// The number of concurrent part uploads. Each part stays in memory until it is uploaded.
 const CONCURRENT_PARTS: usize = 3;
+
+/// How long a store may take to assemble the parts of `size` bytes. Some copy them before they respond, for which this
+/// allows 20 MB/s.
+fn join_timeout(size: u64) -> Duration {
+    Duration::from_mins(1) + Duration::from_secs(size / 20_000_000)
+}
 
 /// Size of the parts for an object of about `size` bytes.
 pub(crate) fn part_size(size: u64) -> usize {
@@ -178,7 +188,10 @@ impl Upload {
         let call = call.bucket(&self.bucket.name).key(&self.path);
         let call = call.set_upload_id(self.id.clone());
         let call = call.set_if_none_match(is_new.then(|| "*".to_owned()));
-        let answer = call.multipart_upload(parts.build()).send().await;
+        let timeouts = TimeoutConfig::builder().read_timeout(join_timeout(self.size));
+        let call = call.multipart_upload(parts.build()).customize();
+        let call = call.config_override(Config::builder().timeout_config(timeouts.build()));
+        let answer = Box::pin(call.send()).await;
         let answer = answer.map_err(|error| self.failed(&error))?;
         // The checksum of a multipart object is the checksum of its parts' checksums (S3,
         // "Composite checksums").
