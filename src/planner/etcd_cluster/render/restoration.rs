@@ -5,7 +5,7 @@ use crate::{
     etcd_cluster::{change::Desired, names, spec::restore::Restored},
     host::rendered_file::sha256,
     name::NodeKey,
-    observation::observed::Observed,
+    observation::{facts::UnitFact, observed::Observed},
 };
 
 /// More revisions than any cluster reaches. Prevents a host's false report from overflowing the revision.
@@ -87,6 +87,14 @@ pub fn shutdown<'a>(
         (Shutdown::Stop, followers),
         (Shutdown::Stop, leaders),
     ]
+}
+
+/// Whether a node of a new cluster must be stopped before its data is restored. If an interrupted restore has left only
+/// the WAL, and the host has rebooted, systemd keeps retrying the unit.
+pub fn is_up_without_data(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
+    let unit = names::unit(&desired.name, key);
+    let fact = observed.host(key).and_then(|host| host.units.get(&unit));
+    fact.is_some_and(UnitFact::is_up) && !observed.has_data(desired, key)
 }
 
 /// The amount that all members add to the backup's revision. Clients must get a higher revision than any they have

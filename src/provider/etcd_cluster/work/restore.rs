@@ -169,6 +169,10 @@ impl ClusterWork<'_> {
             }
             self.ensure(key, cluster::data(&located, key)).await?;
         } else {
+            let is_up = cluster::is_up_without_data(self.desired, &held(&self.last), key);
+            if is_up {
+                self.control_all(&[key], Verb::Stop).await?;
+            }
             self.mark(key, in_progress, true).await?;
         }
         let restoration = Restoration::new(self.desired, key, &in_progress.backup);
