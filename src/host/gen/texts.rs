@@ -38,6 +38,7 @@ impl Sent for proto::ObserveResponse {
         self.backup_jobs.make_printable();
         self.scheduled_owners.make_printable();
         self.firewall.make_printable();
+        self.peer_ports.make_printable();
     }
 }
 impl Sent for proto::FirewallFact {

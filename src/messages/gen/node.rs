@@ -224,6 +224,10 @@ pub struct ObserveRequest {
     /// An address of this host. If set, the response names the host firewall in front of it.
     #[prost(string, tag = "40")]
     pub firewall_address: ::prost::alloc::string::String,
+    /// Peer URLs to probe. Only `endpoint`, the three paths and `timeout_ms`, which must be set, are
+    /// used.
+    #[prost(message, repeated, tag = "45")]
+    pub peer_ports: ::prost::alloc::vec::Vec<EtcdQuery>,
 }
 /// The listen addresses of a member.
 #[allow(clippy::all)]
@@ -400,6 +404,9 @@ pub struct ObserveResponse {
     /// Not set if no firewall was detected, or if none was requested.
     #[prost(message, optional, tag = "40")]
     pub firewall: ::core::option::Option<FirewallFact>,
+    /// In the order of the request.
+    #[prost(enumeration = "PeerPortState", repeated, tag = "45")]
+    pub peer_ports: ::prost::alloc::vec::Vec<i32>,
 }
 /// The firewall that filters incoming connections.
 #[allow(clippy::all)]
@@ -2688,6 +2695,39 @@ impl Outcome {
             "NOT_NEEDED" => Some(Self::NotNeeded),
             "ADDED" => Some(Self::Added),
             "UPDATED" => Some(Self::Updated),
+            _ => None,
+        }
+    }
+}
+/// A member's startup progress, as its peer port shows.
+#[allow(clippy::all)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum PeerPortState {
+    /// The probe failed for another reason, such as a missing or rejected certificate.
+    Unknown = 0,
+    /// Nothing listens yet, or the request timed out.
+    Starting = 1,
+    Serving = 2,
+}
+impl PeerPortState {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unknown => "PEER_PORT_STATE_UNKNOWN",
+            Self::Starting => "PEER_PORT_STATE_STARTING",
+            Self::Serving => "PEER_PORT_STATE_SERVING",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "PEER_PORT_STATE_UNKNOWN" => Some(Self::Unknown),
+            "PEER_PORT_STATE_STARTING" => Some(Self::Starting),
+            "PEER_PORT_STATE_SERVING" => Some(Self::Serving),
             _ => None,
         }
     }

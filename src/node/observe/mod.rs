@@ -9,6 +9,7 @@ mod etcd;
 mod file;
 mod firewall;
 mod host;
+mod peer_port;
 mod processes;
 #[cfg(test)]
 mod properties;
@@ -106,6 +107,10 @@ pub(crate) async fn observe(
     response.unresolved = unresolved;
     response.cas = cas.into_iter().collect::<Result<_, _>>()?;
     response.issuers = issuers;
+    for query in &request.peer_ports {
+        let state = Box::pin(peer_port::state(root, query)).await;
+        response.peer_ports.push(state.into());
+    }
     Ok(response)
 }
 

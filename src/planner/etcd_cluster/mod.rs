@@ -61,7 +61,8 @@ pub use render::install::{
     to_start, units, user, written,
 };
 pub use render::restoration::{
-    Restoration, Shutdown, backup_in_progress, backup_to_restore, is_up_without_data, revision_bump, shutdown,
+    Restoration, Shutdown, backup_in_progress, backup_to_restore, is_up_without_data,
+    revision_bump, shutdown,
 };
 pub use render::revocation::{revocation_list, revocation_timer};
 pub use render::running::as_it_runs;

@@ -300,6 +300,29 @@ pub(super) fn diagnose_start(desired: &Desired, key: &NodeKey) -> ObserveRequest
     }
 }
 
+/// Queries whether a member that is starting serves its peers yet.
+pub(super) fn peer_port(desired: &Desired, key: &NodeKey) -> ObserveRequest {
+    let own = SocketAddr::from((desired.nodes[key].address, desired.peer_port));
+    let stem = match desired.trust {
+        Trust::Kept => kept_stem(&desired.name, key, Role::Peer),
+        Trust::Issuer | Trust::Both => {
+            names::certificate_stem(&desired.name, key, Role::Peer.as_str())
+        }
+    };
+    ObserveRequest {
+        units: vec![names::unit(&desired.name, key)],
+        peer_ports: vec![EtcdQuery {
+            endpoint: format!("https://{own}"),
+            ca_path: desired.trusted_path(),
+            certificate_path: format!("{stem}.crt"),
+            key_path: format!("{stem}.key"),
+            timeout_ms: 1000,
+            ..EtcdQuery::default()
+        }],
+        ..ObserveRequest::default()
+    }
+}
+
 /// Queries the existence and permissions of files, and a user's account.
 pub(super) fn access(paths: Vec<String>, user: &str) -> ObserveRequest {
     let query = |path| FileQuery {

@@ -138,7 +138,9 @@ pub(super) fn measure(
 /// Deletes all backups of the cluster.
 pub(super) fn discard(bucket: &Bucket) -> Result<(), Error> {
     let path = bucket.path("first");
-    bucket.discard("first").map_err(|source| Error::File { path, source })
+    bucket
+        .discard("first")
+        .map_err(|source| Error::File { path, source })
 }
 
 /// The variable `bucket` of `clusters.tf`.

@@ -3,7 +3,8 @@
 use formats::name::NodeKey;
 use node::proto::{
     CaFact, EtcdFact, EtcdMember, EtcdQuery, FileFact, FileQuery, Host as Machine, IssuerFact,
-    ObserveRequest, ObserveResponse, OwnerFact, PortFact, SpaceFact, UnitFact, UserFact, file_fact,
+    ObserveRequest, ObserveResponse, OwnerFact, PeerPortState, PortFact, SpaceFact, UnitFact,
+    UserFact, file_fact,
 };
 use planner::host::rendered_file::sha256;
 
@@ -81,6 +82,7 @@ impl World {
                 .iter()
                 .map(|query| self.query_etcd(key, query))
                 .collect(),
+            peer_ports: vec![self.peer_port_state(key).into(); request.peer_ports.len()],
             ports: request
                 .ports
                 .iter()
@@ -151,6 +153,15 @@ impl World {
                 .cloned()
                 .collect(),
             ..ObserveResponse::default()
+        }
+    }
+
+    /// A process of the model needs no time to load its database.
+    fn peer_port_state(&self, key: &NodeKey) -> PeerPortState {
+        if self.process(key).is_some() {
+            PeerPortState::Serving
+        } else {
+            PeerPortState::Starting
         }
     }
 

@@ -35,10 +35,6 @@ const DIAGNOSE_AFTER: Duration = Duration::from_secs(10);
 /// instead.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Before it serves clients, a member asks all peers for their data hash (`corrupt.go`, `InitialCheck`), and waits 15
-/// s for each peer that is in the same phase. A peer that has not started yet refuses immediately.
-const START_STAGGER: Duration = Duration::from_secs(1);
-
 /// Timeout of one health query while waiting for a member, in milliseconds.
 const QUERY_TIMEOUT_MS: u32 = 400;
 
@@ -58,24 +54,6 @@ fn is_down(unit: &UnitFact) -> bool {
 }
 
 impl ClusterWork<'_> {
-    /// Members without data start together. Those with data are staggered.
-    pub(super) async fn start_all(&self, nodes: &[NodeKey]) -> Result<(), HostError> {
-        let has_data = |key: &NodeKey| held(&self.last).has_data(self.desired, key);
-        let apart = if nodes.iter().any(has_data) {
-            START_STAGGER
-        } else {
-            Duration::ZERO
-        };
-        let starts = nodes.iter().zip(0..).map(|(key, before)| async move {
-            tokio::time::sleep(apart * before).await;
-            self.start(key).await
-        });
-        for started in join_all(starts).await {
-            started?;
-        }
-        Ok(())
-    }
-
     /// A stopped member starts with the content of its files, so record that first.
     pub(super) async fn start(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let items = cluster::to_start(self.desired, &held(&self.last), key);

@@ -11,6 +11,7 @@ mod restore;
 mod rollout;
 mod roots;
 mod signing;
+mod start_order;
 mod step_log;
 mod takeover;
 mod token_key;
