@@ -155,11 +155,11 @@ resource "etcd_cluster" "demo" {{
             site.hosts()[0].address()
         );
         let port = |verb: &str| third.root_text(&["sh", "-ec", &format!("ip rule {verb} {rule}")]);
-        let messages = format!("node 3 ({}) cannot reach the CA main", third.address());
+        let cause = format!("3 ({}) cannot reach the CA main", third.address());
         port("add")?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 0, "an apply cannot open a port: {plan}");
-        plan.expect_says(&messages);
+        plan.expect_says(&format!("node {cause}"));
         // The timer checks daily that it can reach the CA. A failure is not reported after only an
         // hour.
         let timer = third.root_text(&["systemctl", "start", "step-renew-demo-peer"]);
@@ -177,7 +177,7 @@ resource "etcd_cluster" "demo" {{
         port("add")?;
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
-        apply.expect_says(&messages);
+        apply.expect_says(&format!("Node {cause}"));
         assert!(site.state(CLUSTER).is_err(), "it is not in the state");
         let register = ["grep", "-q", "demo", "/etc/step-ca/consumers.json"];
         site.hosts()[0].root_text(&register)?;
