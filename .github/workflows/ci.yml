@@ -25,6 +25,10 @@ jobs:
         with:
           terraform_version: 1.15.5
           terraform_wrapper: false
+      # Without it, the tests that need MinIO are skipped.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - name: Install the toolchain and the keys that verify Debian's packages
         run: |
           rustup toolchain install
