@@ -123,7 +123,7 @@ fn create(home: &Home, program: &Program) -> Result<(), Error> {
     if is_created() {
         return Ok(());
     }
-    progress::say(&format!("packing {} {}", program.name, program.version));
+    progress::log(&format!("packing {} {}", program.name, program.version));
     let unfinished = home.archives().join("unfinished");
     remove(&unfinished)?;
     home::make_directory(&unfinished)?;

@@ -176,7 +176,7 @@ pub(crate) fn with_packages(
 
 fn bootstrap(release: Release, packages: &str, root: &Path) -> Result<(), Error> {
     let mirror = mirror()?;
-    progress::say(&format!(
+    progress::log(&format!(
         "creating a Debian {release} root (once, about a minute)"
     ));
     let unfinished = root.with_extension("unfinished");

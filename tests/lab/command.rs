@@ -90,7 +90,7 @@ pub(crate) fn long(what: &str, command: &mut Command) -> Result<String, Error> {
     thread::scope(|scope| {
         scope.spawn(move || {
             while waits.recv_timeout(PROGRESS_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
-                progress::say(&format!("{what}: {} s so far", started.elapsed().as_secs()));
+                progress::log(&format!("{what}: {} s so far", started.elapsed().as_secs()));
             }
         });
         let result = output(command);

@@ -267,7 +267,7 @@ impl Runner<'_> {
 
     /// Runs a subcommand and shows its output.
     fn run(&self, step: &'static str, arguments: &[&str]) -> Result<(), Error> {
-        progress::say(&format!("{} {step}", self.binary.display()));
+        progress::log(&format!("{} {step}", self.binary.display()));
         let mut cli = self.command();
         cli.args([step, "-input=false"])
             .args(arguments)

@@ -271,7 +271,7 @@ impl Lab {
                             source: Box::new(source),
                         })?;
                         let time = started.elapsed();
-                        progress::say(&format!(
+                        progress::log(&format!(
                             "host {} is up at {} (Debian {}, {:.1} s)",
                             host.host_name(),
                             host.address(),
@@ -367,7 +367,7 @@ impl Lab {
 pub fn sweep(home: &Home) -> Result<(), Error> {
     for name in Lab::names(home)? {
         if let Err(error) = sweep_one(home, &name) {
-            progress::say(&format!(
+            progress::log(&format!(
                 "lab {name} may be a leftover, but could not be removed: {error}"
             ));
         }
@@ -396,7 +396,7 @@ fn sweep_one(home: &Home, name: &str) -> Result<(), Error> {
     }
     let _lock = home.lock(&format!("lab-{name}"))?;
     if let Some(record) = leftover()? {
-        progress::say(&format!("removing lab {name}, which an earlier run left"));
+        progress::log(&format!("removing lab {name}, which an earlier run left"));
         let mut lab = Lab {
             home: home.clone(),
             name: name.to_owned(),

@@ -180,7 +180,7 @@ fn down(home: &Home, lab: &str, all: bool) -> Outcome {
     };
     for name in names {
         Lab::open(home, &name)?.down()?;
-        progress::say(&format!("lab {name} is removed"));
+        progress::log(&format!("lab {name} is removed"));
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -266,7 +266,7 @@ fn test(
     let selection = select(filters);
     let reports = stage::run(home, &stages, &selection);
     let has_passed = summary::print(home, &selection, &reports)?;
-    progress::say(if has_passed { "passed" } else { "failed" });
+    progress::log(if has_passed { "passed" } else { "failed" });
     Ok(if has_passed {
         ExitCode::SUCCESS
     } else {

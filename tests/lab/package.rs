@@ -39,7 +39,7 @@ pub(crate) fn ensure(
     if !layer.is_dir() {
         let _lock = home.lock(&name)?;
         if !layer.is_dir() {
-            progress::say(&format!(
+            progress::log(&format!(
                 "installing {} over Debian {release} (once)",
                 packages.join(" ")
             ));

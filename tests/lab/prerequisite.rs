@@ -178,7 +178,7 @@ fn install(home: &Home, prerequisites: &[Prerequisite]) -> Result<(), Error> {
     if !is_there("apt-get") {
         return Err(Error::NoApt { packages: shown });
     }
-    progress::say(&format!("installing {shown}"));
+    progress::log(&format!("installing {shown}"));
     let apt = |arguments: &[&str]| {
         let mut apt = command(&["apt-get", "-qq", "-o", "DPkg::Lock::Timeout=300"]);
         apt.args(arguments).env("DEBIAN_FRONTEND", "noninteractive");

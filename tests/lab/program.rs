@@ -177,7 +177,7 @@ impl Program {
         prerequisite::for_programs()?;
         // One at a time: the compiler itself uses all cores.
         install(home, "programs", directory, |into| {
-            progress::say(&format!(
+            progress::log(&format!(
                 "building {} {} for {} from source (once)",
                 self.name, self.version, self.architecture
             ));
@@ -272,9 +272,9 @@ fn install_prebuilt(
     fetch: impl FnOnce(&Path) -> Result<(), prebuilt::Error>,
 ) -> Result<bool, Error> {
     install(home, "downloads", directory, |into| {
-        progress::say(&format!("downloading {label}"));
+        progress::log(&format!("downloading {label}"));
         let result = fetch(into)
-            .inspect_err(|error| progress::say(&format!("{label} is not available: {error}")));
+            .inspect_err(|error| progress::log(&format!("{label} is not available: {error}")));
         Ok(result.is_ok())
     })
 }

@@ -12,7 +12,7 @@ pub fn start() {
 
 /// Shows one line.
 #[expect(clippy::print_stderr, reason = "this module prints progress messages")]
-pub fn say(text: &str) {
+pub fn log(text: &str) {
     eprintln!("[{:6.1} s] {text}", START.elapsed().as_secs_f64());
 }
 

@@ -188,7 +188,7 @@ pub fn run(home: &Home, stages: &[Stage], selection: &Selection) -> Vec<Report> 
         programs: OnceLock::new(),
     };
     let report = |stage: Stage| {
-        progress::say(&format!("stage {}", stage.name()));
+        progress::log(&format!("stage {}", stage.name()));
         let started = Instant::now();
         let mut tests = Vec::new();
         let failure = run.stage(stage, &mut tests).err();
@@ -370,7 +370,7 @@ impl Run<'_> {
             .then(|| Provider::with_all_helpers(home))
             .transpose()?;
         let tofu = Cli::Tofu.binary(home)?;
-        progress::say(&format!("{} tests, with {}", tests.len(), tofu.display()));
+        progress::log(&format!("{} tests, with {}", tests.len(), tofu.display()));
         let cores = thread::available_parallelism().unwrap_or(NonZero::<usize>::MIN);
         let workers = cores.saturating_mul(WORKERS_PER_CORE);
         finished.extend(suite::run_each(

@@ -57,7 +57,7 @@ impl Figures {
         // A later failure must not lose what took minutes to measure.
         let beside = baseline.map(|(_, baseline)| format!(", baseline {baseline:.1}"));
         let beside = beside.unwrap_or_default();
-        crate::progress::say(&format!("{what}: {value:.1} {unit}{beside}"));
+        crate::progress::log(&format!("{what}: {value:.1} {unit}{beside}"));
         let new = |what| Figure {
             what,
             unit,

@@ -125,7 +125,7 @@ pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
     let provider = Provider::released(home)?;
     let mut figures = Figures::default();
     for number in 1..=runs {
-        progress::say(&format!("run {number} of {runs}"));
+        progress::log(&format!("run {number} of {runs}"));
         if parts.contains(&Part::Clusters) {
             cluster::measure(home, &provider, &archives, &mut figures)?;
         }

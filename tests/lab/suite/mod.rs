@@ -102,7 +102,7 @@ impl Test<'_> {
             Verdict::Skipped(_) => "SKIPPED",
             Verdict::Failed => "FAILED",
         };
-        progress::say(&format!("{label} {name} ({:.1} s)", time.as_secs_f64()));
+        progress::log(&format!("{label} {name} ({:.1} s)", time.as_secs_f64()));
         if verdict == Verdict::Failed && !streams {
             progress::pass_on(&text);
         }
@@ -163,7 +163,7 @@ pub(crate) fn run_together(
         source,
     })?;
     let finished = output::results(&program.suite, &text);
-    progress::say(&format!(
+    progress::log(&format!(
         "{} {}: {} tests ({:.1} s)",
         if status.success() { "ok" } else { "FAILED" },
         program.suite,
@@ -210,7 +210,7 @@ pub(crate) fn run_each(
     for (test, attempt) in lock(&attempts).drain(..) {
         let (mut finished, booted_hosts) = attempt?;
         if finished.verdict == Verdict::Failed && booted_hosts && !is_single {
-            progress::say(&format!("retrying {} alone", finished.name));
+            progress::log(&format!("retrying {} alone", finished.name));
             finished = test.attempt(prepare, false)?.0;
             if finished.verdict != Verdict::Failed {
                 finished.verdict = Verdict::Flaky;

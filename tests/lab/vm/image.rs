@@ -64,7 +64,7 @@ impl Image {
         let directory = home.bases().join(&name);
         let _lock = home.lock(&name)?;
         if !directory.is_dir() {
-            progress::say(&format!("building the image {name} (once)"));
+            progress::log(&format!("building the image {name} (once)"));
             let unfinished = directory.with_extension("unfinished");
             if unfinished.exists() {
                 fs::remove_dir_all(&unfinished).map_err(file_error(&unfinished))?;

@@ -180,7 +180,7 @@ impl Vm {
             thread::sleep(POLL_INTERVAL);
         }
         let (address, seconds) = (self.address, started.elapsed().as_secs());
-        progress::say(&format!("virtual machine {address} is up ({seconds} s)"));
+        progress::log(&format!("virtual machine {address} is up ({seconds} s)"));
         Ok(())
     }
 
