@@ -155,7 +155,7 @@ impl Launch<'_> {
             .await
             .map_err(cut)?;
         let (mut read, write) = channel.split();
-        let mut heard = Received {
+        let mut received = Received {
             pending: Vec::new(),
             banner_bytes: 0,
             output: Tail::default(),
@@ -168,20 +168,20 @@ impl Launch<'_> {
         let mut deadline = Instant::now() + self.limit;
         loop {
             let Ok(message) = timeout_at(deadline, read.wait()).await else {
-                return Err(self.timeout_error(&heard));
+                return Err(self.timeout_error(&received));
             };
             match message {
                 Some(ChannelMsg::Failure) => {
-                    return Err(self.refused(Refusal::ExecRefused, heard.shown(self)));
+                    return Err(self.refused(Refusal::ExecRefused, received.shown(self)));
                 }
                 Some(ChannelMsg::Data { data }) => {
-                    heard.pending.extend_from_slice(&data);
-                    while let Some(line) = heard.line(&nonce) {
+                    received.pending.extend_from_slice(&data);
+                    while let Some(line) = received.line(&nonce) {
                         match line {
                             Line::Ready { version } => {
-                                let first = Bytes::from(std::mem::take(&mut heard.pending));
+                                let first = Bytes::from(std::mem::take(&mut received.pending));
                                 debug!(host = self.host, version, "the helper is ready");
-                                let (pipe, watch) = Pipe::new(first, heard.errors, read, write);
+                                let (pipe, watch) = Pipe::new(first, received.errors, read, write);
                                 return Ok(Launched {
                                     pipe,
                                     watch,
@@ -191,7 +191,7 @@ impl Launch<'_> {
                             Line::None { machine } => return Err(self.no_helper(machine)),
                             // The launch script requests only one upload, so a further request comes from something else.
                             Line::Need { .. } if delivered == Delivered::Upload => {
-                                return Err(self.refused(Refusal::AskedAgain, heard.shown(self)));
+                                return Err(self.refused(Refusal::AskedAgain, received.shown(self)));
                             }
                             Line::Need { machine } => {
                                 let (architecture, helper) = self.helper(machine)?;
@@ -210,22 +210,22 @@ impl Launch<'_> {
                                     continue;
                                 }
                                 delivered = Delivered::Upload;
-                                self.send(helper, &mut read, &write, &mut heard).await?;
+                                self.send(helper, &mut read, &write, &mut received).await?;
                                 deadline = Instant::now() + self.limit;
                             }
                         }
                     }
                     // Waiting for the exit status would take 10 s more.
-                    if disables_login(&heard.all, self.user) {
-                        return Err(self.refused(Refusal::LoginDisabled, heard.shown(self)));
+                    if disables_login(&received.all, self.user) {
+                        return Err(self.refused(Refusal::LoginDisabled, received.shown(self)));
                     }
-                    if heard.banner_bytes + heard.pending.len() > MAX_BANNER_BYTES {
-                        return Err(self.refused(Refusal::Chatty, heard.shown(self)));
+                    if received.banner_bytes + received.pending.len() > MAX_BANNER_BYTES {
+                        return Err(self.refused(Refusal::Chatty, received.shown(self)));
                     }
                 }
                 Some(ChannelMsg::ExtendedData { data, .. }) => {
-                    heard.receive_stderr(&data);
-                    self.answer_prompt(&write, &mut heard).await?;
+                    received.receive_stderr(&data);
+                    self.answer_prompt(&write, &mut received).await?;
                 }
                 Some(ChannelMsg::ExitStatus { exit_status }) => end = Some(End::Exit(exit_status)),
                 Some(ChannelMsg::ExitSignal { .. }) => end = Some(End::Signal),
@@ -234,9 +234,14 @@ impl Launch<'_> {
             }
         }
         match end {
-            Some(end) => Err(self.refused(heard.recognise(end, self.user), heard.shown(self))),
+            Some(end) => {
+                Err(self.refused(received.recognise(end, self.user), received.shown(self)))
+            }
             None if session.handle.is_closed() => Err(self.cut("starting the helper")),
-            None => Err(self.refused(heard.recognise(End::Closed, self.user), heard.shown(self))),
+            None => Err(self.refused(
+                received.recognise(End::Closed, self.user),
+                received.shown(self),
+            )),
         }
     }
 
@@ -272,23 +277,23 @@ impl Launch<'_> {
     async fn answer_prompt(
         &self,
         write: &ChannelWriteHalf<Msg>,
-        heard: &mut Received,
+        received: &mut Received,
     ) -> Result<(), Error> {
         let Some(password) = self.sudo_password else {
             return Ok(());
         };
-        match heard.all.matches(&heard.prompt).count() {
+        match received.all.matches(&received.prompt).count() {
             0 => Ok(()),
-            1 if heard.gave_password => Ok(()),
+            1 if received.gave_password => Ok(()),
             1 => {
-                heard.gave_password = true;
+                received.gave_password = true;
                 let line = Bytes::from(format!("{}\n", password.expose()));
                 write
                     .data_bytes(line)
                     .await
                     .map_err(|_| self.cut("sending the sudo password"))
             }
-            _ => Err(self.refused(Refusal::SudoPasswordWrong, heard.shown(self))),
+            _ => Err(self.refused(Refusal::SudoPasswordWrong, received.shown(self))),
         }
     }
 
@@ -305,7 +310,7 @@ impl Launch<'_> {
         helper: &Helper,
         read: &mut ChannelReadHalf,
         write: &ChannelWriteHalf<Msg>,
-        heard: &mut Received,
+        received: &mut Received,
     ) -> Result<(), Error> {
         let gzip = helper.gzip();
         info!(
@@ -333,10 +338,10 @@ impl Launch<'_> {
                         break;
                     }
                     message = timeout_at(deadline, read.wait()) => {
-                        let Ok(message) = message else { return Err(self.timeout_error(heard)) };
+                        let Ok(message) = message else { return Err(self.timeout_error(received)) };
                         let end = match message {
                             Some(ChannelMsg::ExtendedData { data, .. }) => {
-                                heard.receive_stderr(&data);
+                                received.receive_stderr(&data);
                                 continue;
                             }
                             Some(ChannelMsg::ExitStatus { exit_status }) => End::Exit(exit_status),
@@ -345,8 +350,8 @@ impl Launch<'_> {
                             None => return Err(self.cut("sending the helper")),
                             Some(_) => continue,
                         };
-                        heard.drain_errors(read, deadline).await;
-                        return Err(self.refused(heard.recognise(end, self.user), heard.shown(self)));
+                        received.drain_errors(read, deadline).await;
+                        return Err(self.refused(received.recognise(end, self.user), received.shown(self)));
                     }
                 }
             }
@@ -354,16 +359,20 @@ impl Launch<'_> {
         Ok(())
     }
 
-    fn timeout_error(&self, heard: &Received) -> Error {
+    fn timeout_error(&self, received: &Received) -> Error {
         // sudo may be waiting at a custom prompt.
-        let recognised =
-            Refusal::recognise(&heard.all, End::Closed, self.user, heard.gave_password);
+        let recognised = Refusal::recognise(
+            &received.all,
+            End::Closed,
+            self.user,
+            received.gave_password,
+        );
         let refusal = if recognised == Refusal::Unknown {
             Refusal::Silent
         } else {
             recognised
         };
-        self.refused(refusal, heard.shown(self))
+        self.refused(refusal, received.shown(self))
     }
 
     fn refused(&self, refusal: Refusal, output: String) -> Error {

@@ -67,8 +67,8 @@ pub struct HostFacts {
     pub ca: Option<CaFact>,
     /// IDs of members on other hosts that responded to this host and have quorum. A refresh queries
     /// only the members of an unfinished change.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub heard: BTreeSet<u64>,
+    #[serde(default, rename = "heard", skip_serializing_if = "BTreeSet::is_empty")]
+    pub healthy_remote_voters: BTreeSet<u64>,
     /// The responses of the members of a cluster that is being migrated, by the endpoint that this host queried.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub old_members: BTreeMap<String, EtcdFact>,

@@ -57,7 +57,7 @@ pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts
             .map(unit)
             .collect(),
         certificates: response.certificates.into_iter().map(certificate).collect(),
-        heard: heard(&response.etcd),
+        healthy_remote_voters: healthy_remote_voters(&response.etcd),
         etcd: response.etcd.into_iter().next().map(etcd),
         old_members: BTreeMap::new(),
         etcd_in_rotation: None,
@@ -272,7 +272,7 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
 }
 
 /// The healthy voters among the remote members. The local member is queried first.
-fn heard(etcd: &[proto::EtcdFact]) -> BTreeSet<u64> {
+fn healthy_remote_voters(etcd: &[proto::EtcdFact]) -> BTreeSet<u64> {
     let others = etcd.iter().skip(1);
     let healthy = others.filter(|etcd| etcd.reachable && etcd.linearizable && !etcd.is_learner);
     healthy.map(|etcd| etcd.member_id).collect()

@@ -86,7 +86,7 @@ impl<'a> Evidence<'a> {
             .map(|etcd| etcd.member_id);
         let remote = hosts.values().filter_map(Fact::known);
         let serving: BTreeSet<u64> = local
-            .chain(remote.flat_map(|host| host.heard.iter().copied()))
+            .chain(remote.flat_map(|host| host.healthy_remote_voters.iter().copied()))
             .collect();
         &serving & &self.voters()
     }

@@ -263,7 +263,9 @@ mod tests {
         });
         assert_eq!(steps(&desired, &observed), [""; 0]);
         let third = crate::etcd_cluster::fixture::id(&key("3"));
-        host_mut(&mut observed, "1").heard.insert(third);
+        host_mut(&mut observed, "1")
+            .healthy_remote_voters
+            .insert(third);
         assert_eq!(steps(&desired, &observed).len(), 2);
     }
 
@@ -289,7 +291,9 @@ mod tests {
         let (desired, mut observed) =
             changed_of(5, |desired| drop(desired.nodes.remove(&key("1"))));
         let first = crate::etcd_cluster::fixture::id(&key("1"));
-        host_mut(&mut observed, "2").heard.insert(first);
+        host_mut(&mut observed, "2")
+            .healthy_remote_voters
+            .insert(first);
         for node in ["3", "4"] {
             lose_data(&desired, &mut observed, node);
         }
@@ -424,7 +428,9 @@ mod tests {
         let (desired, mut observed) =
             changed(|desired| desired.nodes.retain(|node, _| *node == key("1")));
         let second = crate::etcd_cluster::fixture::id(&key("2"));
-        host_mut(&mut observed, "1").heard.insert(second);
+        host_mut(&mut observed, "1")
+            .healthy_remote_voters
+            .insert(second);
         let steps = steps(&desired, &observed);
         assert!(
             steps[0].starts_with("remove node 3") && steps[1].starts_with("remove node 2"),

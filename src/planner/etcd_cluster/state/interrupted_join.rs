@@ -88,7 +88,7 @@ pub(crate) fn as_added(
         host: host.to_owned(),
         peer_url: peer_url.clone(),
         client_url: format!("https://{host}:{}", desired.client_port),
-        is_live: hosts.any(|host| host.heard.contains(&member.id)),
+        is_live: hosts.any(|host| host.healthy_remote_voters.contains(&member.id)),
         is_unfinished: true,
     })
 }

@@ -165,8 +165,8 @@ pub(crate) fn healthy_ids(desired: &Desired, observed: &Observed) -> BTreeSet<u6
     let removed = desired.change.former.iter().map(|former| &former.key);
     let removed = removed.filter(|key| !desired.nodes.contains_key(*key));
     let healthy = nodes.chain(removed).filter(|key| observed.is_healthy(key));
-    let heard = observed.hosts.values().filter_map(|fact| fact.known());
-    let heard = heard.flat_map(|host| host.heard.iter().copied());
+    let hosts = observed.hosts.values().filter_map(|fact| fact.known());
+    let remote = hosts.flat_map(|host| host.healthy_remote_voters.iter().copied());
     let old = observed.serving_old_members().map(|etcd| etcd.member_id);
-    healthy.filter_map(ids).chain(heard).chain(old).collect()
+    healthy.filter_map(ids).chain(remote).chain(old).collect()
 }

@@ -203,10 +203,12 @@ pub(crate) fn clean_up(progress: &Progress<'_>, desired: &Desired) -> Result<Vec
 /// Refuses to skip an unreachable host whose member is still serving, because the other members would reject it.
 fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<Refusal> {
     let hosts = observed.hosts.values().filter_map(Fact::known);
-    let heard: BTreeSet<u64> = hosts.flat_map(|host| host.heard.iter().copied()).collect();
+    let remote: BTreeSet<u64> = hosts
+        .flat_map(|host| host.healthy_remote_voters.iter().copied())
+        .collect();
     let mut unresponsive = unreachable_nodes(desired, observed);
     let key = unresponsive.find(|key| match standing(desired, observed, key) {
-        Standing::Voter(member) | Standing::Learner(member) => heard.contains(&member.id),
+        Standing::Voter(member) | Standing::Learner(member) => remote.contains(&member.id),
         Standing::Absent | Standing::Unknown => false,
     })?;
     Some(Refusal {

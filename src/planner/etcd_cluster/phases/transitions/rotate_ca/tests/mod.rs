@@ -313,7 +313,9 @@ fn a_member_that_serves_is_not_left_behind() {
     let (configured, mut facts) = (moving(), observed(&desired(3)));
     lose(&mut facts, "3");
     assert_eq!(check_unreachable_members(&configured, &facts), None);
-    host_mut(&mut facts, "1").heard.insert(id(&key("3")));
+    host_mut(&mut facts, "1")
+        .healthy_remote_voters
+        .insert(id(&key("3")));
     let refusal = check_unreachable_members(&configured, &facts).expect("the others hear it");
     assert!(
         refusal
