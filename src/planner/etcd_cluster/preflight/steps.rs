@@ -23,6 +23,7 @@ use crate::{
             voters::{Voters, tolerance},
         },
         step::{Removal, Step},
+        takeover::check_originals,
     },
     lifecycle::on_hosts::{OnHosts as _, View},
     observation::observed::Observed,
@@ -47,6 +48,7 @@ pub(crate) fn check(view: &View<Desired>, problems: &mut Problems) {
     let mut refusals = Problems::default();
     check_root_role(&preview, &plan, &mut refusals);
     check_joins(&preview, &plan, &mut refusals);
+    check_originals(&preview.desired, &preview.observed, &mut refusals);
     // A destroy first plans an update to the unchanged configuration, and must remain possible.
     let is_unchanged = view
         .before

@@ -26,8 +26,8 @@ pub use options::options_of;
 pub(crate) use options::read_options;
 pub(crate) use report::report;
 pub(crate) use retirement::warn_of_last_backup;
+pub(crate) use upkeep::{check_originals, stale_copies, upkeep};
 pub use upkeep::{needs_copies, original_certificates};
-pub(crate) use upkeep::{stale_copies, upkeep};
 
 #[cfg(test)]
 #[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]

@@ -14,6 +14,7 @@ use crate::{
     },
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
+    problem::Problems,
 };
 
 /// The maintenance steps. None of them stops a member.
@@ -92,6 +93,49 @@ pub(crate) fn stale_copies(desired: &Desired, observed: &Observed, key: &NodeKey
     }
     found.extend(stale_pairs(desired, observed, key, &origin));
     found
+}
+
+/// Refuses to restore a lost copy if an original is missing, because `KeepCertificates` copies all of them.
+pub(crate) fn check_originals(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    if desired.trust != Trust::Kept {
+        return;
+    }
+    for key in desired.nodes.keys() {
+        let origin = Origin::of_copies(desired, observed, key);
+        let Some((host, origin)) = observed.host(key).zip(origin) else {
+            continue;
+        };
+        let copies = copies(desired, key, &origin);
+        let lost = copies.iter().find_map(|(stem, _)| missing(host, stem));
+        let original = copies.iter().find_map(|(_, pair)| {
+            let fact = host.certificates.get(&pair.certificate)?;
+            if fact.present {
+                fact.key_user.is_empty().then_some(&pair.key)
+            } else {
+                Some(&pair.certificate)
+            }
+        });
+        let Some((lost, original)) = lost.zip(original) else {
+            continue;
+        };
+        let alternative = if desired
+            .nodes
+            .keys()
+            .any(|key| observed.origin(key).is_some())
+        {
+            ""
+        } else {
+            " Alternatively, remove take_over, which gives all members certificates from issuer."
+        };
+        problems.error(
+            &["take_over"],
+            format!("A lost certificate cannot be restored on {}", desired.called(key)),
+            format!(
+                "{lost}, and so is the previous tool's {original}. Nothing was changed.\nHint: Restore that \
+                 file on the host.{alternative}"
+            ),
+        );
+    }
 }
 
 /// Whether `KeepCertificates` must copy certificates and keys. The roots alone can be restored without those originals.

@@ -7,6 +7,7 @@ use crate::etcd_cluster::{
     spec::trust::roots_path,
     takeover::stale_copies,
 };
+use crate::lifecycle::{check::Stage, on_hosts::View};
 
 fn at_stage(trust: Trust) -> Desired {
     desired(3).with(|next| next.trust = trust)
@@ -89,4 +90,51 @@ fn lost_roots_are_restored_without_the_original_keys() {
     );
     let origin = Origin::of_copies(&stage, &facts, &key("2")).expect("an origin");
     assert!(!needs_copies(&stage, &facts, &key("2"), &origin));
+}
+
+#[test]
+fn lost_copy_without_its_original_fails_the_plan_while_take_over_is_set() {
+    let (mut facts, kept) = (all_taken_over(), requested(3));
+    let copy = "/etc/etcd/ssl/etcd-k8s-2-kept-server.crt".to_owned();
+    let certificates = &mut host_mut(&mut facts, "2").certificates;
+    certificates.insert(copy, CertificateFact::default());
+    let is_refused = |configured: Desired, facts: &Observed| {
+        let view = View {
+            before: Some(kept.clone()),
+            known: facts.clone(),
+            ..View::of(configured.succeeding(&kept), facts.clone())
+        };
+        let problems = Desired::check(Stage::PlanChange, &view).0;
+        problems.iter().any(|problem| {
+            problem.is_error
+                && problem
+                    .summary
+                    .starts_with("A lost certificate cannot be restored")
+        })
+    };
+    assert!(
+        !is_refused(requested(3), &facts),
+        "the originals were not observed"
+    );
+    for (present, key_user, expected) in [
+        (true, "etcd", false),
+        (true, "", true),
+        (false, "etcd", true),
+    ] {
+        for pair in original_certificates(&kept, &facts, &key("2")) {
+            let original = CertificateFact {
+                present,
+                key_user: key_user.to_owned(),
+                ..CertificateFact::default()
+            };
+            let certificates = &mut host_mut(&mut facts, "2").certificates;
+            certificates.insert(pair.certificate, original);
+        }
+        assert_eq!(
+            is_refused(requested(3), &facts),
+            expected,
+            "{present} {key_user}"
+        );
+        assert!(!is_refused(desired(3), &facts), "take_over is removed");
+    }
 }
