@@ -33,7 +33,6 @@ fn activity(call: &str) -> &'static str {
         "Remove" => "removing the resource",
         "CreateCertificateRequest" => "creating a certificate request",
         "InstallCertificate" => "installing a certificate",
-        "RenewCertificate" => "renewing a certificate",
         "InitialiseCa" => "initializing the CA",
         "Sign" => "signing a certificate",
         "OfferKey" => "preparing to receive a key",

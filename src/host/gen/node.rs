@@ -334,31 +334,6 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "InstallCertificate"));
             self.inner.unary(req, path, codec).await
         }
-        /// Runs the timer's certificate renewal immediately.
-        pub async fn renew_certificate(
-            &mut self,
-            request: impl tonic::IntoRequest<::messages::RenewCertificateRequest>,
-        ) -> std::result::Result<
-            tonic::Response<::messages::RenewCertificateResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = crate::codec::AnswerCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/etcd_node.v1.Node/RenewCertificate",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("etcd_node.v1.Node", "RenewCertificate"));
-            self.inner.unary(req, path, codec).await
-        }
         /// Creates any missing part of a CA: root, intermediate, provisioner key, passwords and ca.json.
         pub async fn initialise_ca(
             &mut self,

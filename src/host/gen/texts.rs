@@ -320,11 +320,6 @@ impl Sent for proto::InstallCertificateResponse {
         self.certificate.make_printable();
     }
 }
-impl Sent for proto::RenewCertificateResponse {
-    fn make_printable(&mut self) {
-        self.certificate.make_printable();
-    }
-}
 impl Sent for proto::InitialiseCaResponse {
     fn make_printable(&mut self) {
         self.root_fingerprint.make_printable();

@@ -1568,27 +1568,6 @@ pub struct InstallCertificateResponse {
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RenewCertificateRequest {
-    #[prost(string, tag = "1")]
-    pub path: ::prost::alloc::string::String,
-    #[prost(string, tag = "2")]
-    pub key_path: ::prost::alloc::string::String,
-    /// /etc/etcd/issuers/<ca>.json
-    #[prost(string, tag = "3")]
-    pub issuer_path: ::prost::alloc::string::String,
-    #[prost(bool, tag = "4")]
-    pub force: bool,
-}
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RenewCertificateResponse {
-    #[prost(enumeration = "Outcome", tag = "1")]
-    pub outcome: i32,
-    #[prost(message, optional, tag = "2")]
-    pub certificate: ::core::option::Option<CertificateFact>,
-}
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct InitialiseCaRequest {
     #[prost(string, tag = "1")]
     pub owner: ::prost::alloc::string::String,

@@ -96,14 +96,6 @@ pub mod node_server {
             tonic::Response<::messages::InstallCertificateResponse>,
             tonic::Status,
         >;
-        /// Runs the timer's certificate renewal immediately.
-        async fn renew_certificate(
-            &self,
-            request: tonic::Request<::messages::RenewCertificateRequest>,
-        ) -> std::result::Result<
-            tonic::Response<::messages::RenewCertificateResponse>,
-            tonic::Status,
-        >;
         /// Creates any missing part of a CA: root, intermediate, provisioner key, passwords and ca.json.
         async fn initialise_ca(
             &self,
@@ -909,51 +901,6 @@ pub mod node_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = InstallCertificateSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/etcd_node.v1.Node/RenewCertificate" => {
-                    #[allow(non_camel_case_types)]
-                    struct RenewCertificateSvc<T: Node>(pub Arc<T>);
-                    impl<
-                        T: Node,
-                    > tonic::server::UnaryService<::messages::RenewCertificateRequest>
-                    for RenewCertificateSvc<T> {
-                        type Response = ::messages::RenewCertificateResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<::messages::RenewCertificateRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Node>::renew_certificate(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RenewCertificateSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -13,7 +13,7 @@ use crate::{
     etcd::{download, maintenance, membership, rbac, restore, v2_store},
     failure::Failed,
     imager, install, observe,
-    pki::{ca, certificate, renew},
+    pki::{ca, certificate},
     proto::{self as wire, node_server::Node},
     remove,
     state::journal,
@@ -127,19 +127,6 @@ impl Node for Service {
         let call = call.of(&request.owner, &request.path);
         self.change(call, move |root, operator| {
             certificate::install(root, &request, operator)
-        })
-        .await
-    }
-
-    async fn renew_certificate(
-        &self,
-        request: Request<wire::RenewCertificateRequest>,
-    ) -> Answer<wire::RenewCertificateResponse> {
-        let call = Call::new("RenewCertificate", &request);
-        let request = request.into_inner();
-        let call = call.of("", &request.path);
-        self.change_async(call, |root, operator| async move {
-            renew::renew(&root, request, &operator).await
         })
         .await
     }

@@ -8,9 +8,9 @@ use crate::{
         ControlUnitResponse, CreateCertificateRequestResponse, EnsureResponse,
         EnterConsumerResponse, ForgetConsumerResponse, InitialiseCaResponse,
         InstallCertificateResponse, InstallResponse, MemberResponse, Outcome, PlaceCaResponse,
-        RemoveResponse, RenewCertificateResponse, ReplayDeltasResponse, RestoreDataResponse,
-        RunBackupScheduleResponse, SealCaResponse, SealTokenKeyResponse, SetDataAsideResponse,
-        SignResponse, StageSnapshotResponse, TakeOverResponse, WriteJournalResponse,
+        RemoveResponse, ReplayDeltasResponse, RestoreDataResponse, RunBackupScheduleResponse,
+        SealCaResponse, SealTokenKeyResponse, SetDataAsideResponse, SignResponse,
+        StageSnapshotResponse, TakeOverResponse, WriteJournalResponse,
     },
 };
 
@@ -41,7 +41,6 @@ by_outcome!(
     InstallResponse,
     ControlUnitResponse,
     InstallCertificateResponse,
-    RenewCertificateResponse,
     InitialiseCaResponse,
     EnterConsumerResponse,
     ForgetConsumerResponse,

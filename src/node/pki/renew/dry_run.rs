@@ -7,12 +7,12 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::{FORMAT, Prepared, on_a_thread, path_of, prepare, request_renewal};
+use super::{FORMAT, Prepared, Request, on_a_thread, path_of, prepare, request_renewal};
 use crate::{
     clock,
     files::{record, root::Root},
     pki::x509,
-    proto::{CertificateFact, RenewCertificateRequest},
+    proto::CertificateFact,
 };
 
 /// The maximum interval between dry runs. Short-lived certificates are tested ten times per
@@ -66,8 +66,8 @@ impl DryRun {
 }
 
 /// Renews the certificate and discards the result.
-async fn attempt(root: &Root, request: &RenewCertificateRequest) -> Result<(), String> {
-    let request = RenewCertificateRequest {
+async fn attempt(root: &Root, request: &Request) -> Result<(), String> {
+    let request = Request {
         force: true,
         ..request.clone()
     };
@@ -82,7 +82,7 @@ async fn attempt(root: &Root, request: &RenewCertificateRequest) -> Result<(), S
 /// Runs a dry run if one is due. The timer calls this when the certificate itself is not due.
 pub(super) async fn run_if_due(
     root: &Root,
-    request: &RenewCertificateRequest,
+    request: &Request,
     current: &CertificateFact,
 ) -> Result<String, String> {
     let known = DryRun::load(root, &request.path).unwrap_or_default();
@@ -124,7 +124,7 @@ pub(crate) async fn confirm(root: &Root, fact: &mut CertificateFact) {
     let Some(last_run) = DryRun::load(root, &fact.path) else {
         return;
     };
-    let request = RenewCertificateRequest {
+    let request = Request {
         path: fact.path.clone(),
         key_path: last_run.key,
         issuer_path: last_run.issuer,

@@ -35,9 +35,7 @@ use crate::{
     clock,
     failure::{Failed, chain},
     files::{atomic, bounded, ownership::Ids, record, root::Root},
-    proto::{
-        CertificateFact, Outcome, RenewCertificateRequest, RenewCertificateResponse, failure::Kind,
-    },
+    proto::{CertificateFact, failure::Kind},
     secret::Secret,
     state::{
         audit_log, ledger,
@@ -65,12 +63,23 @@ struct ObservedName {
     root: String,
 }
 
+/// A certificate to renew, with the paths of its key and its issuer file.
+#[derive(Clone)]
+struct Request {
+    path: String,
+    key_path: String,
+    issuer_path: String,
+    force: bool,
+}
+
+/// The result of a renewal, with the certificate that is now installed.
+enum Renewal {
+    NotDue(CertificateFact),
+    Renewed(CertificateFact),
+}
+
 /// Renews the certificate if it is due or the request forces it.
-pub(crate) async fn renew(
-    root: &Root,
-    request: RenewCertificateRequest,
-    operator: &str,
-) -> Result<RenewCertificateResponse, Failed> {
+async fn renew(root: &Root, request: Request, operator: &str) -> Result<Renewal, Failed> {
     learn_name(root, &request.issuer_path).await;
     let prepared = on_a_thread({
         let (root, request, operator) = (root.clone(), request.clone(), operator.to_owned());
@@ -78,12 +87,7 @@ pub(crate) async fn renew(
     });
     let prepared = prepared.await?;
     let due = match prepared {
-        Prepared::NotDue(present) => {
-            return Ok(RenewCertificateResponse {
-                outcome: Outcome::NotNeeded.into(),
-                certificate: Some(*present),
-            });
-        }
+        Prepared::NotDue(present) => return Ok(Renewal::NotDue(*present)),
         Prepared::Due(due) => due,
     };
     let renewed = request_renewal(&due).await;
@@ -92,10 +96,8 @@ pub(crate) async fn renew(
     let installed = on_a_thread(move || {
         replace_certificate(&request.path, &due, &text)?;
         remember(&root, &due.issuer.name, &url);
-        Ok(RenewCertificateResponse {
-            outcome: Outcome::Updated.into(),
-            certificate: Some(x509::fact(&root, &request.path, &request.key_path)),
-        })
+        let renewed = x509::fact(&root, &request.path, &request.key_path);
+        Ok(Renewal::Renewed(renewed))
     });
     installed.await
 }
@@ -117,7 +119,7 @@ pub async fn run(
     force: bool,
 ) -> Result<String, String> {
     let root = Root::host();
-    let request = RenewCertificateRequest {
+    let request = Request {
         path: certificate.to_owned(),
         key_path: key.to_owned(),
         issuer_path: issuer.to_owned(),
@@ -125,12 +127,11 @@ pub async fn run(
     };
     let result = renew(&root, request.clone(), "timer").await;
     let (outcome, answer) = match result {
-        Ok(response) if response.outcome() == Outcome::NotNeeded => {
-            return dry_run::run_if_due(&root, &request, &response.certificate.unwrap_or_default())
-                .await;
+        Ok(Renewal::NotDue(present)) => {
+            return dry_run::run_if_due(&root, &request, &present).await;
         }
-        Ok(response) => {
-            let until = rfc3339(response.certificate.map_or(0, |fact| fact.not_after_ms));
+        Ok(Renewal::Renewed(renewed)) => {
+            let until = rfc3339(renewed.not_after_ms);
             (
                 "updated".to_owned(),
                 Ok(format!("renewed {certificate}, valid until {until}\n")),
@@ -168,12 +169,8 @@ struct Due {
     urls: Vec<String>,
 }
 
-fn prepare(
-    root: &Root,
-    request: &RenewCertificateRequest,
-    operator: &str,
-) -> Result<Prepared, Failed> {
-    let RenewCertificateRequest {
+fn prepare(root: &Root, request: &Request, operator: &str) -> Result<Prepared, Failed> {
+    let Request {
         path,
         key_path,
         issuer_path,

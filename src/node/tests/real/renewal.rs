@@ -5,16 +5,43 @@ use serde_json::json;
 
 use crate::{
     ca::{CLUSTER, CLUSTER_ID, KEY, OWNER, PORT, ROOT, UNIT, fact, request, start},
-    harness::{HELPER, Harness, plain_file, refused},
+    harness::{HELPER, Harness, plain_file},
     proto::{
         CertificateFact, CertificateQuery, File, InstallCertificateRequest, ObserveRequest,
-        Outcome, RenewCertificateRequest, control_unit_request::Verb, failure::Kind,
-        item::Item as Desired,
+        Outcome, control_unit_request::Verb, item::Item as Desired,
     },
 };
 
 const PATH: &str = "/etc/etcd/ssl/etcd-k8s-1-peer.crt";
 const ISSUER: &str = "/etc/etcd/issuers/main.json";
+/// The command that the timer runs.
+const RENEW: [&str; 8] = [
+    HELPER,
+    "renew",
+    "--certificate",
+    PATH,
+    "--key",
+    KEY,
+    "--issuer",
+    ISSUER,
+];
+const CA_UNAVAILABLE: &str = "renewing it failed at every URL of CA";
+
+/// Forces a renewal, checks its exit code and that its output contains `expected`, and returns that output.
+#[track_caller]
+fn force_renewal(harness: &Harness, code: i32, expected: &str) -> String {
+    let argv = [&RENEW[..], &["--force"]].concat();
+    let output = harness.host().root(&argv).expect("the helper starts");
+    assert_eq!(output.status.code(), Some(code), "{output:?}");
+    let text = if code == 0 {
+        &output.stdout
+    } else {
+        &output.stderr
+    };
+    let text = String::from_utf8_lossy(text).into_owned();
+    assert!(text.contains(expected), "{output:?}");
+    text
+}
 
 /// Verifies the certificate with the real step, and returns its facts.
 async fn certificate(harness: &mut Harness) -> CertificateFact {
@@ -123,24 +150,11 @@ async fn renews_with_the_same_key_and_names_at_any_reachable_url() {
         "one of the two URLs responds"
     );
     let first = certificate(&mut harness).await;
-    let renew = |force| RenewCertificateRequest {
-        path: PATH.to_owned(),
-        key_path: KEY.to_owned(),
-        issuer_path: ISSUER.to_owned(),
-        force,
-    };
 
-    let early = harness.node.renew_certificate(renew(false)).await;
-    assert_eq!(
-        early.expect("not due").into_inner().outcome(),
-        Outcome::NotNeeded
-    );
+    assert_eq!(harness.root(&RENEW), "", "not due");
     assert_eq!(certificate(&mut harness).await, first);
-    let renewed = harness.node.renew_certificate(renew(true)).await;
-    assert_eq!(
-        renewed.expect("renewed").into_inner().outcome(),
-        Outcome::Updated
-    );
+    let renewed = format!("renewed {PATH}");
+    force_renewal(&harness, 0, &renewed);
     let second = certificate(&mut harness).await;
     assert_ne!(second.fingerprint, first.fingerprint);
     assert_eq!(second.chain_fingerprint, first.chain_fingerprint);
@@ -152,20 +166,9 @@ async fn renews_with_the_same_key_and_names_at_any_reachable_url() {
     let good = harness.root(&["cat", "/var/lib/etcd-node/renew/main.json"]);
     assert!(good.contains(&format!(":{PORT}\"")), "{good}");
 
-    // Run it as the timer does.
-    let command = [
-        HELPER,
-        "renew",
-        "--certificate",
-        PATH,
-        "--key",
-        KEY,
-        "--issuer",
-        ISSUER,
-    ];
-    assert_eq!(harness.root(&command), "", "not due");
-    let output = harness.root(&[&command[..], &["--force"]].concat());
-    assert!(output.starts_with(&format!("renewed {PATH}")), "{output}");
+    // A renewed certificate can be renewed again.
+    assert_eq!(harness.root(&RENEW), "", "not due");
+    force_renewal(&harness, 0, &renewed);
     let third = certificate(&mut harness).await;
     assert_ne!(third.fingerprint, second.fingerprint);
     assert_eq!(names(&third), names(&first));
@@ -188,24 +191,15 @@ async fn renews_with_the_same_key_and_names_at_any_reachable_url() {
     let other_sum = harness.root(&["/opt/bin/step", "certificate", "fingerprint", other]);
     trust(&mut harness, &other_sum, &other_pem).await;
     assert_ne!(issuer_error(&mut harness).await, "");
-    refused(
-        Kind::CaUnavailable,
-        harness.node.renew_certificate(renew(true)).await,
-    );
+    force_renewal(&harness, 1, CA_UNAVAILABLE);
     trust(&mut harness, &ca.root_fingerprint, &other_pem).await;
-    refused(
-        Kind::ChecksumMismatch,
-        harness.node.renew_certificate(renew(true)).await,
-    );
+    force_renewal(&harness, 1, "does not match the fingerprint in that file");
     trust(&mut harness, &ca.root_fingerprint, &ca.root_pem).await;
     harness.control(OWNER, UNIT, Verb::Stop).await;
     let why = issuer_error(&mut harness).await;
     assert!(why.contains(&format!(":{PORT}: ")), "{why}");
-    let failure = refused(
-        Kind::CaUnavailable,
-        harness.node.renew_certificate(renew(true)).await,
-    );
-    assert!(failure.hint.contains("hours"), "{failure:?}");
+    let error = force_renewal(&harness, 1, CA_UNAVAILABLE);
+    assert!(error.contains("more hours"), "{error}");
     assert_eq!(certificate(&mut harness).await, third, "kept");
     harness.down();
 }

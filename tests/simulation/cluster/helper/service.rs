@@ -206,13 +206,6 @@ impl Node for Helper {
         data::retire_job(self, request.into_inner()).await
     }
 
-    async fn renew_certificate(
-        &self,
-        _: Request<wire::RenewCertificateRequest>,
-    ) -> Answer<wire::RenewCertificateResponse> {
-        self.unexpected("RenewCertificate")
-    }
-
     async fn initialise_ca(
         &self,
         _: Request<wire::InitialiseCaRequest>,
