@@ -73,7 +73,6 @@ impl Sent for proto::IssuerFact {
 }
 impl Sent for proto::Host {
     fn make_printable(&mut self) {
-        self.hostname.make_printable();
         self.machine_id.make_printable();
         self.architecture.make_printable();
         self.os_id.make_printable();

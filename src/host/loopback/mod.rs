@@ -85,7 +85,7 @@ async fn observe(node: &crate::Node) -> String {
         .expect("an answer")
         .host
         .expect("the host")
-        .hostname
+        .machine_id
 }
 
 /// Waits until `is_so`, or fails after [`TIMEOUT`].

@@ -74,12 +74,12 @@ async fn answer(request: http::Request<Body>) -> http::Response<Body> {
         Some("Observe") => {
             let observe = service_fn(|request: Request<ObserveRequest>| async move {
                 let operator = request.metadata().get("x-operator").expect("an operator");
-                let mut hostname = operator.to_str().expect("ASCII").to_owned();
+                let mut machine_id = operator.to_str().expect("ASCII").to_owned();
                 if HAS_SHARED.load(Ordering::SeqCst) {
-                    hostname.push_str(", after sharing");
+                    machine_id.push_str(", after sharing");
                 }
                 let host = Host {
-                    hostname,
+                    machine_id,
                     ..Host::default()
                 };
                 Ok(Response::new(ObserveResponse {

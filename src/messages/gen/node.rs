@@ -541,8 +541,6 @@ pub struct IssuerFact {
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Host {
-    #[prost(string, tag = "1")]
-    pub hostname: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub machine_id: ::prost::alloc::string::String,
     /// As printed by `uname -m`: x86_64 or aarch64.

@@ -28,7 +28,6 @@ pub(super) fn fact(root: &Root) -> Host {
     }
     let proc = |path: &str| fs::read_to_string(path).unwrap_or_default();
     Host {
-        hostname: proc("/proc/sys/kernel/hostname").trim().to_owned(),
         machine_id: read("/etc/machine-id"),
         architecture: std::env::consts::ARCH.to_owned(),
         os_id: field(&release, "ID"),
