@@ -131,14 +131,14 @@ pub(crate) enum Error<S: Debug + Display, E: std::error::Error + 'static> {
 impl<S: Debug + Display, E: std::error::Error + 'static> Error<S, E> {
     /// Converts the steps in the error to text.
     pub(crate) fn into_text(self) -> Error<String, E> {
-        let words = |steps: Vec<S>| steps.iter().map(ToString::to_string).collect();
+        let to_strings = |steps: Vec<S>| steps.iter().map(ToString::to_string).collect();
         match self {
             Self::Observe(source) => Error::Observe(source),
             Self::Step { step, source, left } => Error::Step {
                 // This becomes the error's summary, so it is only the action, without the plan's caveat.
                 step: format!("{step:#}"),
                 source,
-                left: words(left),
+                left: to_strings(left),
             },
             Self::Blocked(reasons) => Error::Blocked(reasons),
             Self::Stuck(step) => Error::Stuck(step.to_string()),
@@ -183,7 +183,7 @@ pub(crate) async fn run<W: Work>(
     let deadline = started + limits.timeout;
     let mut done = Vec::new();
     let mut previous: Option<Vec<W::Step>> = None;
-    let mut turns: Vec<(Vec<W::Step>, usize)> = Vec::new();
+    let mut repeats: Vec<(Vec<W::Step>, usize)> = Vec::new();
     let mut round = 0_usize;
     loop {
         let next = observe(work, deadline, &limits).await?;
@@ -208,7 +208,7 @@ pub(crate) async fn run<W: Work>(
             return Err(Error::Stuck(first.clone()));
         }
         let changed = wave(work, &next, deadline, &limits, round).await?;
-        if !changed.is_empty() && turn(&mut turns, &next.wave) >= MAX_REPEATS {
+        if !changed.is_empty() && count_repeat(&mut repeats, &next.wave) >= MAX_REPEATS {
             return Err(Error::Stuck(first.clone()));
         }
         done.extend(changed);
@@ -218,12 +218,12 @@ pub(crate) async fn run<W: Work>(
 }
 
 /// Counts how often this wave has changed something.
-fn turn<S: Clone + PartialEq>(turns: &mut Vec<(Vec<S>, usize)>, wave: &[S]) -> usize {
-    if let Some((_, count)) = turns.iter_mut().find(|(known, _)| known == wave) {
+fn count_repeat<S: Clone + PartialEq>(repeats: &mut Vec<(Vec<S>, usize)>, wave: &[S]) -> usize {
+    if let Some((_, count)) = repeats.iter_mut().find(|(known, _)| known == wave) {
         *count += 1;
         return *count;
     }
-    turns.push((wave.to_vec(), 1));
+    repeats.push((wave.to_vec(), 1));
     1
 }
 
@@ -242,7 +242,7 @@ async fn observe<W: Work>(
         if work.retry(&error) == Retry::Permanent || out_of_time {
             return Err(Error::Observe(error));
         }
-        rest(&mut pause, limits).await;
+        back_off(&mut pause, limits).await;
     }
 }
 
@@ -303,7 +303,7 @@ async fn in_order<W: Work>(
 ) -> Result<(), Error<W::Step, W::Error>> {
     for step in steps.iter().copied() {
         let began = Instant::now();
-        let ensure = one(work, step, deadline, limits).await?;
+        let ensure = run_step(work, step, deadline, limits).await?;
         let elapsed_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
         if ensure == Ensure::NotNeeded {
             debug!(step = %step, step_index = round, elapsed_ms, "step was not needed");
@@ -316,7 +316,7 @@ async fn in_order<W: Work>(
     Ok(())
 }
 
-async fn one<W: Work>(
+async fn run_step<W: Work>(
     work: &W,
     step: &W::Step,
     deadline: Instant,
@@ -366,7 +366,7 @@ async fn one<W: Work>(
         debug!(step = %step, attempt, error = %error, "retrying the step");
         last = Some(error);
         attempt += 1;
-        rest(&mut pause, limits).await;
+        back_off(&mut pause, limits).await;
         if retry == Retry::NotYet {
             pause = pause.min(Duration::from_millis(200));
         }
@@ -383,7 +383,7 @@ async fn stopped(limits: &Limits) {
 }
 
 /// Sleeps for `pause` or until an interrupt, and doubles `pause`.
-async fn rest(pause: &mut Duration, limits: &Limits) {
+async fn back_off(pause: &mut Duration, limits: &Limits) {
     let mut stop = limits.stop.clone();
     // Both outcomes are normal: the delay has passed, or the caller will see the interrupt.
     let _ = tokio::time::timeout(*pause, stop.wait_for(|stop| *stop)).await;
