@@ -97,7 +97,11 @@ pub(crate) fn check_leftovers(
         .iter()
         .find_map(|left| data_risk(desired, left, probes.get(&left.key)))
         .map(|why| (why, String::new()))
-        .or_else(|| unrecorded_quorum(desired, left, probes));
+        .or_else(|| {
+            let why = unchecked_peer(desired, left, probes)
+                .or_else(|| unrecorded_quorum(desired, left, probes))?;
+            Some((why, manual_removal(desired, left, probes)))
+        });
     if let Some((why, remedy)) = risk {
         problems.error(
             &["name"],
@@ -151,7 +155,8 @@ fn data_risk(
             "{called} has a record that the cluster reached quorum"
         ));
     }
-    let reach = left.reach(&desired.name)?;
+    // A member that was never configured is not probed.
+    left.reach(&desired.name)?;
     let host = match probe {
         Some(Fact::Known(host)) => host,
         Some(Fact::Unknown(why)) => {
@@ -159,47 +164,60 @@ fn data_risk(
         }
         None => return Some(format!("{called} was not checked for quorum")),
     };
-    if host
-        .etcd
-        .as_ref()
-        .is_some_and(|etcd| etcd.reachable && etcd.leader_id != 0)
-    {
-        return Some(format!("the member on {called} has a leader"));
-    }
-    // A host that is not observed may have had a quorum with this one.
-    let is_probed = |host: &String| desired.nodes.values().any(|node| node.host == *host);
-    let unprobed = manifest.nodes.iter().find(|(_, host, ..)| !is_probed(host));
-    match unprobed {
-        Some((key, host, ..)) if is_started(&reach, probe) => Some(format!(
-            "the member on {called} was started, and its peer \"{key}\" on {host} cannot be \
-             checked because that host is not in nodes"
-        )),
-        _ => None,
-    }
+    let etcd = host.etcd.as_ref()?;
+    (etcd.reachable && etcd.leader_id != 0).then(|| format!("the member on {called} has a leader"))
 }
 
-/// The reason and an additional remedy, if enough members may have run to form a quorum. Quorum is recorded only after
-/// clients can write, and a member that is stopped or has restarted without quorum does not reveal its past.
+/// The reason, if a member may have had quorum with a host that is not observed.
+fn unchecked_peer(
+    desired: &Desired,
+    left: &[Leftover],
+    probes: &BTreeMap<NodeKey, Fact<HostFacts>>,
+) -> Option<String> {
+    let is_probed = |host: &String| desired.nodes.values().any(|node| node.host == *host);
+    left.iter().find_map(|left| {
+        let mut peers = left.manifest.as_ref()?.nodes.iter();
+        let (key, host, ..) = peers.find(|(_, host, ..)| !is_probed(host))?;
+        is_started(&left.reach(&desired.name)?, probes.get(&left.key)).then(|| {
+            format!(
+                "the member on {} was started, and its peer \"{key}\" on {host} cannot be \
+                 checked because that host is not in nodes",
+                desired.called(&left.key)
+            )
+        })
+    })
+}
+
+/// The reason, if enough members may have run to form a quorum. Quorum is recorded only after clients can write, and a
+/// member that is stopped or has restarted without quorum does not reveal its past.
 fn unrecorded_quorum(
     desired: &Desired,
     left: &[Leftover],
     probes: &BTreeMap<NodeKey, Fact<HostFacts>>,
-) -> Option<(String, String)> {
-    let name = &desired.name;
-    let members = left.iter().filter_map(|left| {
-        // The data of an adopted member belongs to the previous tool, and is not removed.
-        let manifest = left.manifest.as_ref().filter(|own| own.origin.is_none())?;
-        let has_run = is_started(&left.reach(name)?, probes.get(&left.key));
-        Some((&left.key, manifest, has_run))
-    });
-    let (started, unstarted): (Vec<_>, Vec<_>) = members.partition(|(.., has_run)| *has_run);
+) -> Option<String> {
+    let (started, unstarted): (Vec<_>, Vec<_>) =
+        own_members(desired, left, probes).partition(|(.., has_run)| *has_run);
     let (first, manifest, _) = started.first()?;
     // A host without a manifest may have been wiped since its member ran.
     let voters = manifest.nodes.len();
-    if !Quorum::of(voters).is_met_by(voters.saturating_sub(unstarted.len())) {
-        return None;
-    }
-    let commands = started.iter().map(|(key, manifest, _)| {
+    let possibly_started = voters.saturating_sub(unstarted.len());
+    Quorum::of(voters).is_met_by(possibly_started).then(|| {
+        format!(
+            "the member on {} was started, and may have had quorum with its peers",
+            desired.called(first)
+        )
+    })
+}
+
+/// The part of the hint for an operator who knows that the started members hold no data. Empty if there are none.
+fn manual_removal(
+    desired: &Desired,
+    left: &[Leftover],
+    probes: &BTreeMap<NodeKey, Fact<HostFacts>>,
+) -> String {
+    let name = &desired.name;
+    let started = own_members(desired, left, probes).filter(|(.., has_run)| *has_run);
+    let commands = started.map(|(key, manifest, _)| {
         let directories = manifest.disks.paths(name, &manifest.node).directories();
         let moves = directories
             .iter()
@@ -211,15 +229,28 @@ fn unrecorded_quorum(
             moves.collect::<Vec<_>>().join(" && ")
         )
     });
-    let why = format!(
-        "the member on {} was started, and may have had quorum with its peers",
-        desired.called(first)
-    );
-    let remedy = format!(
+    let commands: Vec<String> = commands.collect();
+    if commands.is_empty() {
+        return String::new();
+    }
+    format!(
         " If no client has written to that cluster, run these commands as root and apply again:\n{}",
-        commands.collect::<Vec<_>>().join("\n")
-    );
-    Some((why, remedy))
+        commands.join("\n")
+    )
+}
+
+/// The members that the earlier creation set up, and whether each has run. The data of an adopted member belongs to the
+/// previous tool, and is not removed.
+fn own_members<'a>(
+    desired: &'a Desired,
+    left: &'a [Leftover],
+    probes: &'a BTreeMap<NodeKey, Fact<HostFacts>>,
+) -> impl Iterator<Item = (&'a NodeKey, &'a Manifest, bool)> {
+    left.iter().filter_map(|left| {
+        let manifest = left.manifest.as_ref().filter(|own| own.origin.is_none())?;
+        let has_run = is_started(&left.reach(&desired.name)?, probes.get(&left.key));
+        Some((&left.key, manifest, has_run))
+    })
 }
 
 fn is_started(reach: &Reach, probe: Option<&Fact<HostFacts>>) -> bool {

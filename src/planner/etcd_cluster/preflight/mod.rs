@@ -277,7 +277,7 @@ const CHECKS: &[Check<View>] = &[
                 "Some members already trust only the new CA, and would reject certificates from \
                  the configured one. Nothing was changed.\nHint: Set issuer to the new CA again \
                  and apply to finish the rotation. Then change it back. If a finished rotation has \
-                 skipped those members instead, bring back the unreachable hosts and apply again.",
+                 skipped those members instead, recover the unreachable hosts and apply again.",
             );
         }
     }),

@@ -147,6 +147,8 @@ fn keeps_leftovers_if_a_host_cannot_be_checked() {
         started.contains("its peer \"3\" on 10.0.1.13 cannot be checked"),
         "{started}"
     );
+    let remedy = "systemctl stop etcd-k8s-1.service && mv /var/lib/etcd/etcd-k8s-1 ";
+    assert!(started.contains(remedy), "{started}");
     let never = reported(&moved, &observed, &unresponsive, false);
     assert!(never.starts_with("warning"), "{never}");
     let left = leftovers(&moved, &observed);
