@@ -364,7 +364,11 @@ impl Run<'_> {
         let proxmox = self.install_peers()?;
         prerequisite::for_examples(home)?;
         lab::sweep(home)?;
-        let provider = Provider::install(home, &built.provider, &built.helper)?;
+        let provider = if self.selection.is_whole_soak() {
+            Provider::released(home)?
+        } else {
+            Provider::install(home, &built.provider, &built.helper)?
+        };
         let needs_arm64 = tests.iter().any(|test| test.name().contains(ARM64));
         let with_all_helpers = needs_arm64
             .then(|| Provider::with_all_helpers(home))
@@ -398,7 +402,7 @@ impl Run<'_> {
         let home = self.home;
         let _lock = home.lock("peers")?;
         prerequisite::for_hosts(home)?;
-        let is_soak = self.selection.is_soak() && self.selection.filters().is_empty();
+        let is_soak = self.selection.is_whole_soak();
         thread::scope(|scope| {
             let bases = scope.spawn(|| {
                 Release::ALL

@@ -36,6 +36,11 @@ impl Selection {
         self.is_soak
     }
 
+    /// Whether this is the soak without filters, which qualifies a release.
+    pub(crate) fn is_whole_soak(&self) -> bool {
+        self.is_soak && self.filters.is_empty()
+    }
+
     /// Whether the test `<suite>::<path>` runs.
     pub(super) fn includes(&self, name: &str) -> bool {
         let matches = |filter: &String| name.contains(filter);
