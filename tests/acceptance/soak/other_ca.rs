@@ -101,6 +101,10 @@ END
 systemctl start app
 ";
 
+/// Prints the path of the roots that the third member trusts.
+const TRUSTED_FILE: &str =
+    "grep trusted-ca-file /etc/etcd/etcd-demo-3-conf.yaml | cut -d '\"' -f 2 | sort -u";
+
 #[test]
 fn three_applies_refuse_no_client() -> Outcome {
     let site = Site::running("both-cas")?;
@@ -129,6 +133,7 @@ fn three_applies_refuse_no_client() -> Outcome {
     };
     let roots = || third.root_text(&["grep", "-c", "BEGIN", "/run/roots"]);
     let process = || third.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-3"]);
+    let trusted = || third.root_text(&["sh", "-ec", TRUSTED_FILE]);
 
     site.write("main.tf", &steps[1])?;
     site.plan()?
@@ -136,6 +141,7 @@ fn three_applies_refuse_no_client() -> Outcome {
     site.write("main.tf", &steps[0])?;
     client.work_through_kills()?;
     assert_eq!(roots()?, "2");
+    let bundle = trusted()?;
 
     let started = process()?;
     site.write("main.tf", &steps[1])?;
@@ -150,18 +156,10 @@ fn three_applies_refuse_no_client() -> Outcome {
         old.ask("get w/0 --command-timeout 2s").is_err(),
         "no client of the old CA is accepted"
     );
-    assert_eq!(
-        third.root_text(&[
-            "find",
-            "/etc/etcd",
-            "-name",
-            "*-roots.crt",
-            "-o",
-            "-xtype",
-            "l"
-        ])?,
-        ""
-    );
+    // Only the previous bundle stays, for clients that still name it.
+    let leftovers = "find /etc/etcd -name '*-roots.crt' -o -xtype l";
+    assert_eq!(third.root_text(&["sh", "-ec", leftovers])?, bundle);
+    assert_eq!(trusted()?, "/etc/etcd/ssl/next-root_ca.crt");
     site.down()
 }
 
