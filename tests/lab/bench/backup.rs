@@ -23,6 +23,9 @@ pub(super) const SNAPSHOT_COUNT: u32 = 500;
 const MEMBERS: usize = 3;
 /// The helper, run from the command line.
 const HELPER: &str = "/opt/etcd-node/current/etcd-node";
+/// After the fill, each member holds all values in its in-memory Raft log. Three such heaps on one machine would leave
+/// too little page cache for a restore or its baselines.
+const FREE_MEMORY: &str = "systemctl restart 'etcd-first-?.service'";
 /// The baseline: the manual procedure, without the provider and without encryption.
 const SAVE: &str = "etcdctl snapshot save /root/plain.db > /dev/null 2>&1
 sha256sum /root/plain.db > /root/plain.sum
@@ -67,6 +70,9 @@ pub(super) fn measure(
     figures.seconds(what, "15 s", seconds, None);
 
     shell(host, &fill(0, 2000))?;
+    for host in hosts {
+        shell(host, FREE_MEMORY)?;
+    }
     let plain = timed(|| shell(host, SAVE).map(drop))?;
     let helper = helper(host)?;
     let (large, peak) = memory::watched(&helper, take);
