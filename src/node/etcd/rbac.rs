@@ -111,12 +111,12 @@ fn check_root(root: &Root, query: &EtcdQuery) -> Result<(), Failed> {
 /// Treats the error that contains `part` as success.
 fn except<T>(part: &str, result: Result<T, Error>) -> Result<(), Error> {
     match result {
-        Err(error) if !says(&error, part) => Err(error),
+        Err(error) if !message_contains(&error, part) => Err(error),
         _ => Ok(()),
     }
 }
 
-fn says(error: &Error, part: &str) -> bool {
+fn message_contains(error: &Error, part: &str) -> bool {
     matches!(error, Error::GRpcStatus(status) if status.message().contains(part))
 }
 
@@ -151,7 +151,7 @@ async fn set_password(
             .authenticate(user.to_owned(), password.to_owned())
             .await
         {
-            Err(error) if says(&error, NO_PASSWORD_USER) => {}
+            Err(error) if message_contains(&error, NO_PASSWORD_USER) => {}
             result => return result.map(drop),
         }
     }

@@ -54,7 +54,7 @@ const CHECKS: [Check<View>; 10] = [
                 let summary = format!(
                     "Backup schedule {} needs attention on {}",
                     desired.name,
-                    desired.called(key)
+                    desired.label(key)
                 );
                 problems.warning(&[], summary, warning.replace(char::is_control, " "));
             }

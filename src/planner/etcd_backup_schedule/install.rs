@@ -255,7 +255,7 @@ fn service_file(desired: &Desired, task: Task, rehearses: bool) -> String {
          Nice=10\n\
          IOSchedulingPriority=7\n\
          {}{}",
-        cluster.called(),
+        cluster.label(),
         // Leave memory to the member on the same host; the kernel can reclaim the page cache. With
         // cgroup v1 systemd ignores this. MemoryLimit= would work there, but kills the restore test
         // instead of slowing it.
@@ -277,7 +277,7 @@ fn timer_file(desired: &Desired, Task { description, .. }: Task, calendar: &str)
          \n\
          [Install]\n\
          WantedBy=timers.target\n",
-        desired.cluster.called(),
+        desired.cluster.label(),
     )
 }
 

@@ -55,14 +55,14 @@ pub fn reloaded(view: &View) -> Option<&str> {
 /// The announced steps of a creation, before any host has been observed.
 pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     let nodes = desired.nodes.keys().map(|key| {
-        let (called, cluster) = (desired.called(key), &desired.cluster.name);
+        let (label, cluster) = (desired.label(key), &desired.cluster.name);
         let with = if desired.has_timers {
             "with"
         } else {
             "without"
         };
         format!(
-            "issue a client certificate for cluster {cluster} on {called}, {with} a renewal timer"
+            "issue a client certificate for cluster {cluster} on {label}, {with} a renewal timer"
         )
     });
     nodes.collect()
@@ -75,7 +75,7 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     sentences.extend(desired.nodes.keys().filter_map(|key| {
         let host = observed.host(key)?;
         let why = unrenewable(path, host.certificates.get(path)?, host.now_ms)?;
-        Some(format!("{}: {why}", desired.called(key)))
+        Some(format!("{}: {why}", desired.label(key)))
     }));
     sentences.sort();
     sentences
@@ -87,8 +87,8 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
     for key in desired.nodes.keys() {
         match observed.host(key) {
             Some(host) if is_valid(desired, host) => {}
-            Some(_) => refused.push(desired.called(key)),
-            None => unobserved.push(desired.called(key)),
+            Some(_) => refused.push(desired.label(key)),
+            None => unobserved.push(desired.label(key)),
         }
     }
     let mut parts = Vec::new();

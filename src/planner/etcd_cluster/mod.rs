@@ -94,7 +94,7 @@ pub(crate) use findings::drift::{DriftKind, drift_entries};
 pub(crate) use formats::role::is_reserved;
 pub(crate) use preflight::password_only::is_open;
 pub(crate) use render::certificate::split_sans;
-pub(crate) use state::membership::{called as called_member, unknown_members};
+pub(crate) use state::membership::{label as member_label, unknown_members};
 pub(crate) use state::status::{Unavailable, alarm_source, raised, unavailable, why_not_healthy};
 pub(crate) use takeover::warn as warn_of_kept_certificates;
 pub(crate) use takeover::{BY_JOINING, access_refusal, read_options};

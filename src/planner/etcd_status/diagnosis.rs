@@ -131,7 +131,7 @@ fn hosts<'a>(
 fn unit_failure(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Finding> {
     let unit = names::unit(&desired.name, key);
     let log = host.units.get(&unit).map_or("", |unit| &unit.reason);
-    let node = desired.called(key);
+    let node = desired.label(key);
     let finding = |line| warning(format!("{node}: {unit} logged: {line}"), None);
     let mut findings: Vec<Finding> = log.lines().map(finding).collect();
     if let Some(last) = findings.last_mut() {
@@ -146,7 +146,7 @@ fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Findi
     (fsync_ms >= SLOW_FSYNC_MS).then(|| {
         let sentence = format!(
             "{}: WAL fsync takes up to {fsync_ms} ms; etcd recommends less than 10 ms",
-            desired.called(key)
+            desired.label(key)
         );
         warning(sentence, Some(inspect(desired, key, "iostat -x 5 2")))
     })
@@ -156,7 +156,7 @@ fn unreachable_ca(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<
     (!host.ca_error.is_empty()).then(|| {
         let sentence = format!(
             "{} cannot renew its certificates: {}",
-            desired.called(key),
+            desired.label(key),
             host.ca_error
         );
         warning(sentence, Some(Action::OpenCaPort(desired.issuer.port)))
@@ -172,7 +172,7 @@ fn clock_skew(desired: &Desired, observed: &Observed) -> Option<Finding> {
         let sentence = format!(
             "the clock skew between the hosts is {}; {} is ahead",
             duration(skew_ms),
-            desired.called(key)
+            desired.label(key)
         );
         warning(
             sentence,

@@ -7,7 +7,7 @@ use super::{
 
 use crate::{
     etcd_cluster::{
-        Desired, DriftKind, Unavailable, alarm_source, called_member, drift_entries, is_open,
+        Desired, DriftKind, Unavailable, alarm_source, drift_entries, is_open, member_label,
         raised, unavailable, unknown_members, warn_of_kept_certificates, why_not_healthy,
     },
     observation::observed::Observed,
@@ -31,7 +31,7 @@ pub(super) fn find(desired: &Desired, observed: &Observed, database_bytes: u64) 
     for member in unknown_members(desired, observed) {
         warnings.push(format!(
             "{} is not in the configuration",
-            called_member(member)
+            member_label(member)
         ));
     }
     let used = percent(database_bytes, desired.quota_bytes());

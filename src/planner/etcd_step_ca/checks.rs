@@ -85,13 +85,13 @@ fn check_unfinished_creation(desired: &Desired, observed: &Observed, problems: &
             continue;
         };
         let consumers = host.ca.as_ref().map(|ca| ca.consumers.join(", "));
-        let called = desired.called(key);
+        let label = desired.label(key);
         match consumers.filter(|consumers| !consumers.is_empty()) {
             Some(consumers) => problems.error(
                 &["name"],
                 format!("An unfinished creation of CA {name} is in use"),
                 format!(
-                    "An apply by {} started to create it on {called} with different settings and \
+                    "An apply by {} started to create it on {label} with different settings and \
                      did not finish. It has issued certificates to {consumers}. Nothing was \
                      changed.\nHint: Restore the previous settings and apply to complete the \
                      creation.",
@@ -102,7 +102,7 @@ fn check_unfinished_creation(desired: &Desired, observed: &Observed, problems: &
                 &["name"],
                 format!("An unfinished creation of CA {name} will be removed first"),
                 format!(
-                    "An apply by {} started to create it on {called} with different settings and \
+                    "An apply by {} started to create it on {label} with different settings and \
                      did not finish. None of its certificates are in use. Its keys will be moved \
                      to /etc/deleted on that host.",
                     journal.by

@@ -60,7 +60,7 @@ pub(super) fn fault(
     host: &HostFacts,
 ) -> Option<String> {
     let original = observed.host(source)?.ca.as_ref()?;
-    let from = desired.called(source);
+    let from = desired.label(source);
     let copy = host
         .ca
         .as_ref()

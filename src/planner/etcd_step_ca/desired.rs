@@ -235,7 +235,7 @@ impl Desired {
     }
 
     /// A node's name in messages: `node 1 (10.0.1.10)`.
-    pub fn called(&self, key: &NodeKey) -> String {
+    pub fn label(&self, key: &NodeKey) -> String {
         self.nodes.get(key).map_or_else(
             || format!("node {key}"),
             |node| format!("node {key} ({})", node.host),

@@ -18,7 +18,7 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
         let found = findings(desired, observed, key)
             .into_iter()
             .filter_map(Finding::into_drift);
-        sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.called(key))));
+        sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.label(key))));
     }
     sentences.sort();
     sentences.dedup();

@@ -228,7 +228,7 @@ fn role(
     }
     let unit = host.units.get(&names::unit(desired.instance.as_ref()));
     let runs = unit.is_some_and(|unit| unit.is_up() || unit.is_enabled());
-    let active = desired.called(&desired.active);
+    let active = desired.label(&desired.active);
     // A host has no role until it has been prepared.
     if signs && host.owner.is_some() {
         let sentence = format!("the node still signs, but {active} is the active node");

@@ -48,10 +48,7 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
             };
             problems.error(
                 &[attribute],
-                format!(
-                    "Cannot import the CA on {}",
-                    desired.called(&desired.active)
-                ),
+                format!("Cannot import the CA on {}", desired.label(&desired.active)),
                 format!("{why}. Nothing was changed."),
             );
         }

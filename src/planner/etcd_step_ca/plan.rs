@@ -17,7 +17,7 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
     }
     let (mut steps, mut blocked) = (Vec::new(), Vec::new());
     for key in desired.nodes.keys() {
-        let called = desired.called(key);
+        let label = desired.label(key);
         match observed.hosts.get(key) {
             Some(Fact::Known(_)) => {
                 for finding in findings(desired, observed, key) {
@@ -25,7 +25,7 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
                         Finding::Repairable(_, step) if !steps.contains(&step) => steps.push(step),
                         Finding::Repairable(..) => {}
                         Finding::Lost(sentence) => blocked.push(format!(
-                            "{called}: {sentence}. Restore {} and /etc/etcd-node from a backup, then \
+                            "{label}: {sentence}. Restore {} and /etc/etcd-node from a backup, then \
                              apply. The provider does not recreate the CA, because no member \
                              would trust its new root. Without a backup, create a CA with a \
                              different name and set it as the issuer of the clusters, which \
@@ -37,9 +37,9 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
             }
             // The CA works without its standbys.
             _ if *key != desired.active => {}
-            Some(Fact::Unknown(why)) => blocked.push(format!("{called} is unreachable: {why}")),
+            Some(Fact::Unknown(why)) => blocked.push(format!("{label} is unreachable: {why}")),
             None if observed.hosts.is_empty() => {
-                blocked.push(format!("{called} was not observed"));
+                blocked.push(format!("{label} was not observed"));
             }
             None => {}
         }
@@ -60,7 +60,7 @@ pub fn wave(desired: &Desired, steps: &[Step]) -> Vec<Step> {
 
 /// The announced steps of a creation, before any host has been observed.
 pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
-    let active = desired.called(&desired.active);
+    let active = desired.label(&desired.active);
     let keys = match (&desired.origin.import, &desired.origin.parent_root) {
         _ if desired.previous_unit.is_some() => {
             "copy the existing keys and provisioners, and generate"
@@ -89,7 +89,7 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
 pub(super) fn announce_standby(desired: &Desired, key: &NodeKey) -> String {
     format!(
         "install step-ca on {} and copy the keys to it, encrypted end to end",
-        desired.called(key)
+        desired.label(key)
     )
 }
 

@@ -107,7 +107,7 @@ impl OnHosts for Desired {
         let reason = |key| {
             format!(
                 "{} has no keys yet because it could not be observed",
-                desired.called(&key)
+                desired.label(&key)
             )
         };
         let keeps_rules =
@@ -119,7 +119,7 @@ impl OnHosts for Desired {
         let rules = staying.filter(keeps_rules).map(|key| {
             format!(
                 "{} keeps the previous may_issue because it could not be observed",
-                desired.called(key)
+                desired.label(key)
             )
         });
         unobserved.map(reason).chain(rules).collect()

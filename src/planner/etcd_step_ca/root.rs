@@ -11,7 +11,7 @@ pub(super) fn other_root(desired: &Desired, observed: &Observed) -> Option<(Stri
         (
             format!(
                 "The CA on {} has a different root",
-                desired.called(&desired.active)
+                desired.label(&desired.active)
             ),
             format!(
                 "Its root fingerprint is {found}, but the state has {known}. Existing \

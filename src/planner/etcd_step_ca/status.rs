@@ -8,31 +8,31 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
     if let Some((summary, _)) = other_root(desired, observed) {
         return summary;
     }
-    let called = desired.called(&desired.active);
+    let label = desired.label(&desired.active);
     match observed.hosts.get(&desired.active) {
-        None => format!("{called} was not observed"),
+        None => format!("{label} was not observed"),
         // The reason changes from run to run, and the refresh reports it in a warning.
         Some(Fact::Unknown(_)) => {
-            format!("{called} is unreachable{}", successor(desired, observed))
+            format!("{label} is unreachable{}", successor(desired, observed))
         }
         Some(Fact::Known(host)) => match &host.ca {
             Some(ca) if host.owner.is_some() && !ca.lost.is_empty() => format!(
-                "step-ca on {called} will not start again: {} is missing",
+                "step-ca on {label} will not start again: {} is missing",
                 ca.lost.join(", ")
             ),
             Some(ca) if ca.healthy && !ca.trial_error.is_empty() => format!(
-                "step-ca on {called} will not start again: {}",
+                "step-ca on {label} will not start again: {}",
                 ca.trial_error
             ),
             Some(ca) if ca.healthy => "ready".to_owned(),
             Some(ca) if ca.present => {
                 let unit = host.units.get(&names::unit(desired.instance.as_ref()));
                 format!(
-                    "step-ca on {called} is not responding{}",
+                    "step-ca on {label} is not responding{}",
                     drop_in::because(unit)
                 )
             }
-            _ => format!("there is no CA on {called}"),
+            _ => format!("there is no CA on {label}"),
         },
     }
 }
@@ -41,8 +41,8 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
 fn successor(desired: &Desired, observed: &Observed) -> String {
     let source = copies::source(desired, observed);
     source.map_or_else(String::new, |key| {
-        let called = desired.called(key);
-        format!("; {called} has its keys: set active_node = \"{key}\" and apply")
+        let label = desired.label(key);
+        format!("; {label} has its keys: set active_node = \"{key}\" and apply")
     })
 }
 

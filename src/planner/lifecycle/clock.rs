@@ -24,7 +24,7 @@ pub fn warn<D: OnHosts>(
             &["nodes", key.as_str(), "host"],
             format!(
                 "The clock of {} is {skew} this machine's",
-                desired.called(key)
+                desired.label(key)
             ),
             "A host that is more than a minute behind its CA rejects new certificates as not \
              valid yet, so issuing and renewing them fails. Amazon S3 rejects requests from a \

@@ -55,9 +55,9 @@ pub(crate) fn plan<D: OnHosts, S: PartialEq>(
                 }
             }
             Some(Fact::Unknown(why)) => {
-                blocked.push(format!("{} is unreachable: {why}", desired.called(key)));
+                blocked.push(format!("{} is unreachable: {why}", desired.label(key)));
             }
-            None => blocked.push(format!("{} was not observed", desired.called(key))),
+            None => blocked.push(format!("{} was not observed", desired.label(key))),
         }
     }
     (steps, blocked)
@@ -91,7 +91,7 @@ pub(crate) fn drift<D: OnHosts, S>(
             .into_iter()
             .flatten()
             .filter_map(|finding| finding.cause.into_drift());
-        sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.called(key))));
+        sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.label(key))));
     }
     sentences.sort();
     sentences.dedup();

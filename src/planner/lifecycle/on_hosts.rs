@@ -134,7 +134,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn is_same(&self, now: &Observed, before: &Observed) -> bool;
 
     /// A node's name in messages: `node 1 (10.0.1.10)`.
-    fn called(&self, key: &NodeKey) -> String {
+    fn label(&self, key: &NodeKey) -> String {
         let node = self.nodes().get(key);
         node.map_or_else(
             || format!("node {key}"),
@@ -287,15 +287,12 @@ pub(crate) fn refuse_unreachable_new_hosts<D: OnHosts>(view: &View<D>, problems:
         if let Some(Fact::Unknown(why)) = view.observed.hosts.get(key) {
             problems.error(
                 &["nodes", key.as_str(), "host"],
-                format!(
-                    "The new host of {} is unreachable",
-                    view.desired.called(key)
-                ),
+                format!("The new host of {} is unreachable", view.desired.label(key)),
                 format!(
                     "The connection failed: {why}. Nothing was changed, and {} stays in \
                      place.\nHint: Check the address and the host key, or wait until the machine \
                      has booted. Then apply again.",
-                    before.called(leaving)
+                    before.label(leaving)
                 ),
             );
         }
@@ -326,7 +323,7 @@ pub fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
     };
     let leaving = before.leaving(&view.desired).into_iter();
     leaving
-        .map(|key| format!("remove the {} from {}", D::WHAT, before.called(&key)))
+        .map(|key| format!("remove the {} from {}", D::WHAT, before.label(&key)))
         .collect()
 }
 

@@ -12,7 +12,7 @@ pub(super) async fn call(
     rpc: &Rpc,
     request: wire::call_function::Request,
 ) -> wire::call_function::Response {
-    match called(rpc, request).await {
+    match evaluate(rpc, request).await {
         Ok(result) => wire::call_function::Response {
             result: Some(result),
             error: None,
@@ -27,7 +27,10 @@ pub(super) async fn call(
     }
 }
 
-async fn called(rpc: &Rpc, request: wire::call_function::Request) -> Result<DynamicValue, Failure> {
+async fn evaluate(
+    rpc: &Rpc,
+    request: wire::call_function::Request,
+) -> Result<DynamicValue, Failure> {
     let name = request.name.as_str();
     let callable = rpc.catalog.functions.get(name).cloned();
     let callable = callable.ok_or_else(|| (format!("function {name} does not exist"), None))?;

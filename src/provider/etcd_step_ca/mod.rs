@@ -100,7 +100,7 @@ impl Kind for EtcdStepCa {
         format!(
             "{next}\nIf {previous} has already been stopped, no certificate is renewed now. To return to it, run on \
              {}\n  sudo systemctl disable --now {}; sudo systemctl enable --now {previous}",
-            desired.called(&desired.active),
+            desired.label(&desired.active),
             planner::etcd_step_ca::unit(desired.instance.as_ref())
         )
     }

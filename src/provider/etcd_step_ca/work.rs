@@ -312,7 +312,7 @@ impl CaWork<'_> {
         Err(HostError::Refused {
             why: format!(
                 "step-ca on {} is not responding {} s after it was started: {}",
-                self.desired.called(key),
+                self.desired.label(key),
                 limit.as_secs(),
                 fact.error
             ),

@@ -43,7 +43,7 @@ pub(crate) trait Work: Send + Sync {
     fn retry(&self, error: &Self::Error) -> Retry;
 
     /// Whether an interrupt may abort the step. Otherwise it runs to completion, and no further step starts.
-    fn may_be_cut(&self, _step: &Self::Step) -> bool {
+    fn is_interruptible(&self, _step: &Self::Step) -> bool {
         false
     }
 
@@ -333,7 +333,7 @@ async fn run_step<W: Work>(
     loop {
         let applied = tokio::select! {
             applied = timeout_at(deadline, work.apply(step)) => applied,
-            () = stopped(limits), if work.may_be_cut(step) => {
+            () = stopped(limits), if work.is_interruptible(step) => {
                 return Err(Error::Cancelled(step.to_string()));
             }
         };

@@ -68,7 +68,7 @@ pub(crate) fn drift_entries(desired: &Desired, observed: &Observed) -> Vec<Drift
         entries.push(Drift {
             node: Some(key.clone()),
             kind,
-            sentence: format!("{}: {sentence}", desired.called(key)),
+            sentence: format!("{}: {sentence}", desired.label(key)),
         });
     };
     for (key, found) in Findings::all(&ClusterState::new(desired, observed)).by_node() {

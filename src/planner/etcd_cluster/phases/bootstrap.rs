@@ -67,11 +67,7 @@ pub(crate) fn close_journal(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
 
 /// The lines of `change_plan` for a creation, before anything is observed.
 pub(crate) fn announce_creation(desired: &Desired) -> Vec<String> {
-    let hosts: Vec<String> = desired
-        .nodes
-        .keys()
-        .map(|key| desired.called(key))
-        .collect();
+    let hosts: Vec<String> = desired.nodes.keys().map(|key| desired.label(key)).collect();
     let mut steps = vec![
         format!("install etcd {} on {}", desired.version, hosts.join(", ")),
         format!(

@@ -16,7 +16,7 @@ use crate::{
         state::{
             cluster::ClusterState,
             manifest::disks_on,
-            membership::{Standing, called, unknown_members},
+            membership::{Standing, label, unknown_members},
             old_cluster,
             permission::denied,
             resolution,
@@ -273,7 +273,7 @@ fn obstacle(state: &ClusterState<'_>) -> Option<String> {
         return Some(format!(
             "the member list contains {}, which is not a node of this cluster; if you do not need \
              it, remove it with `etcdctl member remove {:x}`",
-            called(unmanaged),
+            label(unmanaged),
             unmanaged.id
         ));
     }
@@ -286,7 +286,7 @@ fn obstacle(state: &ClusterState<'_>) -> Option<String> {
     let other = state.nodes().find(is_joining)?;
     Some(format!(
         "{} is a learner on a host that was not observed, and etcd allows only one learner at a time",
-        state.desired.called(other)
+        state.desired.label(other)
     ))
 }
 

@@ -85,7 +85,7 @@ pub(crate) fn check_leftovers(
 ) {
     let Some(first) = left.first() else { return };
     let name = &desired.name;
-    let hosts: Vec<String> = left.iter().map(|left| desired.called(&left.key)).collect();
+    let hosts: Vec<String> = left.iter().map(|left| desired.label(&left.key)).collect();
     let context = format!(
         "An apply by {} started to create the cluster with different nodes or ports{} and did not \
          finish. It left files on {}",
@@ -149,10 +149,10 @@ fn data_risk(
     probe: Option<&Fact<HostFacts>>,
 ) -> Option<String> {
     let manifest = left.manifest.as_ref()?;
-    let called = desired.called(&left.key);
+    let label = desired.label(&left.key);
     if manifest.bootstrapped {
         return Some(format!(
-            "{called} has a record that the cluster reached quorum"
+            "{label} has a record that the cluster reached quorum"
         ));
     }
     // A member that was never configured is not probed.
@@ -160,12 +160,12 @@ fn data_risk(
     let host = match probe {
         Some(Fact::Known(host)) => host,
         Some(Fact::Unknown(why)) => {
-            return Some(format!("{called} could not be checked for quorum: {why}"));
+            return Some(format!("{label} could not be checked for quorum: {why}"));
         }
-        None => return Some(format!("{called} was not checked for quorum")),
+        None => return Some(format!("{label} was not checked for quorum")),
     };
     let etcd = host.etcd.as_ref()?;
-    (etcd.reachable && etcd.leader_id != 0).then(|| format!("the member on {called} has a leader"))
+    (etcd.reachable && etcd.leader_id != 0).then(|| format!("the member on {label} has a leader"))
 }
 
 /// The reason, if a member may have had quorum with a host that is not observed.
@@ -182,7 +182,7 @@ fn unchecked_peer(
             format!(
                 "the member on {} was started, and its peer \"{key}\" on {host} cannot be \
                  checked because that host is not in nodes",
-                desired.called(&left.key)
+                desired.label(&left.key)
             )
         })
     })
@@ -204,7 +204,7 @@ fn unrecorded_quorum(
     Quorum::of(voters).is_met_by(possibly_started).then(|| {
         format!(
             "the member on {} was started, and may have had quorum with its peers",
-            desired.called(first)
+            desired.label(first)
         )
     })
 }
@@ -224,7 +224,7 @@ fn manual_removal(
             .map(|path| format!("mv {path} {path}.before"));
         format!(
             "  {}: systemctl stop {} && {}",
-            desired.called(key),
+            desired.label(key),
             names::unit(name, &manifest.node),
             moves.collect::<Vec<_>>().join(" && ")
         )

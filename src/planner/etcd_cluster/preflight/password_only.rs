@@ -85,7 +85,7 @@ fn refusal(before: Option<&Desired>, desired: &Desired, observed: &Observed) -> 
     Some(Refusal {
         why: format!(
             "{} is unreachable and cannot be checked",
-            desired.called(lost)
+            desired.label(lost)
         ),
         hint: format!("Bring the host back or replace it. Then set {ATTRIBUTE}."),
     })
@@ -166,7 +166,7 @@ pub(super) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         if let Some(etcd) = etcd.filter(|etcd| !etcd.denied.is_empty()) {
             problems.warning(
                 &[ATTRIBUTE],
-                format!("Cluster {name}: {} denies the provider access", desired.called(key)),
+                format!("Cluster {name}: {} denies the provider access", desired.label(key)),
                 format!(
                     "The member does not run with the key in {} ({}).\nHint: If the plan reports that file as drift, apply \
                      it. If this warning remains, run `systemctl restart {}` on the host, for one member at a time.",

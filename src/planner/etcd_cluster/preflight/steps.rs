@@ -215,7 +215,7 @@ fn check_joins(preview: &Preview, plan: &Plan, problems: &mut Problems) {
             format!(
                 "Cluster {}: too many members are down to add {}",
                 desired.name,
-                desired.called(node)
+                desired.label(node)
             ),
             format!(
                 "{healthy} of {total} voting members are known to be healthy, and {}. Nothing was \

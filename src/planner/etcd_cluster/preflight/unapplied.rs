@@ -36,7 +36,7 @@ pub(crate) fn not_applied(before: &Desired, desired: &Desired, observed: &Observ
         .map(|key| {
             format!(
                 "{} could not be observed, so its changes are still pending",
-                desired.called(key)
+                desired.label(key)
             )
         })
         .collect()

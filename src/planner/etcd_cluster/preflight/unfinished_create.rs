@@ -21,7 +21,7 @@ pub(crate) fn check_unfinished_create(
     let Some((key, manifest)) = started else {
         return;
     };
-    let called = desired.called(key);
+    let label = desired.label(key);
     let version = desired.version.to_string();
     for (attribute, actual, configured, hint) in [
         (
@@ -45,7 +45,7 @@ pub(crate) fn check_unfinished_create(
                     desired.name
                 ),
                 format!(
-                    "The member on {called} was started with {attribute} {actual}, but the \
+                    "The member on {label} was started with {attribute} {actual}, but the \
                      configuration has {configured}. Nothing was changed.\nHint: To finish creating \
                      the cluster, {hint} and apply. Make the change afterwards."
                 ),

@@ -84,7 +84,7 @@ pub(crate) fn check_token_files(desired: &Desired, observed: &Observed, problems
             .nodes
             .keys()
             .filter(lacks)
-            .map(|key| desired.called(key))
+            .map(|key| desired.label(key))
             .collect();
         if !without.is_empty() {
             problems.error(

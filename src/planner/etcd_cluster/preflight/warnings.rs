@@ -9,7 +9,7 @@ use crate::{
         preflight::{loopback, password_only},
         state::{
             interrupted_join::as_added,
-            membership::{called, unknown_members},
+            membership::{label, unknown_members},
             permission,
             quota::{is_nearly_full, mebibytes},
             resolution,
@@ -92,7 +92,7 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
 fn unmanaged_members(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
     for member in unknown_members(desired, observed) {
         if let Some(added) = as_added(desired, observed, member) {
-            let summary = format!("{what}: an unfinished apply added {}", called(member));
+            let summary = format!("{what}: an unfinished apply added {}", label(member));
             let detail = format!(
                 "The next apply keeps the member if it is in nodes, and otherwise removes it from \
                  the member list.\nHint: If it is removed, clean up {} by running this there:\n  \
@@ -107,7 +107,7 @@ fn unmanaged_members(desired: &Desired, observed: &Observed, what: &str, problem
             &[],
             format!(
                 "{what}: {} is in the member list but not in nodes",
-                called(member)
+                label(member)
             ),
             format!(
                 "{}. The provider does not remove members that it did not add.\nHint: If you do \
@@ -202,7 +202,7 @@ fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mu
     };
     let nodes: Vec<String> = without_ca
         .iter()
-        .map(|(key, _)| desired.called(key))
+        .map(|(key, _)| desired.label(key))
         .collect();
     let advice = ca_firewall_advice(desired, observed, first);
     let advice = advice.map_or_else(String::new, |advice| format!(" {advice}"));

@@ -112,7 +112,7 @@ fn members_without_node<'a>(desired: &Desired, observed: &'a Observed) -> Vec<&'
 }
 
 /// Names an entry in messages: `member 8e9e05c52164694d (https://10.0.1.10:2380)`.
-pub(crate) fn called(member: &MemberFact) -> String {
+pub(crate) fn label(member: &MemberFact) -> String {
     format!("member {:x} ({})", member.id, member.peer_urls.join(", "))
 }
 

@@ -27,7 +27,7 @@ pub(crate) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
         conflicts.map(move |conflict| {
             format!(
                 "{}: {}",
-                desired.called(key),
+                desired.label(key),
                 describe(desired, key, conflict)
             )
         })

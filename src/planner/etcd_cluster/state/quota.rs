@@ -27,7 +27,7 @@ pub(crate) fn check_quota(
             format!(
                 "The database of {} is {}, and the quota would be {}, so etcd would refuse all writes. Nothing was \
                  changed.\nHint: Compact and defragment the database first, or set a larger quota.",
-                after.called(key),
+                after.label(key),
                 mebibytes(size),
                 mebibytes(quota)
             ),

@@ -48,7 +48,7 @@ impl Desired {
                 format!(
                     "{}, the advertised name of {}, does not resolve on {}",
                     node.advertise,
-                    self.called(key),
+                    self.label(key),
                     hosts.join(", ")
                 )
             })

@@ -10,7 +10,7 @@ use crate::{
         change::Desired,
         state::{
             cluster::ClusterState,
-            membership::{Standing, called, listed_former, unknown_members},
+            membership::{Standing, label, listed_former, unknown_members},
             old_cluster,
             status::{status, why_not_healthy},
             voters::healthy_ids,
@@ -105,7 +105,7 @@ fn check_quorum_without(
     }
     if voters == 2 && rest.is_empty() {
         return Err(Unsafe::Pair {
-            node: state.desired.called(node),
+            node: state.desired.label(node),
         });
     }
     let mut reasons: Vec<String> = rest
@@ -114,7 +114,7 @@ fn check_quorum_without(
             if state.is_healthy(key) {
                 format!(
                     "{} is not a voter in the member list",
-                    state.desired.called(key)
+                    state.desired.label(key)
                 )
             } else {
                 why_not_healthy(state.desired, &state.observed, key)
@@ -123,11 +123,10 @@ fn check_quorum_without(
         .collect();
     let unknown_members = unknown_members(state.desired, &state.observed);
     let voting = unknown_members.iter().filter(|member| !member.is_learner);
-    reasons
-        .extend(voting.map(|member| format!("{} is not a node of this cluster", called(member))));
+    reasons.extend(voting.map(|member| format!("{} is not a node of this cluster", label(member))));
     reasons.extend(old_cluster::unhealthy(state.desired, &state.observed));
     Err(Unsafe::NoQuorum {
-        node: state.desired.called(node),
+        node: state.desired.label(node),
         healthy: counted.len() + recovering_only.len(),
         needed: state.quorum().size(),
         reasons: reasons.join("; "),

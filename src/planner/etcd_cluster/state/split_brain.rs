@@ -9,7 +9,7 @@ use crate::{
         names,
         state::{
             configuration_file::written,
-            membership::{absent, called, is_of_node, old_members},
+            membership::{absent, is_of_node, label, old_members},
         },
     },
     name::NodeKey,
@@ -208,7 +208,7 @@ pub(crate) fn waits_for_unstarted_voter(desired: &Desired, observed: &Observed) 
         "{} has no quorum without {}, which was added manually and never started. Add a `restore` block with from = \
          \"member:{key}\" and a new trigger, and apply. The member keeps its data",
         Location::of(desired, key),
-        called(voter)
+        label(voter)
     ))
 }
 

@@ -28,7 +28,7 @@ pub(crate) fn status(desired: &Desired, observed: &Observed) -> String {
         .iter()
         .map(|key| match observed.hosts.get(*key) {
             // The reason varies between refreshes, so it is reported in a warning instead.
-            Some(Fact::Unknown(_)) => format!("{} is unreachable", desired.called(key)),
+            Some(Fact::Unknown(_)) => format!("{} is unreachable", desired.label(key)),
             _ => why_not_healthy(desired, observed, key),
         })
         .chain(split_brain(desired, observed))
@@ -37,12 +37,12 @@ pub(crate) fn status(desired: &Desired, observed: &Observed) -> String {
         .chain(desired.nodes.keys().filter_map(|key| {
             let unit = observed.origin(key)?.unit;
             let is_due = desired.converges() || !observed.is_adopted();
-            is_due.then(|| format!("{unit} still runs {}", desired.called(key)))
+            is_due.then(|| format!("{unit} still runs {}", desired.label(key)))
         }))
         .chain(
             membership::unknown_members(desired, observed)
                 .into_iter()
-                .map(|member| format!("{} is not in nodes", membership::called(member))),
+                .map(|member| format!("{} is not in nodes", membership::label(member))),
         )
         .collect();
     if reasons.is_empty() {
@@ -112,32 +112,29 @@ pub(crate) fn alarm_source(desired: &Desired, observed: &Observed, id: u64) -> S
             .is_some_and(|etcd| etcd.member_id == id)
     };
     let node = desired.nodes.keys().find(is_it);
-    node.map_or_else(|| format!("member {id:x}"), |key| desired.called(key))
+    node.map_or_else(|| format!("member {id:x}"), |key| desired.label(key))
 }
 
 pub(crate) fn why_not_healthy(desired: &Desired, observed: &Observed, key: &NodeKey) -> String {
-    let called = desired.called(key);
+    let label = desired.label(key);
     if let Some(holder) = observed.port_holder(key) {
-        return format!(
-            "{called}: {}",
-            port_conflict::describe(desired, key, holder)
-        );
+        return format!("{label}: {}", port_conflict::describe(desired, key, holder));
     }
     match observed.hosts.get(key) {
-        None => format!("{called} was not observed"),
-        Some(Fact::Unknown(why)) => format!("{called} is unreachable: {why}"),
+        None => format!("{label} was not observed"),
+        Some(Fact::Unknown(why)) => format!("{label} is unreachable: {why}"),
         Some(Fact::Known(host)) => match &host.etcd {
-            Some(etcd) if etcd.is_learner => format!("{called} is a learner"),
+            Some(etcd) if etcd.is_learner => format!("{label} is a learner"),
             Some(etcd) if etcd.reachable && etcd.leader_id == 0 => {
-                format!("{called} has no leader")
+                format!("{label} has no leader")
             }
-            Some(etcd) if etcd.reachable => format!("{called} has no quorum"),
+            Some(etcd) if etcd.reachable => format!("{label} has no quorum"),
             Some(etcd) if !etcd.denied.is_empty() => {
-                format!("{called} denies access to its status ({})", etcd.denied)
+                format!("{label} denies access to its status ({})", etcd.denied)
             }
             Some(_) | None => {
                 let unit = host.units.get(&names::unit(&desired.name, key));
-                format!("{called} is not responding{}", drop_in::because(unit))
+                format!("{label} is not responding{}", drop_in::because(unit))
             }
         },
     }

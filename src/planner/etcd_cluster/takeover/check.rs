@@ -13,7 +13,7 @@ use crate::{
             trust::{self, Trust},
         },
         state::{
-            membership::{Standing, called, standing, unknown_members},
+            membership::{Standing, label, standing, unknown_members},
             origin::Origin,
             port_conflict,
             quota::mebibytes,
@@ -42,7 +42,7 @@ const DAY_MS: i64 = 24 * 3_600_000;
 
 /// The steps that the plan shows for a creation that takes over existing members.
 pub(crate) fn announce(desired: &Desired) -> Vec<String> {
-    let hosts = desired.nodes.keys().map(|key| desired.called(key));
+    let hosts = desired.nodes.keys().map(|key| desired.label(key));
     let hosts: Vec<String> = hosts.collect();
     let mut steps = vec![
         format!("install etcd {} on {}", desired.version, hosts.join(", ")),
@@ -350,7 +350,7 @@ fn version_mismatch(desired: &Desired, etcd: &EtcdFact) -> Option<(String, Strin
 fn check_all_members_listed(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let others: Vec<String> = unknown_members(desired, observed)
         .into_iter()
-        .map(called)
+        .map(label)
         .collect();
     if !others.is_empty() {
         problems.error(
@@ -426,7 +426,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
                 "The first to expire is on {}, and this provider does not renew it.\nHint: Before \
                  then, converge the cluster if you have not yet, configure all clients to also \
                  trust the CA {}, remove take_over, and apply.",
-                desired.called(key),
+                desired.label(key),
                 desired.issuer.name
             ),
         );

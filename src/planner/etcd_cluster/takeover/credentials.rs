@@ -159,7 +159,7 @@ pub(crate) fn check_new_credentials(
         if let Some(etcd) = etcd.filter(|etcd| !Credentials::were_accepted(etcd)) {
             problems.error(
                 &[ATTRIBUTE],
-                format!("{} cannot be queried with {certificate}", desired.called(key)),
+                format!("{} cannot be queried with {certificate}", desired.label(key)),
                 format!(
                     "The query failed: {}. Nothing was changed.\nHint: Check that the member is healthy, that both files exist \
                      on its host, and that it trusts the certificate's CA.",

@@ -37,10 +37,7 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
         if let Some(process) = process {
             let dependents = dependents::list(desired, key, process).into_iter();
             lines.extend(dependents.map(|clause| {
-                format!(
-                    "{}: {clause}, which blocks converging.",
-                    desired.called(key)
-                )
+                format!("{}: {clause}, which blocks converging.", desired.label(key))
             }));
         }
         options.extend(
@@ -128,7 +125,7 @@ fn member(desired: &Desired, key: &NodeKey, origin: &Origin, process: Option<&Pr
                 .then(|| "and it is enabled to start at boot (currently disabled)".to_owned()),
         );
     }
-    format!("{}: {}.", desired.called(key), parts.join(", "))
+    format!("{}: {}.", desired.label(key), parts.join(", "))
 }
 
 fn jobs(desired: &Desired, observed: &Observed, problems: &mut Problems) {

@@ -30,7 +30,7 @@ pub(super) fn warn(
         let lost =
             names.filter(|name| !new.dns_names.contains(name) && !new.ip_addresses.contains(name));
         let lost: Vec<&str> = lost.map(String::as_str).collect();
-        (!lost.is_empty()).then(|| format!("{}: {}", desired.called(key), lost.join(", ")))
+        (!lost.is_empty()).then(|| format!("{}: {}", desired.label(key), lost.join(", ")))
     };
     let lines: Vec<String> = desired.nodes.keys().filter_map(of_node).collect();
     if !lines.is_empty() {

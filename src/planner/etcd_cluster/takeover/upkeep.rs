@@ -129,7 +129,7 @@ pub(crate) fn check_originals(desired: &Desired, observed: &Observed, problems: 
         };
         problems.error(
             &["take_over"],
-            format!("A lost certificate cannot be restored on {}", desired.called(key)),
+            format!("A lost certificate cannot be restored on {}", desired.label(key)),
             format!(
                 "{lost}, and so is the previous tool's {original}. Nothing was changed.\nHint: Restore that \
                  file on the host.{alternative}"

@@ -47,7 +47,7 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
     let (Some(unit), Some(found)) = (&desired.previous_unit, found) else {
         return;
     };
-    let called = desired.called(&desired.active);
+    let label = desired.label(&desired.active);
     let refusal = if !found.obstacle.is_empty() {
         let hint = "Check active_node and the unit's name. A CA with unsupported features can stay with its current \
                     tool, and be used as an external issuer.";
@@ -71,14 +71,14 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
     if let Some((attribute, why, hint)) = refusal {
         return problems.error(
             &[attribute],
-            format!("The CA on {called} cannot be taken over"),
+            format!("The CA on {label} cannot be taken over"),
             format!("For {unit}, {why}. Nothing was changed.\nHint: {hint}"),
         );
     }
     check_standbys(view, &found.root_fingerprint, problems);
     problems.warning(
         PLACE,
-        format!("CA {} takes over {unit} on {called}", desired.name),
+        format!("CA {} takes over {unit} on {label}", desired.name),
         effects(desired, unit, found),
     );
 }
@@ -138,7 +138,7 @@ fn check_standbys(view: &View<Desired>, root: &str, problems: &mut Problems) {
         if !is_same && is_in_service(unit, host) {
             problems.error(
                 &["nodes", key.as_str(), "host"],
-                format!("{unit} on {} runs a different CA", desired.called(key)),
+                format!("{unit} on {} runs a different CA", desired.label(key)),
                 format!(
                     "Its root is not that of the active node, so the provider does not stop it. Nothing was \
                      changed.\nHint: If it is a standby that never received the keys, run `systemctl disable --now \

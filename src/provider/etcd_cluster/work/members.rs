@@ -423,7 +423,7 @@ impl ClusterWork<'_> {
         let (via, query) = self.membership_route(key)?;
         let (has_data, runs) = self.learner(key).await?;
         if !has_data {
-            let lacks = format!("{} has no data yet", self.desired.called(key));
+            let lacks = format!("{} has no data yet", self.desired.label(key));
             return Err(self.not_healthy_error(key, lacks).await);
         }
         *held(&self.waiting) = None;

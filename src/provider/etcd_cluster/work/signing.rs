@@ -42,7 +42,7 @@ pub(super) async fn verify_served(
             return Err(HostError::Refused {
                 why: format!(
                     "{} does not serve its new certificate at {port}",
-                    desired.called(key)
+                    desired.label(key)
                 ),
                 hint: requests::journal(&unit, &hosts.target(key).host),
             });

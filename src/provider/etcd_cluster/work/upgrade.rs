@@ -51,9 +51,9 @@ impl ClusterWork<'_> {
         });
         for (key, etcd) in try_join_all(queries).await? {
             if !cluster::has_settled(&etcd, line) {
-                let called = self.desired.called(key);
+                let label = self.desired.label(key);
                 return Err(HostError::NotYet(format!(
-                    "{called} has not switched to etcd {line} yet"
+                    "{label} has not switched to etcd {line} yet"
                 )));
             }
         }
@@ -82,7 +82,7 @@ impl ClusterWork<'_> {
         Err(HostError::Refused {
             why: format!(
                 "etcd 3.6 would not start on {}: etcdutl {}",
-                desired.called(key),
+                desired.label(key),
                 response.found
             ),
             hint: "see \"v2 API data\" in the guide \"Upgrade etcd\".".to_owned(),

@@ -124,7 +124,7 @@ async fn a_failure_stops_the_steps_of_its_lane_that_do_not_overlap() {
 
 /// One step that never ends.
 struct Endless {
-    may_be_cut: bool,
+    is_interruptible: bool,
     began: Notify,
 }
 
@@ -154,21 +154,21 @@ impl Work for Endless {
         Retry::Permanent
     }
 
-    fn may_be_cut(&self, _: &Step) -> bool {
-        self.may_be_cut
+    fn is_interruptible(&self, _: &Step) -> bool {
+        self.is_interruptible
     }
 }
 
 #[tokio::test]
 async fn aborts_a_hanging_step_on_timeout_or_interrupt() {
-    for (may_be_cut, timeout_ms) in [(false, 100), (true, 60_000)] {
+    for (is_interruptible, timeout_ms) in [(false, 100), (true, 60_000)] {
         let (sender, stop) = watch::channel(false);
         let limits = Limits {
             timeout: Duration::from_millis(timeout_ms),
             stop,
         };
         let work = Endless {
-            may_be_cut,
+            is_interruptible,
             began: Notify::new(),
         };
         let request = async {
@@ -181,8 +181,8 @@ async fn aborts_a_hanging_step_on_timeout_or_interrupt() {
             () = request => unreachable!("it waits for ever"),
         };
         let is_right = match error {
-            Error::Cancelled(_) => may_be_cut,
-            Error::Deadline { .. } => !may_be_cut,
+            Error::Cancelled(_) => is_interruptible,
+            Error::Deadline { .. } => !is_interruptible,
             _ => false,
         };
         assert!(is_right, "{error}");

@@ -353,7 +353,7 @@ impl Work for ArtifactWork<'_> {
         }
     }
 
-    fn may_be_cut(&self, _: &Step) -> bool {
+    fn is_interruptible(&self, _: &Step) -> bool {
         // An interrupted step either had no effect or is detected by the next observation.
         true
     }

@@ -21,7 +21,7 @@ use crate::{
         spec::trust::Trust,
         state::{
             cluster::ClusterState,
-            membership::{called, unknown_members},
+            membership::{label, unknown_members},
             permission::denied,
             safety::{check_single_leader, is_unavailable},
             unobserved::unobserved_hosts,
@@ -129,7 +129,7 @@ fn obstacle(state: &ClusterState<'_>, operation: Operation) -> Option<String> {
     }
     if operation != Operation::Compact {
         let unknown = unknown_members(desired, observed).into_iter().next();
-        return unknown.map(|member| format!("{} is not a node of this cluster", called(member)));
+        return unknown.map(|member| format!("{} is not a node of this cluster", label(member)));
     }
     if is_unavailable(desired, observed) {
         return because("no member is known to have quorum");

@@ -122,9 +122,9 @@ fn require_announced_outage(
 fn rotate(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
     let (observed, issuer) = (progress.observed, &desired.issuer.name);
     let skip = |key| {
-        let called = desired.called(key);
+        let label = desired.label(key);
         Stage::Note(format!(
-            "skip {called}, which is unreachable: it gets certificates from {issuer} when it is back"
+            "skip {label}, which is unreachable: it gets certificates from {issuer} when it is back"
         ))
     };
     let mut stages: Vec<Stage> = unreachable_nodes(desired, observed).map(skip).collect();
@@ -215,7 +215,7 @@ fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<R
         why: format!(
             "the member on {} is serving, but its host is unreachable from this machine: the \
              other members would reject it",
-            desired.called(key)
+            desired.label(key)
         ),
         hint:
             "restore SSH access to that host, or remove the node from `nodes` in a separate apply."

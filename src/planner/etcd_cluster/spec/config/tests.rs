@@ -170,8 +170,8 @@ fn builds_urls_from_the_node() {
     assert_eq!(desired.peer_url(node), "https://[fd00::1]:2380");
     assert_eq!(desired.client_url(node), "https://[fd00::1]:2379");
     assert_eq!(desired.local_endpoint(node), "https://[::1]:2379");
-    assert_eq!(desired.called(&key("1")), "node 1 (10.0.1.11)");
-    assert_eq!(desired.called(&key("9")), "node 9");
+    assert_eq!(desired.label(&key("1")), "node 1 (10.0.1.11)");
+    assert_eq!(desired.label(&key("9")), "node 9");
 }
 
 #[test]

@@ -9,7 +9,7 @@ use crate::{
         change::Desired,
         names,
         state::{
-            membership::{Standing, called, is_of_node, old_members, standing},
+            membership::{Standing, is_of_node, label, old_members, standing},
             quota::{is_nearly_full, mebibytes},
         },
     },
@@ -93,7 +93,7 @@ pub fn old_peer(observed: &Observed) -> Option<OldPeer> {
 pub(crate) fn unhealthy(desired: &Desired, observed: &Observed) -> Vec<String> {
     let old = old_members(desired, observed).into_iter();
     old.filter(|member| observed.serving_old_member(member.id).is_none())
-        .map(|member| format!("old {} is not known to be healthy", called(member)))
+        .map(|member| format!("old {} is not known to be healthy", label(member)))
         .collect()
 }
 
@@ -149,7 +149,7 @@ fn response<'a>(
         }
         Some((key, _, etcd)) => format!(
             "{} cannot query {endpoint}: {}. Check the URL and the firewall{}",
-            desired.called(key),
+            desired.label(key),
             etcd.error,
             if desired.migration.is_plaintext() {
                 ""
@@ -207,14 +207,14 @@ fn other_cluster(
     if let Some(key) = keys().find(|key| observed.member(key).is_some_and(is_other)) {
         return Some(format!(
             "{first} and {} belong to different clusters. Correct join_endpoints",
-            desired.called(key)
+            desired.label(key)
         ));
     }
     let mut listed = observed.members().into_iter().flatten();
     match listed.find(|member| is_of_node(desired, member)) {
         Some(member) if !observed.bootstrapped() => Some(format!(
             "{} has the peer URL of a node. Choose another peer_port",
-            called(member)
+            label(member)
         )),
         Some(_) => None,
         // If the old cluster was recreated, that data may be the only copy.
@@ -222,7 +222,7 @@ fn other_cluster(
             format!(
                 "{} has data, but the cluster at {first} lists none of the nodes. If a destroy was \
                  interrupted, run it again",
-                desired.called(key)
+                desired.label(key)
             )
         }),
     }
@@ -248,7 +248,7 @@ fn mismatch(
         return Some(format!(
             "{} is in the member list, but at none of join_endpoints. Add its client URL, or remove \
              it with `etcdctl member remove {:x}`",
-            called(member),
+            label(member),
             member.id
         ));
     }
@@ -261,7 +261,7 @@ fn mismatch(
         format!(
             "the peer URL of {} has another scheme than join_endpoints. The old members must use TLS \
              for both peers and clients, or for neither",
-            called(member)
+            label(member)
         )
     })
 }
