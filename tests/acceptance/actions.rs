@@ -55,7 +55,7 @@ fn perform(site: &Site, action: &str, words: &[&str]) -> Outcome {
     let run = invoke(site, &format!("{action}.demo"))?;
     run.expect_ok();
     for words in words {
-        run.expect_says(words);
+        run.expect_output(words);
     }
     Ok(())
 }
@@ -171,8 +171,8 @@ fn every_action_has_its_effect_and_no_other() -> Outcome {
     site.init()?;
     let created = site.apply()?;
     created.expect_ok();
-    created.expect_says("The steps cannot be listed");
-    created.expect_says("Defragment the database of node 3");
+    created.expect_output("The steps cannot be listed");
+    created.expect_output("Defragment the database of node 3");
 
     // Drift, which no action repairs.
     let host = &site.hosts()[1];
@@ -192,7 +192,7 @@ fn every_action_has_its_effect_and_no_other() -> Outcome {
         Ok(())
     })?;
     site.plan()?
-        .expect_says(&format!("unit {TIMER} is disabled"));
+        .expect_output(&format!("unit {TIMER} is disabled"));
     host.root_text(&["systemctl", "enable", TIMER])?;
     site.expect_no_change()?;
 
@@ -202,8 +202,8 @@ fn every_action_has_its_effect_and_no_other() -> Outcome {
     host.root_text(&["sh", "-c", edit])?;
     let refused = invoke(&site, "etcd_restart.demo")?;
     assert!(!refused.is_ok(), "{refused}");
-    refused.expect_says("needs an apply first: /etc/etcd/etcd-demo-2-conf.yaml was edited");
-    invoke(&site, "etcd_restart.mistaken")?.expect_says("Error: Invalid cluster reference");
+    refused.expect_output("needs an apply first: /etc/etcd/etcd-demo-2-conf.yaml was edited");
+    invoke(&site, "etcd_restart.mistaken")?.expect_output("Error: Invalid cluster reference");
     assert_eq!(starts(&site)?, started);
     site.down()
 }

@@ -45,10 +45,10 @@ fn a_lost_ca_is_not_silently_recreated_and_can_be_restored_or_destroyed() -> Out
     run(REINSTALL)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("the CA in /etc/step-ca is missing");
+    plan.expect_output("the CA in /etc/step-ca is missing");
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("Restore /etc/step-ca and /etc/etcd-node from a backup");
+    apply.expect_output("Restore /etc/step-ca and /etc/etcd-node from a backup");
     run("test ! -e /etc/step-ca")?;
 
     // With both directories restored, one apply repairs everything.
@@ -83,8 +83,8 @@ fn an_unreachable_ca_host_blocks_only_signing() -> Outcome {
     third.root_text(&["rm", "/etc/etcd/ssl/etcd-demo-3-client.crt"])?;
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("could not issue the client certificate of node 3");
-    apply.expect_says("CA main on");
+    apply.expect_output("could not issue the client certificate of node 3");
+    apply.expect_output("CA main on");
     let mode = second.root_text(&["stat", "-c", "%a", "/var/lib/etcd/etcd-demo-2"])?;
     assert_eq!(mode.trim(), "700");
     site.member(2).etcdctl(&["put", "key", "value"])?;
@@ -126,7 +126,7 @@ resource "etcd_cluster" "demo" {{
         let started = process()?;
         host.root_text(&["sh", "-ec", ENDING])?;
         let plan = site.plan()?;
-        plan.expect_says(
+        plan.expect_output(
             "the intermediate expires before the longest-lived certificates that it can issue",
         );
         site.apply()?.expect_ok();
@@ -159,7 +159,7 @@ resource "etcd_cluster" "demo" {{
         port("add")?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 0, "an apply cannot open a port: {plan}");
-        plan.expect_says(&format!("node {cause}"));
+        plan.expect_output(&format!("node {cause}"));
         // The timer checks daily that it can reach the CA. A failure is not reported after only an
         // hour.
         let timer = third.root_text(&["systemctl", "start", "step-renew-demo-peer"]);
@@ -167,7 +167,7 @@ resource "etcd_cluster" "demo" {{
         third.root_text(&["sh", "-ec", "sed -i 's/\"fails_since_ms\": [0-9]*/\"fails_since_ms\": 1/' /var/lib/etcd-node/renew/*peer*.proof.json"])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
-        plan.expect_says("the peer certificate could not be renewed since 1970-01-01");
+        plan.expect_output("the peer certificate could not be renewed since 1970-01-01");
         port("del")?;
         let plan = site.plan()?;
         assert!(!plan.text.contains("cannot reach the CA"), "{plan}");
@@ -177,13 +177,13 @@ resource "etcd_cluster" "demo" {{
         port("add")?;
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
-        apply.expect_says(&format!("Node {cause}"));
+        apply.expect_output(&format!("Node {cause}"));
         assert!(site.state(CLUSTER).is_err(), "it is not in the state");
         let register = ["grep", "-q", "demo", "/etc/step-ca/consumers.json"];
         site.hosts()[0].root_text(&register)?;
         let destroy = site.destroy()?;
         destroy.expect_ok();
-        destroy.expect_says("Cluster demo was also removed");
+        destroy.expect_output("Cluster demo was also removed");
         for host in site.hosts() {
             host.root_text(&["test", "!", "-e", "/var/lib/etcd-node"])?;
             until("no unit is left", || {

@@ -109,8 +109,8 @@ fn member_helper_and_disk_failures_fail_the_backup() -> Outcome {
     host.fill_disk(300 << 20)?;
     host.root_text(&TAKE)?;
     let plan = site.plan()?;
-    plan.expect_says("Expired backups were not deleted: deleting s3://acme/demo/2001");
-    plan.expect_says("the backup is only in the bucket: /var/lib/etcd/backups has");
+    plan.expect_output("Expired backups were not deleted: deleting s3://acme/demo/2001");
+    plan.expect_output("the backup is only in the bucket: /var/lib/etcd/backups has");
     host.free_disk()?;
     cloud.heal();
 
@@ -127,7 +127,7 @@ fn member_helper_and_disk_failures_fail_the_backup() -> Outcome {
 
     let crash = ["systemctl", "kill", "--signal=KILL", "etcd-demo-1.service"];
     Run::from(disturbed(&cloud, host, &crash)?)
-        .expect_says("the snapshot stream from member 1 was interrupted");
+        .expect_output("the snapshot stream from member 1 was interrupted");
     assert_eq!((counts(), cloud.unfinished_uploads()), ((4, 3, 1), 0));
     until("the member is back", || {
         site.member(1).etcdctl(&["get", "none"]).is_ok()
@@ -181,13 +181,13 @@ fn a_store_with_its_own_ca_and_object_lock_takes_backups() -> Outcome {
     };
     let untrusted = apply(&s3.replace("ca_certificate", "#"), bucket::SECRET, 1)?;
     assert!(!untrusted.is_ok());
-    untrusted.expect_says("ca_certificate");
+    untrusted.expect_output("ca_certificate");
     apply(&s3, bucket::SECRET, 1)?.expect_ok();
 
     // The apply that rotates credentials also verifies them.
     let mistyped = apply(&s3, "mistyped", 2)?;
     assert!(!mistyped.is_ok());
-    mistyped.expect_says("SignatureDoesNotMatch");
+    mistyped.expect_output("SignatureDoesNotMatch");
     apply(&s3, bucket::SECRET, 3)?.expect_ok();
     assert_eq!(found(&bucket.path("demo"), ".json").len(), 2);
     site.expect_no_change()?;
@@ -208,18 +208,18 @@ fn a_failed_creation_leaves_nothing_and_unusable_settings_fail_at_plan() -> Outc
     site.write("backups.tf", &backups)?;
     cloud.fail("PutObject", Fault::Error(403, "AccessDenied"));
     let failed = site.apply()?;
-    failed.expect_says("AccessDenied");
+    failed.expect_output("AccessDenied");
     let left =
         "ls -d /etc/systemd/system/etcd-backup* /etc/etcd-node/secrets/* 2>/dev/null || true";
     assert_eq!(host.root_text(&["sh", "-c", left])?, "");
-    failed.expect_says("removed from its hosts");
+    failed.expect_output("removed from its hosts");
     cloud.heal();
     site.apply()?.expect_ok();
 
     let refused = |expected: &str| -> Outcome {
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says(expected);
+        plan.expect_output(expected);
         Ok(())
     };
     host.root_text(&["rm", "-f", "/usr/share/zoneinfo/Asia/Tokyo"])?;
@@ -246,6 +246,6 @@ fn a_failed_creation_leaves_nothing_and_unusable_settings_fail_at_plan() -> Outc
     site.write("identity.txt", &saved)?;
     restore("latest", "identity.txt")?;
     site.plan()?
-        .expect_says("Cluster demo will be restored from 20");
+        .expect_output("Cluster demo will be restored from 20");
     site.down()
 }

@@ -2,11 +2,11 @@
 
 use cloud::Cloud;
 use lab::Home;
-use tests::{Desk, Outcome, frozen};
+use tests::{Outcome, Workdir, frozen};
 
 #[test]
 fn a_backup_key_is_generated_protected_and_imported() -> Outcome {
-    let mut site = Desk::new(Home::open()?)?;
+    let mut site = Workdir::new(Home::open()?)?;
     for name in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] {
         site.environment.push((name, "test".into()));
     }
@@ -38,7 +38,7 @@ fn a_backup_key_is_generated_protected_and_imported() -> Outcome {
 
     let refused = site.destroy()?;
     assert!(!refused.is_ok());
-    refused.expect_says("protected from deletion");
+    refused.expect_output("protected from deletion");
     site.write(
         "main.tf",
         &key("deletion_protection = false\n deletion_days = 7"),
@@ -46,7 +46,7 @@ fn a_backup_key_is_generated_protected_and_imported() -> Outcome {
     site.apply()?.expect_ok();
     let removed = site.destroy()?;
     removed.expect_ok();
-    removed.expect_says("Backup key etcd-backup will be deleted in 7 days");
-    removed.expect_says("enable-key");
+    removed.expect_output("Backup key etcd-backup will be deleted in 7 days");
+    removed.expect_output("enable-key");
     Ok(())
 }

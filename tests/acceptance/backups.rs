@@ -26,7 +26,7 @@ use lab::{
 };
 use planner::backup::BackupName;
 use tests::{
-    Desk, Outcome, Site,
+    Outcome, Site, Workdir,
     cluster::{Member, until, while_writing},
     page::code,
 };
@@ -178,8 +178,8 @@ pub(crate) fn found(directory: &Path, ending: &str) -> Vec<PathBuf> {
 }
 
 /// Gives the CLI the access key of the lab's buckets.
-pub(crate) fn log_in(desk: &mut Desk) {
-    desk.environment.extend([
+pub(crate) fn log_in(workdir: &mut Workdir) {
+    workdir.environment.extend([
         ("AWS_ACCESS_KEY_ID", bucket::KEY.into()),
         ("AWS_SECRET_ACCESS_KEY", bucket::SECRET.into()),
     ]);
@@ -236,8 +236,8 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
         &list.replace("region = \"eu-central-1\"", &endpoint),
     )?;
     let plan = site.plan()?;
-    plan.expect_says("rehearsal_failed = false + rehearsed_at = \"20");
-    plan.expect_says("revision_at_least = 1");
+    plan.expect_output("rehearsal_failed = false + rehearsed_at = \"20");
+    plan.expect_output("revision_at_least = 1");
     let only = |ending| backups(&bucket, ending).pop().ok_or("a backup");
     let (backup, manifest) = (only(".db.age")?, only(".json")?);
     let (sealed, logged) = (fs::read(&backup)?, fs::read_to_string(&manifest)?);
@@ -268,9 +268,9 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
         fs::write(&manifest, logged)?;
         assert!(hosts[0].root_text(&rehearse).is_err());
         let plan = site.plan()?;
-        plan.expect_says("the newest backup cannot be restored: ");
-        plan.expect_says(why);
-        plan.expect_says("rehearsal_failed = true");
+        plan.expect_output("the newest backup cannot be restored: ");
+        plan.expect_output(why);
+        plan.expect_output("rehearsal_failed = true");
         // systemd limits how often a unit starts.
         hosts[0].root_text(&["systemctl", "reset-failed"])?;
     }
@@ -349,7 +349,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
         "main.tf",
         &(cluster.clone() + &schedule.replacen(&age.recipient, &next.recipient, 1)),
     )?;
-    site.plan()?.expect_says("matches none of the recipients");
+    site.plan()?.expect_output("matches none of the recipients");
     // An additional recipient is proven by another restore test.
     let both = format!("{}\", \"{}", age.recipient, next.recipient);
     site.write(
@@ -367,12 +367,12 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     hosts[1].root_text(&["systemctl", "disable", "--now", "etcd-backup-demo.timer"])?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("backups are failing: ");
-    plan.expect_says("NoSuchBucket");
-    plan.expect_says("etcd-backup-demo.timer is inactive");
+    plan.expect_output("backups are failing: ");
+    plan.expect_output("NoSuchBucket");
+    plan.expect_output("etcd-backup-demo.timer is inactive");
     let failed = site.apply()?;
     assert!(!failed.is_ok());
-    failed.expect_says("NoSuchBucket");
+    failed.expect_output("NoSuchBucket");
     fs::rename(&moved, bucket.path(""))?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;
@@ -383,7 +383,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     site.write("main.tf", &cluster)?;
     let removed = site.apply()?;
     removed.expect_ok();
-    removed.expect_says("Backups of cluster demo are kept");
+    removed.expect_output("Backups of cluster demo are kept");
     assert_eq!(backups(&bucket, ".json").len(), kept);
     let left = "ls -d /etc/systemd/system/etcd-[br]* /etc/etcd-node/backup* /etc/etcd-node/secrets /var/log/etcd-backups \
                 2>/dev/null || true";

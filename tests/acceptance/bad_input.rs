@@ -227,9 +227,9 @@ fn invalid_input_is_reported_offline_at_its_attribute() -> Outcome {
         let run = site.run(&["validate", "-no-color"])?;
         assert_eq!(run.code, code, "{}: {run}", case.to);
         for words in case.messages {
-            run.expect_says(words);
+            run.expect_output(words);
         }
-        run.expect_says(&case.place(&text));
+        run.expect_output(&case.place(&text));
     }
     site.down()
 }
@@ -280,8 +280,8 @@ fn host_problems_are_reported_at_plan() -> Outcome {
     site.init()?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Two nodes on one machine");
-    plan.expect_says("has no address 10.9.9.9");
+    plan.expect_output("Two nodes on one machine");
+    plan.expect_output("has no address 10.9.9.9");
     // A version that the mirror does not have.
     site.write(
         "main.tf",
@@ -293,29 +293,29 @@ fn host_problems_are_reported_at_plan() -> Outcome {
     )?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("3.5.34");
-    plan.expect_says("does not exist");
+    plan.expect_output("3.5.34");
+    plan.expect_output("does not exist");
     // A host that reports another platform.
     let arm = format!("echo 'echo aarch64' > {UNAME} && chmod +x {UNAME}");
     host.root_text(&["sh", "-c", &arm])?;
     site.write("main.tf", &good)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says(&format!("has no helper for {address}, which is aarch64"));
+    plan.expect_output(&format!("has no helper for {address}, which is aarch64"));
     host.root_text(&["rm", UNAME])?;
     // Two new clusters that use the same ports.
     site.write("main.tf", &format!("{good}{}", cluster("two", "")))?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
     for port in [2379, 2380] {
-        plan.expect_says(&format!("Two resources use port {port}"));
+        plan.expect_output(&format!("Two resources use port {port}"));
     }
     // An unreachable host is only a warning, because the same apply may create it.
     let absent = good.replace(&address.to_string(), "10.213.0.1");
     site.write("main.tf", &absent)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("Host 10.213.0.1 cannot be checked yet");
+    plan.expect_output("Host 10.213.0.1 cannot be checked yet");
     // Observing a host installs the helper and nothing else.
     let mut touched = difference(&before, &footprint(host)?);
     touched.retain(|line| !line.contains("/opt/etcd-node"));
@@ -326,7 +326,7 @@ fn host_problems_are_reported_at_plan() -> Outcome {
     site.write("main.tf", &format!("{good}{}", cluster("two", "")))?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("belongs to etcd_cluster/one");
+    plan.expect_output("belongs to etcd_cluster/one");
     // A checksum that differs from the known checksum of the archive.
     let zeros = format!("  release_sha256 = {{ amd64 = \"{}\" }}\n", "0".repeat(64));
     site.write(
@@ -338,7 +338,7 @@ fn host_problems_are_reported_at_plan() -> Outcome {
     )?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says_at(
+    plan.expect_output_at(
         "Checksum differs from the known SHA-256",
         "release_sha256 = ",
     );
@@ -351,7 +351,7 @@ fn host_problems_are_reported_at_plan() -> Outcome {
     host.root_text(&["sed", "-i", enter, register])?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("The CA main serves another cluster named two");
+    plan.expect_output("The CA main serves another cluster named two");
     host.root_text(&["mv", "/root/consumers.json", register])?;
     // Steps that cannot be known at plan time.
     let later = good.replace(
@@ -362,14 +362,14 @@ fn host_problems_are_reported_at_plan() -> Outcome {
     site.write("main.tf", &format!("{later}{data}"))?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("the steps of this change are not known yet");
-    plan.expect_says("heartbeat_interval_ms is known only after apply");
+    plan.expect_output("the steps of this change are not known yet");
+    plan.expect_output("heartbeat_interval_ms is known only after apply");
     // A replacement reports no port conflict and suggests no import.
     let replace = ["plan", "-no-color", "-replace=etcd_cluster.one"];
     site.write("main.tf", &good)?;
     let plan = site.run(&replace)?;
     plan.expect_ok();
-    plan.expect_says("etcd_cluster.one will be replaced");
+    plan.expect_output("etcd_cluster.one will be replaced");
     let protected = good.replace(
         "  deletion_protection = false\n  delete_data = true\n",
         "  delete_data = true\n",
@@ -378,7 +378,7 @@ fn host_problems_are_reported_at_plan() -> Outcome {
     site.apply()?.expect_ok();
     let plan = site.run(&replace)?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("The cluster one is protected from deletion");
+    plan.expect_output("The cluster one is protected from deletion");
     assert!(!plan.text.contains("Port "), "{plan}");
     // Nor does a lost state.
     site.write("main.tf", &good)?;
@@ -386,7 +386,7 @@ fn host_problems_are_reported_at_plan() -> Outcome {
     site.run(&["state", "rm", "etcd_cluster.one"])?.expect_ok();
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Cluster one already exists on");
+    plan.expect_output("Cluster one already exists on");
     assert!(!plan.text.contains("Port "), "{plan}");
     let id = format!("one@{address}");
     site.run(&["import", "-no-color", "etcd_cluster.one", &id])?

@@ -67,9 +67,9 @@ fn client_certificates_are_valid_for_one_cluster_only() -> Outcome {
     )?;
     let apply = site.apply()?;
     apply.expect_ok();
-    apply.expect_says("/etc/sudoers.d/etcd-issue-main was edited");
-    apply.expect_says("etcd-demo-1-peer.crt is not a certificate");
-    apply.expect_says("does not match its key /etc/etcd/ssl/etcd-demo-1-client.key");
+    apply.expect_output("/etc/sudoers.d/etcd-issue-main was edited");
+    apply.expect_output("etcd-demo-1-peer.crt is not a certificate");
+    apply.expect_output("does not match its key /etc/etcd/ssl/etcd-demo-1-client.key");
     expect_refused(host, "ada", &commands, "password is required");
     site.member(1).etcdctl(&["endpoint", "health"])?;
     site.expect_no_change()?;

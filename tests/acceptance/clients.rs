@@ -140,8 +140,8 @@ fn a_client_host_keeps_a_renewed_certificate() -> Outcome {
     client.root_text(&["sh", "-c", spoil])?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("/etc/metrics/client.key has mode 0644");
-    plan.expect_says("etcd-client-metrics-renew.timer is inactive");
+    plan.expect_output("/etc/metrics/client.key has mode 0644");
+    plan.expect_output("etcd-client-metrics-renew.timer is inactive");
     site.apply()?.expect_ok();
     site.expect_no_change()?;
 
@@ -180,7 +180,7 @@ fn a_client_host_keeps_a_renewed_certificate() -> Outcome {
 
     site.run(&["state", "rm", CERTIFICATE])?.expect_ok();
     let plan = site.plan()?;
-    plan.expect_says("already exists on");
+    plan.expect_output("already exists on");
     let id = format!("metrics@{}", client.address());
     site.run(&["import", "-no-color", CERTIFICATE, &id])?
         .expect_ok();

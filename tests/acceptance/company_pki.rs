@@ -101,7 +101,7 @@ resource "etcd_step_ca" "main" {{
     configure("1", chain)?;
     let refused = site.plan()?;
     assert_eq!(refused.code, 1, "{refused}");
-    refused.expect_says("It certifies a different key");
+    refused.expect_output("It certifies a different key");
 
     // The first signature, and its renewal together with a failover.
     let ca = site.state("etcd_step_ca.main")?;
@@ -185,8 +185,8 @@ resource "etcd_step_ca" "ec" {{
     set_key("ec.key")?;
     site.init()?;
     let refused = site.plan()?;
-    refused.expect_says("import_key is not the key of import_certificate");
-    refused.expect_says("is not a regular file with the unencrypted key of /root/pki/ec.crt");
+    refused.expect_output("import_key is not the key of import_certificate");
+    refused.expect_output("is not a regular file with the unencrypted key of /root/pki/ec.crt");
 
     site.write("main.tf", &configuration)?;
     let key = set_key("ca.key")?;

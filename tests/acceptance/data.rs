@@ -30,7 +30,7 @@ fn rebuild(name: &str, version: &str) -> Outcome {
     })?;
     let rebuilt = site.apply()?;
     rebuilt.expect_ok();
-    rebuilt.expect_says("of node 2, whose data is corrupt");
+    rebuilt.expect_output("of node 2, whose data is corrupt");
     assert!(second.etcdctl(&["get", "color"])?.ends_with("evergreen"));
     second.etcdctl(&["put", "color", "red"])?;
     site.expect_no_change()?;
@@ -70,13 +70,14 @@ mod soak {
         )?;
         site.write("main.tf", &site.with(&disks.concat())?)?;
         site.plan()?
-            .expect_says_at("cannot hold the data of a member", "wal_dir");
+            .expect_output_at("cannot hold the data of a member", "wal_dir");
         everywhere("chmod 755 /srv/etcd-wal")?;
         while_writing(&members, || {
             let moved = site.apply()?;
             moved.expect_ok();
-            moved
-                .expect_says("remove node 2 from the cluster to move its data; 0 further failures");
+            moved.expect_output(
+                "remove node 2 from the cluster to move its data; 0 further failures",
+            );
             Ok(())
         })?;
         let is_there = "ls /srv/etcd/etcd-demo-$0/member/snap/db /srv/etcd-wal/etcd-demo-$0.wal/wal/*.wal; \
@@ -92,7 +93,7 @@ mod soak {
         members[2].host.root_text(&["sh", "-ec", lost])?;
         let repaired = site.apply()?;
         repaired.expect_ok();
-        repaired.expect_says("of node 3, whose data is lost");
+        repaired.expect_output("of node 3, whose data is lost");
 
         members[0].etcdctl(&["put", "color", "red"])?;
         fs::copy(

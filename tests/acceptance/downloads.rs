@@ -200,8 +200,8 @@ fn archives_are_fetched_once_by_http_and_sent_once_to_a_host() -> Outcome {
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
         // Core wraps lines anywhere except inside a URL.
-        apply.expect_says(&messages);
-        apply.expect_says("Hint: ");
+        apply.expect_output(&messages);
+        apply.expect_output("Hint: ");
         let kept: Vec<PathBuf> = archives_below(&cache);
         assert_eq!(kept, Vec::<PathBuf>::new(), "after {messages}");
     }

@@ -166,9 +166,9 @@ fn manual_changes_are_reported_and_repaired() -> Outcome {
         second.root_text(&["sh", "-ec", script])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "after `{script}`: {plan}");
-        plan.expect_says("node 2 (");
+        plan.expect_output("node 2 (");
         for words in messages {
-            plan.expect_says(words);
+            plan.expect_output(words);
         }
         site.apply()?.expect_ok();
         assert_eq!(site.state(CLUSTER)?["status"], "ready", "after `{script}`");
@@ -203,9 +203,9 @@ fn unrepairable_drift_is_reported_and_left_alone() -> Outcome {
     drop_in("ExecStart=\\nExecStart=/bin/sleep 1000")?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 0, "no apply repairs it: {plan}");
-    plan.expect_says("etcd-demo-2.service on");
-    plan.expect_says("a drop-in overrides");
-    plan.expect_says("/etc/systemd/system/etcd-demo-2.service.d/mine.conf");
+    plan.expect_output("etcd-demo-2.service on");
+    plan.expect_output("a drop-in overrides");
+    plan.expect_output("/etc/systemd/system/etcd-demo-2.service.d/mine.conf");
     let script = format!("rm -r {directory} && systemctl daemon-reload");
     second.root_text(&["sh", "-ec", &script])?;
     site.expect_no_change()?;
@@ -232,18 +232,18 @@ fn unrepairable_drift_is_reported_and_left_alone() -> Outcome {
     second.root_text(&["sh", "-ec", script])?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("/var/lib/etcd-node/ledger.json cannot be parsed");
+    plan.expect_output("/var/lib/etcd-node/ledger.json cannot be parsed");
     second.root_text(&["rm", "/var/lib/etcd-node/ledger.json"])?;
     for run in [site.plan()?, site.apply()?] {
         assert_eq!(run.code, 1, "{run}");
-        run.expect_says("is missing from the ledger on");
-        run.expect_says("from a backup (its second copy is");
+        run.expect_output("is missing from the ledger on");
+        run.expect_output("from a backup (its second copy is");
     }
     // A removal would leave the member running and release files that other resources on the host
     // need.
     let destroy = site.run(&["destroy", "-refresh=false", "-auto-approve", "-no-color"])?;
     assert_ne!(destroy.code, 0, "{destroy}");
-    destroy.expect_says("is missing from the ledger on");
+    destroy.expect_output("is missing from the ledger on");
     assert_eq!(pid(second, "2")?, before);
     second.root_text(&["mv", "/root/kept/ledger.json", "/var/lib/etcd-node/"])?;
     // Destroy removes the outputs from the state first.
@@ -302,7 +302,7 @@ fn manual_changes_to_a_ca_are_reported_and_repaired() -> Outcome {
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "after `{script}`: {plan}");
         for words in messages {
-            plan.expect_says(words);
+            plan.expect_output(words);
         }
         site.apply()?.expect_ok();
         assert_eq!(site.state(CA)?["status"], "ready", "after `{script}`");
@@ -322,7 +322,7 @@ fn manual_changes_to_a_ca_are_reported_and_repaired() -> Outcome {
     site.write("main.tf", &changed)?;
     let apply = site.run(&["apply", "-refresh=false", "-auto-approve", "-no-color"])?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says(&format!("CA main on {}", host.address()));
+    apply.expect_output(&format!("CA main on {}", host.address()));
     host.root_text(&["mv", "/root/link", "/opt/bin/step-ca"])?;
     site.write("main.tf", &good)?;
     site.apply()?.expect_ok();
@@ -332,11 +332,11 @@ fn manual_changes_to_a_ca_are_reported_and_repaired() -> Outcome {
     host.root_text(&["mv", key, "/root/kept"])?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says(&format!("{key} is missing"));
-    plan.expect_says("and /etc/etcd-node from a backup");
+    plan.expect_output(&format!("{key} is missing"));
+    plan.expect_output("and /etc/etcd-node from a backup");
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("and /etc/etcd-node from a backup");
+    apply.expect_output("and /etc/etcd-node from a backup");
     host.root_text(&["mv", "/root/kept", key])?;
     site.apply()?.expect_ok();
     assert_eq!(site.state(CA)?["status"], "ready");
@@ -376,10 +376,10 @@ fn an_overdue_certificate_is_reported_and_reissued() -> Outcome {
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
         let role = arguments[0];
-        plan.expect_says(&format!(
+        plan.expect_output(&format!(
             "node 1 ({address}): renewal of the {role} certificate is overdue"
         ));
-        plan.expect_says(&format!("issue the {role} certificate of node 1"));
+        plan.expect_output(&format!("issue the {role} certificate of node 1"));
         site.apply()?.expect_ok();
         assert_eq!(site.state(CLUSTER)?["status"], "ready");
         site.expect_no_change()?;
@@ -415,7 +415,7 @@ fn a_member_with_a_missing_or_outdated_ledger_is_recoverable() -> Outcome {
     )?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Another cluster demo is on");
+    plan.expect_output("Another cluster demo is on");
     let leave = command(&plan, "sudo /opt/etcd-node/current/etcd-node leave ");
     run(leave.trim_start_matches("sudo "))?;
     back()?;
@@ -443,7 +443,7 @@ fn a_change_of_tuning_rolls_through_one_member_at_a_time() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     for key in ["1", "2", "3"] {
-        plan.expect_says(&format!("restart node {key}; "));
+        plan.expect_output(&format!("restart node {key}; "));
     }
     // The README shows this plan for a cluster named k8s.
     let readme = code("README.md", "## Example", "text")?;
@@ -475,14 +475,14 @@ fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
     // With the example's postcondition, the plan reports it.
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("etcd cluster demo: 2 of 3 members healthy; node 3 (");
+    plan.expect_output("etcd cluster demo: 2 of 3 members healthy; node 3 (");
     let with = std::fs::read_to_string(site.directory().join("main.tf"))?;
     let without = with.replace("self.status == \"ready\"", "self.status != \"\"");
     site.write("main.tf", &without)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 0, "a host that is down is no change: {plan}");
-    plan.expect_says("could not be observed");
-    plan.expect_says("Its last known state is used.");
+    plan.expect_output("could not be observed");
+    plan.expect_output("Its last known state is used.");
     // Changes to that host are deferred, and no apply reports them as done.
     let changed = site.with("server_sans         = [\"etcd.example\"]")?;
     site.write("main.tf", &changed)?;
@@ -491,7 +491,7 @@ fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
     for run in [plan, apply] {
-        run.expect_says("could not be observed, so its changes are still pending");
+        run.expect_output("could not be observed, so its changes are still pending");
     }
     let sans = &site.state(CLUSTER)?["server_sans"];
     assert_ne!(*sans, json!(["etcd.example"]), "it is not in the state");
@@ -506,7 +506,7 @@ fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     let apply = site.apply()?;
-    apply.expect_says("members healthy; node 3 (");
+    apply.expect_output("members healthy; node 3 (");
     let timer =
         site.hosts()[1].root_text(&["systemctl", "is-active", "step-renew-demo-peer.timer"])?;
     assert_eq!(timer, "active");
@@ -533,7 +533,7 @@ fn changes_with_missing_prerequisites_are_refused_at_plan() -> Outcome {
     site.write("main.tf", &site.with("quota_backend_bytes = 1048576")?)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Database exceeds the new quota");
+    plan.expect_output("Database exceeds the new quota");
     site.write("main.tf", &text)?;
     let mut variables = site.quickstart();
     let hosts = variables["hosts"].clone();
@@ -541,7 +541,7 @@ fn changes_with_missing_prerequisites_are_refused_at_plan() -> Outcome {
     site.set(&variables)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("2 members would be replaced at once");
+    plan.expect_output("2 members would be replaced at once");
     site.set(&site.quickstart())?;
     site.expect_no_change()?;
     site.down()

@@ -7,7 +7,7 @@ use std::{
 };
 
 use lab::{Access, Home, HostSpec, Release, provider::Cli};
-use tests::{Desk, Outcome, Site, newcomer::Newcomer, page::code};
+use tests::{Outcome, Site, Workdir, newcomer::Newcomer, page::code};
 
 fn examples() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples")
@@ -105,14 +105,14 @@ fn every_action_example_is_valid_in_terraform() -> Outcome {
 
 /// Checks that each named configuration is valid and formatted.
 fn validate(cli: Cli, configurations: Vec<(String, String)>) -> Outcome {
-    let mut desk = Desk::new(Home::open()?)?;
-    desk.cli = cli;
+    let mut workdir = Workdir::new(Home::open()?)?;
+    workdir.cli = cli;
     for (name, text) in configurations {
-        desk.write("main.tf", &text)?;
-        desk.init()?;
-        let run = desk.run(&["validate", "-no-color"])?;
+        workdir.write("main.tf", &text)?;
+        workdir.init()?;
+        let run = workdir.run(&["validate", "-no-color"])?;
         assert!(run.is_ok(), "{name}: {run}");
-        let run = desk.run(&["fmt", "-check", "-diff", "-no-color"])?;
+        let run = workdir.run(&["fmt", "-check", "-diff", "-no-color"])?;
         assert!(run.is_ok(), "{name} is not formatted: {run}");
     }
     Ok(())
@@ -211,6 +211,6 @@ fn a_mocked_issuer_is_valid_and_an_unreachable_one_is_reported_at_plan() -> Outc
     site.init()?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("The CA main is unreachable");
+    plan.expect_output("The CA main is unreachable");
     site.down()
 }

@@ -22,7 +22,7 @@ fn fails_then_completes(
 ) -> Outcome {
     assert_ne!(failed.code, 0, "{failed}");
     for words in messages {
-        failed.expect_says(words);
+        failed.expect_output(words);
     }
     repair()?;
     let plan = site.plan()?;
@@ -158,7 +158,7 @@ fn between_plan_and_apply(
     site.run(&["plan", "-out=saved", "-no-color"])?.expect_ok();
     happens(host)?;
     let failed = site.run(&["apply", "-no-color", "saved"])?;
-    failed.expect_says(&host.address().to_string());
+    failed.expect_output(&host.address().to_string());
     fails_then_completes(&site, &failed, messages, || repair(host))?;
     site.down()
 }

@@ -53,7 +53,7 @@ mod soak {
         let map = code(GUIDE, "## One map", "terraform")?.concat();
         site.write("map.tf", &map.replace("snapshot_count", "snapshots"))?;
         site.init()?;
-        site.plan()?.expect_says("Unknown settings: snapshots");
+        site.plan()?.expect_output("Unknown settings: snapshots");
         site.write("map.tf", &map)?;
         site.apply()?.expect_ok();
         let [k8s, events, config] = [("k8s", 2379), ("events", 2479), ("config", 2579)]
@@ -67,9 +67,9 @@ mod soak {
             site.write("map.tf", &map)?;
             let failed = site.apply()?;
             assert_eq!(failed.code, 1, "{failed}");
-            failed.expect_says("Change of cluster events");
-            failed.expect_says("journalctl -u etcd-events-1");
-            failed.expect_says("cluster[\"config\"].etcd_cluster.this: Modifications complete");
+            failed.expect_output("Change of cluster events");
+            failed.expect_output("journalctl -u etcd-events-1");
+            failed.expect_output("cluster[\"config\"].etcd_cluster.this: Modifications complete");
             Ok(())
         })?;
 

@@ -16,8 +16,8 @@ fn a_cluster_accepts_writes_again_after_its_database_was_full() -> Outcome {
 
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("compact the history to the current revision");
-    plan.expect_says("defragment the database of node");
+    plan.expect_output("compact the history to the current revision");
+    plan.expect_output("defragment the database of node");
     site.apply()?.expect_ok();
     member.etcdctl(&["put", "color", "green"])?;
     site.expect_no_change()?;

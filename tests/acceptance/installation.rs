@@ -20,7 +20,7 @@ fn the_readme_leads_from_a_release_to_a_cluster() -> Outcome {
     ))?;
     check.expect_ok();
     for end in ["SHA256SUMS", "linux_amd64.zip", "manifest.json"] {
-        check.expect_says(&format!("{stem}{end}"));
+        check.expect_output(&format!("{stem}{end}"));
     }
 
     let install = code("README.md", "## Install", "shell")?;
@@ -32,7 +32,7 @@ fn the_readme_leads_from_a_release_to_a_cluster() -> Outcome {
     newcomer.follow(trust)?.expect_ok();
     let applied = newcomer.follow(apply)?;
     applied.expect_ok();
-    applied.expect_says("Apply complete! Resources: 2 added");
+    applied.expect_output("Apply complete! Resources: 2 added");
     let health = site.hosts()[0].root_text(&["sh", "-c", &newcomer.read(check)])?;
     assert_eq!(health.matches("is healthy").count(), 3, "{health}");
     frozen::keep(&newcomer.home().join("examples/quickstart"), site.hosts())?;
@@ -87,7 +87,7 @@ mod soak {
         let change = newcomer.follow("tofu plan")?;
         change.expect_ok();
         for key in ["1", "2", "3"] {
-            change.expect_says(&format!("restart node {key} "));
+            change.expect_output(&format!("restart node {key} "));
         }
         write(&expected.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;
         newcomer

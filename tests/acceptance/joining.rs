@@ -73,11 +73,11 @@ fn a_missing_archive_or_an_unsuitable_new_host_fails_at_plan() -> Outcome {
         [1; 3],
         "{without_ca}\n{standby}\n{client}"
     );
-    without_ca.expect_says("step-ca_linux_");
-    standby.expect_says(&format!(
+    without_ca.expect_output("step-ca_linux_");
+    standby.expect_output(&format!(
         "/etc/step-ca on {} is not empty",
         second.address()
     ));
-    client.expect_says(&format!("User app does not exist on {}", second.address()));
+    client.expect_output(&format!("User app does not exist on {}", second.address()));
     site.down()
 }

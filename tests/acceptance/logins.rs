@@ -54,7 +54,7 @@ fn expect_plan_output(site: &Site, ssh: &str, words: &[&str]) -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
     for words in words {
-        plan.expect_says(words);
+        plan.expect_output(words);
     }
     Ok(())
 }

@@ -378,8 +378,8 @@ mod soak {
             })
         })?;
         let plan = site.plan()?;
-        plan.expect_says("which is unreachable: it gets certificates from next when it is back");
-        plan.expect_says("restart node 2; the cluster is unavailable meanwhile");
+        plan.expect_output("which is unreachable: it gets certificates from next when it is back");
+        plan.expect_output("restart node 2; the cluster is unavailable meanwhile");
         site.apply()?.expect_ok();
         assert!(ask(&site, 1, &["get", "key"])?.contains("kept"));
         site.expect_no_change()?;
@@ -400,7 +400,7 @@ mod soak {
         site.run(&["state", "rm", "etcd_cluster.demo"])?.expect_ok();
         let refused = site.run(&destroy)?;
         assert_eq!(refused.code, 1, "{refused}");
-        refused.expect_says("CA next still serves demo");
+        refused.expect_output("CA next still serves demo");
         site.down()
     }
 
@@ -418,7 +418,7 @@ mod soak {
             })
         })?;
         let plan = site.plan()?;
-        plan.expect_says("restart all members together with new certificates");
+        plan.expect_output("restart all members together with new certificates");
         site.apply()?.expect_ok();
         assert!(ask(&site, 3, &["get", "key"])?.contains("kept"));
         site.expect_no_change()?;

@@ -24,7 +24,7 @@ fn a_stopped_or_crashing_member_is_always_restarted() -> Outcome {
         host.root_text(&["systemctl", "stop", "etcd-demo-2"])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
-        plan.expect_says("start node 2");
+        plan.expect_output("start node 2");
         site.apply()?.expect_ok();
         site.expect_no_change()?;
     }
@@ -137,22 +137,22 @@ mod soak {
         )?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says("log-level = \"nonsense\" is not one of debug, info");
+        plan.expect_output("log-level = \"nonsense\" is not one of debug, info");
         site.write("main.tf", &good)?;
         let token = "jwt,sign-method=RS256,priv-key=/etc/etcd/no-key.pem";
         let bad = site.with(&format!("extra_options = {{ auth-token = \"{token}\" }}"))?;
         site.write("main.tf", &bad)?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says("etcd cannot read /etc/etcd/no-key.pem on node 1 (");
+        plan.expect_output("etcd cannot read /etc/etcd/no-key.pem on node 1 (");
         // A value that only etcd can validate affects one member.
         for host in site.hosts() {
             host.root_text(&["sh", "-ec", "echo nonsense > /etc/etcd/no-key.pem"])?;
         }
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
-        apply.expect_says("journalctl -u etcd-demo-");
-        apply.expect_says("Key must be a PEM encoded");
+        apply.expect_output("journalctl -u etcd-demo-");
+        apply.expect_output("Key must be a PEM encoded");
         let mut met = 0;
         for (host, key) in site.hosts().iter().zip(["1", "2", "3"]) {
             met += usize::from(configuration(host, key)?.contains("no-key"));

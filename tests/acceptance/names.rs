@@ -217,8 +217,8 @@ resource "etcd_cluster" "demo" {{
     )?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("issue the server certificate of node 1");
-    plan.expect_says("issue the server certificate of node 3");
+    plan.expect_output("issue the server certificate of node 1");
+    plan.expect_output("issue the server certificate of node 3");
     assert!(!plan.text.contains("restart node 1"), "{plan}");
     site.apply()?.expect_ok();
     until("the new name is served", || shows("other.example"))?;
@@ -228,7 +228,7 @@ resource "etcd_cluster" "demo" {{
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     for role in ["peer", "server", "client"] {
-        plan.expect_says(&format!("issue the {role} certificate of node 2"));
+        plan.expect_output(&format!("issue the {role} certificate of node 2"));
     }
     site.apply()?.expect_ok();
     for path in &certificates {

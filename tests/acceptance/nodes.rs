@@ -58,12 +58,12 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     )?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("from the cluster, which then has 2 members and tolerates no failure");
-    plan.expect_says("add node 2 as a learner");
+    plan.expect_output("from the cluster, which then has 2 members and tolerates no failure");
+    plan.expect_output("add node 2 as a learner");
     while_writing(&first, || {
         let replaced = site.apply()?;
         replaced.expect_ok();
-        replaced.expect_says("was forgotten");
+        replaced.expect_output("was forgotten");
         Ok(())
     })?;
     assert_eq!(voters(&site)?, 3);
@@ -94,7 +94,7 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     site.hosts()[3].root_text(&deaf)?;
     let failed = site.apply()?;
     assert!(!failed.is_ok());
-    failed.expect_says("promote node 2 when it has caught up");
+    failed.expect_output("promote node 2 when it has caught up");
     assert_eq!(first[0].etcdctl(&["member", "list"])?.lines().count(), 1);
     site.hosts()[3].root_text(&["ip", "rule", "del", "prohibit"])?;
 
@@ -132,11 +132,11 @@ mod soak {
         site.write("main.tf", &text.replace("image 1", "image 2"))?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says("Cluster demo could lose its data in this run");
-        plan.expect_says("has 3 members and can lose 1");
+        plan.expect_output("Cluster demo could lose its data in this run");
+        plan.expect_output("has 3 members and can lose 1");
 
         // The remedy in the error works.
-        plan.expect_says("one machine at a time, and apply without -target");
+        plan.expect_output("one machine at a time, and apply without -target");
         let one = "each.key == var.hosts[2] ? \"image 2\" : \"image 1\"";
         site.write("main.tf", &text.replace("\"image 1\"", one))?;
         site.apply()?.expect_ok();
@@ -146,7 +146,7 @@ mod soak {
         // A shorter list of machines is refused too.
         on(&site, &[1])?;
         site.plan()?
-            .expect_says("may replace or destroy the machines of nodes 2, 3");
+            .expect_output("may replace or destroy the machines of nodes 2, 3");
 
         // Members move to existing machines one at a time, once the user has released the old ones.
         let let_go = || -> Outcome {
@@ -170,7 +170,7 @@ mod soak {
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
         for key in ["1", "2"] {
-            plan.expect_says(&format!("add node {key} as a learner"));
+            plan.expect_output(&format!("add node {key} as a learner"));
         }
         // When interrupted after one move, it resumes with the other.
         let kills = apply_with_kills(&site, Kill::Steps)?;
@@ -179,14 +179,14 @@ mod soak {
         on(&site, &[1, 2, 6])?;
         site.run(&machines)?.expect_ok();
         site.plan()?
-            .expect_says("may replace or destroy the machines of nodes 1, 2, 3");
+            .expect_output("may replace or destroy the machines of nodes 1, 2, 3");
         on(&site, &[4, 5, 3])?;
         let_go()?;
         on(&site, &[1, 2, 6])?;
         site.run(&machines)?.expect_ok();
         let all = site.apply()?;
         all.expect_ok();
-        all.expect_says("which then has 3 members and tolerates 1 failure");
+        all.expect_output("which then has 3 members and tolerates 1 failure");
         let moved = site.member(1);
         assert!(moved.etcdctl(&["get", "color"])?.ends_with("green"));
         let list = moved.etcdctl(&["member", "list"])?;

@@ -56,11 +56,11 @@ resource "etcd_step_ca" "other" {{
     };
     let mistaken = cluster.replace(root.trim(), &"0".repeat(64));
     site.write("main.tf", &format!("{ca}{mistaken}"))?;
-    apply("s3cret")?.expect_says("Check urls and root_fingerprint in issuer");
+    apply("s3cret")?.expect_output("Check urls and root_fingerprint in issuer");
     site.write("main.tf", &format!("{ca}{cluster}"))?;
     let refused = apply("wrong")?;
     assert_eq!(refused.code, 1, "{refused}");
-    refused.expect_says("the password does not decrypt its key");
+    refused.expect_output("the password does not decrypt its key");
     assert!(!refused.text.contains("consumers.json"), "{refused}");
     let client = code(GUIDE, "## Issue client certificates", "terraform")?.concat();
     site.write("client.tf", &client.replace("10.0.2.10", &address))?;

@@ -113,8 +113,8 @@ fn another_state_cannot_take_over_a_managed_resource() -> Outcome {
         other_user(&site, &resources, &issuer)?;
         let plan = site.run(&["-chdir=other", "plan", "-no-color"])?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says(messages);
-        plan.expect_says("Nothing was changed");
+        plan.expect_output(messages);
+        plan.expect_output("Nothing was changed");
     }
     // Nodes whose hosts were exchanged, and two nodes on one host.
     let text = fs::read_to_string(site.directory().join("main.tf"))?;
@@ -141,7 +141,7 @@ fn another_state_cannot_take_over_a_managed_resource() -> Outcome {
         with_nodes(&site, &nodes(second, third))?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says(messages);
+        plan.expect_output(messages);
         site.write("main.tf", &text)?;
     }
     site.expect_no_change()?;
@@ -209,15 +209,15 @@ resource "etcd_cluster" "demo" {
     other_user(&site, same, &issuer)?;
     let plan = site.run(&["-chdir=other", "plan", "-no-color"])?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Cluster demo already exists on");
+    plan.expect_output("Cluster demo already exists on");
     site.write("main.tf", &site.with("client_port = 4379")?)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Cluster demo already exists on");
+    plan.expect_output("Cluster demo already exists on");
     site.write("main.tf", &text)?;
     let apply = site.apply()?;
     apply.expect_ok();
-    apply.expect_says("Resuming an unfinished creation of cluster demo");
+    apply.expect_output("Resuming an unfinished creation of cluster demo");
     assert_eq!(
         site.state(CLUSTER)?["id"],
         id,
@@ -229,7 +229,7 @@ resource "etcd_cluster" "demo" {
     lose()?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Cluster demo already exists on");
+    plan.expect_output("Cluster demo already exists on");
     site.down()
 }
 
@@ -269,7 +269,7 @@ fn a_host_reached_by_a_new_name_is_probed() -> Outcome {
     with_nodes(&site, &nodes)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("start node 3");
+    plan.expect_output("start node 3");
     site.apply()?.expect_ok();
     assert_eq!(site.state(CLUSTER)?["status"], "ready");
     site.expect_no_change()?;
@@ -349,27 +349,27 @@ mod soak {
         site.write("main.tf", &site.with("client_port = 4379")?)?;
         for run in [site.plan()?, site.apply()?] {
             assert_eq!(run.code, 1, "{run}");
-            run.expect_says("An earlier creation of cluster demo may hold data");
-            run.expect_says("Nothing was changed");
+            run.expect_output("An earlier creation of cluster demo may hold data");
+            run.expect_output("Nothing was changed");
         }
         // No host needs a record of it, because the members report it.
         reopen(&site.hosts()[2], false)?;
-        site.plan()?.expect_says("has a leader");
+        site.plan()?.expect_output("has a leader");
         expect_all_healthy(&site);
         // Only updates change members that have started.
         site.write("main.tf", &text)?;
         site.write("main.tf", &site.with("version = \"3.6.16\"")?)?;
         for run in [site.plan()?, site.apply()?] {
             assert_eq!(run.code, 1, "{run}");
-            run.expect_says("An unfinished creation of cluster demo used other settings");
-            run.expect_says("set version = \"3.5.35\"");
+            run.expect_output("An unfinished creation of cluster demo used other settings");
+            run.expect_output("set version = \"3.5.35\"");
         }
         expect_all_healthy(&site);
         // The remedy in the message works.
         site.write("main.tf", &text)?;
         let apply = site.apply()?;
         apply.expect_ok();
-        apply.expect_says("Resuming an unfinished creation of cluster demo");
+        apply.expect_output("Resuming an unfinished creation of cluster demo");
         assert!(!apply.text.contains("incomplete"), "{apply}");
         assert!(first.etcdctl(&["get", "key"])?.contains("value"));
         site.expect_no_change()?;

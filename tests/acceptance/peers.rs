@@ -59,7 +59,7 @@ fn a_member_that_exits_at_startup_is_reported_with_the_cause() -> Outcome {
     site.write("main.tf", &site.with(&bad)?)?;
     let apply = soon(&site)?;
     let reason = "Key must be a PEM encoded";
-    apply.expect_says(reason);
+    apply.expect_output(reason);
     let printed = apply.text.split_whitespace().collect::<Vec<_>>().join(" ");
     assert_eq!(printed.matches(reason).count(), 1, "{apply}");
     site.down()
@@ -71,10 +71,10 @@ fn peer_connectivity_failures_are_reported_early() -> Outcome {
     between(&site, "add")?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("Members will not reach each other");
+    plan.expect_output("Members will not reach each other");
     let apply = soon(&site)?;
-    apply.expect_says("could not wait until nodes 1, 2, 3 are healthy");
-    apply.expect_says("Open TCP port 2380 between all hosts");
+    apply.expect_output("could not wait until nodes 1, 2, 3 are healthy");
+    apply.expect_output("Open TCP port 2380 between all hosts");
     between(&site, "del")?;
     site.apply()?.expect_ok();
     // A host that connects to the others from an address that its certificate does not name.
@@ -82,8 +82,8 @@ fn peer_connectivity_failures_are_reported_early() -> Outcome {
     let other = call_from_another(host)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says(&format!("the host connects to other members from {other}"));
-    plan.expect_says(&format!("its peer certificate is for {}", host.address()));
+    plan.expect_output(&format!("the host connects to other members from {other}"));
+    plan.expect_output(&format!("its peer certificate is for {}", host.address()));
     site.apply()?.expect_ok();
     site.expect_no_change()?;
     host.root_text(&["timeout", "60", "systemctl", "restart", "etcd-demo-2"])?;
@@ -112,15 +112,15 @@ fn etcd_rbac_errors_name_the_missing_user() -> Outcome {
     site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
     let apply = site.apply()?;
     apply.expect_ok();
-    apply.expect_says("etcd has no user demo.client.etcd.internal");
+    apply.expect_output("etcd has no user demo.client.etcd.internal");
     site.expect_no_change()?;
     let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
     site.hosts()[2].root_text(&["sh", "-ec", lose])?;
     let add = ["user", "add", "demo.client.etcd.internal", "--no-password"];
     let grant = ["user", "grant-role", "demo.client.etcd.internal", "root"];
     for run in [site.plan()?, site.apply()?] {
-        run.expect_says(&format!("`etcdctl {}`", add.join(" ")));
-        run.expect_says(&format!("`etcdctl {}`", grant.join(" ")));
+        run.expect_output(&format!("`etcdctl {}`", add.join(" ")));
+        run.expect_output(&format!("`etcdctl {}`", grant.join(" ")));
     }
     as_root(&add)?;
     as_root(&grant)?;
@@ -154,8 +154,8 @@ mod soak {
             host.root_text(&["nft", RESET])?;
         }
         let apply = soon(&site)?;
-        apply.expect_says("a firewall rejects the connection");
-        apply.expect_says("Open TCP port 2380 between all hosts");
+        apply.expect_output("a firewall rejects the connection");
+        apply.expect_output("Open TCP port 2380 between all hosts");
         for host in site.hosts() {
             host.root_text(&["nft", "delete table inet test"])?;
         }
@@ -188,10 +188,10 @@ mod soak {
             host.root_text(&["sed", "-i", "/db3.test/d", "/etc/hosts"])?;
         }
         let cause = "db3.test, the advertised name of node 3";
-        site.plan()?.expect_says(cause);
+        site.plan()?.expect_output(cause);
         let wipe = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
         site.hosts()[2].root_text(&["sh", "-ec", wipe])?;
-        soon(&site)?.expect_says(&format!("cannot join: {cause}"));
+        soon(&site)?.expect_output(&format!("cannot join: {cause}"));
         assert_eq!(site.member(1).etcdctl(&["member", "list"])?, members);
 
         for host in &site.hosts()[..2] {

@@ -74,7 +74,7 @@ mod soak {
         site.write("main.tf", &site.with("forget_unreachable  = true")?)?;
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
-        apply.expect_says("etcd cluster demo: 2 of 3 members healthy; node 3 (");
+        apply.expect_output("etcd cluster demo: 2 of 3 members healthy; node 3 (");
         let state = site.state(CLUSTER)?;
         assert_eq!(state["forget_unreachable"], true);
         assert_eq!(state["deletion_protection"], false);
@@ -83,7 +83,7 @@ mod soak {
         third.boot()?;
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
-        apply.expect_says("Leftovers of a deleted cluster demo are on");
+        apply.expect_output("Leftovers of a deleted cluster demo are on");
         let leave = command(&apply, "sudo /opt/etcd-node/current/etcd-node leave ");
         third.root_text(&["sh", "-ec", leave.trim_start_matches("sudo ")])?;
         site.write("main.tf", &text)?;
@@ -101,7 +101,7 @@ mod soak {
         }
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says("No host of cluster demo could be observed");
+        plan.expect_output("No host of cluster demo could be observed");
         site.down()
     }
 }

@@ -29,16 +29,16 @@ mod soak {
         site.write("main.tf", &format!("{ports}{events}"))?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says("belongs to etcd_cluster/events");
+        plan.expect_output("belongs to etcd_cluster/events");
         site.write("main.tf", &former)?;
         site.apply()?.expect_ok();
 
         site.write("main.tf", &ports)?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
-        plan.expect_says("The client endpoints of cluster demo will change");
-        plan.expect_says(":2480 as the peer URL of node 2");
-        plan.expect_says("restart node 2; 0 further failures tolerated meanwhile");
+        plan.expect_output("The client endpoints of cluster demo will change");
+        plan.expect_output(":2480 as the peer URL of node 2");
+        plan.expect_output("restart node 2; 0 further failures tolerated meanwhile");
         let members = [1, 2, 3].map(|number| Member {
             port: 2479,
             other_port: Some(2379),

@@ -4,7 +4,7 @@
 use std::process::Command;
 
 use lab::Home;
-use tests::{Outcome, desk::provider};
+use tests::{Outcome, workdir::provider};
 
 #[test]
 fn both_binaries_run_in_an_empty_root() -> Outcome {

@@ -74,7 +74,7 @@ fn check_lifecycle(site: &Site) -> Outcome {
     site.expect_no_change()?;
     let refused = site.destroy()?;
     assert_ne!(refused.code, 0, "{refused}");
-    refused.expect_says("The cluster demo is protected from deletion");
+    refused.expect_output("The cluster demo is protected from deletion");
     variables["protected"] = false.into();
     site.set(&variables)?;
     site.apply()?.expect_ok();

@@ -171,14 +171,14 @@ impl Scene {
     fn enables_under_a_writer(&self) -> Outcome {
         self.site.write("rbac.tf", RBAC)?;
         let plan = self.run(PASSWORDS[0], "plan")?;
-        plan.expect_says("The cluster has no separate administrator");
+        plan.expect_output("The cluster has no separate administrator");
         // Without authentication, any client can prepare a login as root.
         self.expect("default", "user add root:chosen", "created")?;
         self.configure_cluster(ADMINISTRATOR)?;
         while_writing(&[1, 2, 3].map(|number| self.site.member(number)), || {
             let apply = self.converge(PASSWORDS[0])?;
-            apply.expect_says("clients will lose access");
-            apply.expect_says("user \"login\" keeps only readwrite access to prefix \"/app/\"");
+            apply.expect_output("clients will lose access");
+            apply.expect_output("user \"login\" keeps only readwrite access to prefix \"/app/\"");
             Ok(())
         })
     }
@@ -241,8 +241,8 @@ impl Scene {
             self.as_root(words)?;
         }
         let apply = self.converge(PASSWORDS[0])?;
-        apply.expect_says("authentication is disabled");
-        apply.expect_says("user stray exists, but is not configured");
+        apply.expect_output("authentication is disabled");
+        apply.expect_output("user stray exists, but is not configured");
         self.expect("app", "put /flag 1", DENIED)?;
         self.expect("app", "get /other/a", DENIED)?;
         self.expect(
@@ -261,7 +261,7 @@ impl Scene {
             );
         self.site.write("rbac.tf", &both)?;
         let apply = self.converge(PASSWORDS[1])?;
-        apply.expect_says("user \"login\" can no longer log in with a previous password");
+        apply.expect_output("user \"login\" can no longer log in with a previous password");
         let put = |user: &str, password: &str| format!("--user {user}:{password} put /app/b 1");
         self.expect(
             "nameless",
@@ -291,7 +291,7 @@ impl Scene {
         .expect_ok();
         self.site.run(&["state", "rm", RESOURCE])?.expect_ok();
         self.run(PASSWORDS[0], "plan")?
-            .expect_says("the cluster already has other users or roles");
+            .expect_output("the cluster already has other users or roles");
         let import = format!("import {RESOURCE} demo@{}", self.site.hosts()[1].address());
         self.run(PASSWORDS[0], &import)?.expect_ok();
         let state = self.site.state(RESOURCE)?;
@@ -300,7 +300,7 @@ impl Scene {
             "{state}"
         );
         self.converge(PASSWORDS[0])?
-            .expect_says("user \"stray\" loses all access");
+            .expect_output("user \"stray\" loses all access");
         assert!(!self.as_root("user list")?.contains("stray"));
         Ok(())
     }
@@ -324,7 +324,7 @@ impl Scene {
         ))?;
         self.run(PASSWORDS[0], "apply -auto-approve")?.expect_ok();
         self.converge(PASSWORDS[0])?
-            .expect_says("delete user stray");
+            .expect_output("delete user stray");
         self.expect("app", "put /flag 1", DENIED)
     }
 
@@ -332,10 +332,10 @@ impl Scene {
         self.configure_cluster("")?;
         self.site.write("rbac.tf", "")?;
         self.run(PASSWORDS[0], "plan")?
-            .expect_says("admin_user cannot be removed");
+            .expect_output("admin_user cannot be removed");
         self.configure_cluster(ADMINISTRATOR)?;
         self.converge(PASSWORDS[0])?
-            .expect_says("authentication stays enabled");
+            .expect_output("authentication stays enabled");
         self.expect("app", "put /flag 1", DENIED)?;
         self.site.write("rbac.tf", RBAC)?;
         self.run(PASSWORDS[0], "apply -auto-approve")?.expect_ok();
@@ -344,7 +344,7 @@ impl Scene {
             &RBAC.replace("  cluster =", "  enabled = false\n  cluster ="),
         )?;
         self.run(PASSWORDS[0], "apply -auto-approve")?
-            .expect_says("authentication will be disabled");
+            .expect_output("authentication will be disabled");
         self.expect("app", "put /flag 1", "OK")?;
         self.configure_cluster("")?;
         self.site.write("rbac.tf", "")?;
@@ -359,7 +359,7 @@ fn authentication_separates_clients_and_never_locks_out_the_provider() -> Outcom
     let clients = format!("{CLIENTS}locals {{\n recipient = \"{recipient}\"\n}}\n");
     site.write("clients.tf", &clients.replace(" key_file", "# key_file"))?;
     site.plan()?
-        .expect_says("Two certificates use /etc/etcd-client/ssl/etcd-demo-client.key on");
+        .expect_output("Two certificates use /etc/etcd-client/ssl/etcd-demo-client.key on");
     site.write("clients.tf", &clients)?;
     site.write("ephemeral.tf", EPHEMERAL)?;
     site.apply()?.expect_ok();
@@ -390,7 +390,7 @@ fn admin_user_regains_a_cluster_whose_authentication_was_enabled_by_hand() -> Ou
     let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
     site.hosts()[2].root_text(&["sh", "-ec", lose])?;
     site.plan()?
-        .expect_says("set admin_user = \"root\" instead");
+        .expect_output("set admin_user = \"root\" instead");
     site.write("main.tf", &site.with("admin_user = \"root\"")?)?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;

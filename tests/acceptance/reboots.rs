@@ -42,7 +42,7 @@ fn a_member_survives_a_reboot_with_flatcars_tmpfiles_rule() -> Outcome {
     let running = process()?;
     let repair = site.apply()?;
     repair.expect_ok();
-    repair.expect_says(RULE);
+    repair.expect_output(RULE);
     assert_eq!(process()?, running);
 
     host.reboot()?;

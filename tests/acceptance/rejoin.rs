@@ -69,7 +69,7 @@ fn removed_members_rejoin() -> Outcome {
         remove(&site, removed)?;
         if removed.len() > 1 {
             // A removed majority is indistinguishable from the other side of a `force-new-cluster`.
-            site.plan()?.expect_says("Split brain");
+            site.plan()?.expect_output("Split brain");
             for key in removed {
                 let data = format!("/var/lib/etcd/etcd-demo-{key}");
                 let script = format!("systemctl stop etcd-demo-{key} && mv {data} {data}.before");
@@ -79,9 +79,9 @@ fn removed_members_rejoin() -> Outcome {
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
         for key in removed {
-            plan.expect_says(&format!("etcd-demo-{key} is not in the member list"));
+            plan.expect_output(&format!("etcd-demo-{key} is not in the member list"));
         }
-        plan.expect_says(&format!("add node {} as a learner", removed[0]));
+        plan.expect_output(&format!("add node {} as a learner", removed[0]));
         let created = calls(&site)?;
         site.expect_no_change()?;
         // The setting that lets a member start without data is removed before it becomes a voter.
@@ -124,7 +124,7 @@ fn recovers_from_quorum_loss_with_the_last_member() -> Outcome {
     }
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("see \"Quorum is lost\" in the guide \"Disaster recovery\"");
+    apply.expect_output("see \"Quorum is lost\" in the guide \"Disaster recovery\"");
     let restore = code(
         "docs/guides/when-hosts-die.md",
         "## Quorum is lost",
@@ -134,8 +134,8 @@ fn recovers_from_quorum_loss_with_the_last_member() -> Outcome {
     site.write("main.tf", &site.with(&restore)?)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("force a new cluster from the data of node 1");
-    plan.expect_says("add node 3 as a learner");
+    plan.expect_output("force a new cluster from the data of node 1");
+    plan.expect_output("add node 3 as a learner");
     site.apply()?.expect_ok();
     assert_eq!(site.state(CLUSTER)?["status"], "ready");
     for number in [2, 3] {
@@ -160,15 +160,15 @@ mod soak {
         // Existing data is never adopted silently: the remedy is reported before any change.
         for run in [site.plan()?, site.apply()?] {
             assert_eq!(run.code, 1, "{run}");
-            run.expect_says("/var/lib/etcd/etcd-demo-3 on");
-            run.expect_says("unmanaged data in");
-            run.expect_says("mv /var/lib/etcd/etcd-demo-3 /var/lib/etcd/etcd-demo-3.before");
+            run.expect_output("/var/lib/etcd/etcd-demo-3 on");
+            run.expect_output("unmanaged data in");
+            run.expect_output("mv /var/lib/etcd/etcd-demo-3 /var/lib/etcd/etcd-demo-3.before");
         }
         let data = "/var/lib/etcd/etcd-demo-3";
         third.root_text(&["mv", data, &format!("{data}.before")])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
-        plan.expect_says("prepare the host of node 3");
+        plan.expect_output("prepare the host of node 3");
         site.apply()?.expect_ok();
         assert_eq!(site.state(CLUSTER)?["status"], "ready");
         let value = site

@@ -192,7 +192,7 @@ fn a_cluster_whose_certificates_have_all_expired_comes_back_in_one_apply() -> Ou
     })?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("the peer certificate has expired, and is no longer accepted");
+    plan.expect_output("the peer certificate has expired, and is no longer accepted");
     site.apply()?.expect_ok();
     assert!(member.etcdctl(&["get", "key"])?.contains("kept"));
     site.expect_no_change()?;
@@ -297,7 +297,7 @@ mod soak {
         assert_eq!(of_all()?, renewed, "the old certificate is kept");
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "the CA is stopped: {plan}");
-        plan.expect_says(&format!(
+        plan.expect_output(&format!(
             "the last renewal of the peer certificate on {} failed",
             third.address()
         ));
@@ -319,7 +319,7 @@ mod soak {
         under_load(&members, || {
             let apply = site.apply()?;
             apply.expect_ok();
-            apply.expect_says("verify that every member presents its new certificates");
+            apply.expect_output("verify that every member presents its new certificates");
             Ok(())
         })?;
         let now = of_all()?;

@@ -127,9 +127,9 @@ fn a_destroyed_certificate_is_refused_by_every_member() -> Outcome {
     site.write("web.tf", "")?;
     let destroyed = site.apply()?;
     destroyed.expect_ok();
-    destroyed.expect_says("The certificate will be revoked");
-    destroyed.expect_says("is revoked on 2 of 3 members of cluster demo");
-    destroyed.expect_says("The revocation did not reach every member");
+    destroyed.expect_output("The certificate will be revoked");
+    destroyed.expect_output("is revoked on 2 of 3 members of cluster demo");
+    destroyed.expect_output("The revocation did not reach every member");
     shell(third, "systemctl start ssh")?;
     expect_revoked(&site, 1)?;
     assert_eq!(accepts(&site, 3, "latest"), [true; 2]);
@@ -140,7 +140,7 @@ fn a_destroyed_certificate_is_refused_by_every_member() -> Outcome {
 
     // It catches up, and a new member starts with the list.
     site.plan()?
-        .expect_says("certificates that other members have revoked");
+        .expect_output("certificates that other members have revoked");
     configure(&site, &[1, 3, 4], enabled)?;
     site.apply()?.expect_ok();
     expect_revoked(&site, 3)?;

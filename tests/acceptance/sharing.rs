@@ -154,7 +154,7 @@ fn three_clusters_share_hosts_and_reject_each_others_certificates() -> Outcome {
     site.run(&["state", "rm", address])?.expect_ok();
     let again = site.run(&["plan", "-no-color", &format!("-target={address}")])?;
     assert_ne!(again.code, 0, "{again}");
-    again.expect_says("Cluster k8s already exists on");
+    again.expect_output("Cluster k8s already exists on");
     let addresses: Vec<String> = site
         .hosts()
         .iter()

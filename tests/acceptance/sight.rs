@@ -39,9 +39,9 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     let all = follow(&newcomer, &commands("## 2.")?[0])?;
     all.expect_ok();
     for words in ["ready k8s 3 of 3", "ready main", "none none"] {
-        all.expect_says(words);
+        all.expect_output(words);
     }
-    follow(&newcomer, &commands("## 3.")?[0])?.expect_says("follower");
+    follow(&newcomer, &commands("## 3.")?[0])?.expect_output("follower");
     let anywhere = follow(&newcomer, &commands("## 5.")?[0])?;
     anywhere.expect_ok();
     assert_eq!(anywhere.text.matches("3 of 3").count(), 3, "{anywhere}");
@@ -73,17 +73,17 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
         "terraform-provider-etcd status --watch | sed '/^HEALTH *CLUSTER/{x;/./{x;q};x;h}'",
     )?;
     assert_eq!(watched.text.matches("CLUSTER").count(), 2, "{watched}");
-    watched.expect_says("etcd_cluster/k8s: ");
+    watched.expect_output("etcd_cluster/k8s: ");
 
     // Problems appear in the output and in the exit code.
     let host = &site.hosts()[1];
     host.root_text(&["systemctl", "stop", "etcd-k8s-2"])?;
     let stopped = follow(&newcomer, &commands("## 2.")?[0])?;
     assert_eq!(stopped.code, 1, "{stopped}");
-    stopped.expect_says("unit etcd-k8s-2.service is stopped");
+    stopped.expect_output("unit etcd-k8s-2.service is stopped");
     let doctor = follow(&newcomer, &code(SEE, "## 4.", "shell")?[0])?;
     assert_eq!(doctor.code, 1, "{doctor}");
-    doctor.expect_says("unit etcd-k8s-2.service is stopped tofu plan tofu apply");
+    doctor.expect_output("unit etcd-k8s-2.service is stopped tofu plan tofu apply");
     host.root_text(&["systemctl", "start", "etcd-k8s-2"])?;
     follow(&newcomer, &commands("## 6.")?[0])?.expect_ok();
     let json: Json = serde_json::from_slice(&fs::read(newcomer.home().join("etcd.json"))?)?;
@@ -119,7 +119,7 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     assert_eq!(found.matches("# step-ca on").count(), 1, "{found}");
     let taken = newcomer.follow(&commands[1])?;
     taken.expect_ok();
-    taken.expect_says("2 to import, 0 to add, 0 to change, 0 to destroy");
+    taken.expect_output("2 to import, 0 to add, 0 to change, 0 to destroy");
     newcomer.follow("tofu plan -detailed-exitcode")?.expect_ok();
 
     host.root_text(&["systemctl", "is-active", "other"])?;
@@ -177,11 +177,11 @@ fn terraform_query_generates_a_configuration_that_only_imports() -> Outcome {
         "Warning: Unmanaged CAs are not listed".to_owned(),
         format!("terraform-provider-etcd discover {}", address(2)),
     ] {
-        query.expect_says(&words);
+        query.expect_output(&words);
     }
     let apply = site.apply()?;
     apply.expect_ok();
-    apply.expect_says("2 imported, 0 added, 0 changed, 0 destroyed");
+    apply.expect_output("2 imported, 0 added, 0 changed, 0 destroyed");
     assert_eq!(site.state("etcd_cluster.found_0")?["id"], id);
     site.expect_no_change()?;
 
@@ -201,8 +201,8 @@ fn terraform_query_generates_a_configuration_that_only_imports() -> Outcome {
     site.write("main.tfquery.hcl", &selecting)?;
     let query = site.run(&["query", "-no-color"])?;
     query.expect_ok();
-    query.expect_says("name=demo");
-    query.expect_says(&format!("{} is unreachable", address(1)));
+    query.expect_output("name=demo");
+    query.expect_output(&format!("{} is unreachable", address(1)));
     assert!(!query.text.contains("name=main"), "{query}");
     site.down()
 }

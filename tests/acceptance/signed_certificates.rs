@@ -34,7 +34,7 @@ fn signs_only_the_key_of_a_request_and_reissues_in_time() -> Outcome {
     site.write("app.csr", &shell(host, &format!("{request}cat app.csr"))?)?;
     let resource = code(GUIDE, "## Sign a request", "terraform")?.concat();
     site.write("app.tf", &resource.replace("= \"app\"", "= \"root\""))?;
-    site.plan()?.expect_says("Reserved common name");
+    site.plan()?.expect_output("Reserved common name");
     site.write("app.tf", &resource)?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;
@@ -59,7 +59,7 @@ fn signs_only_the_key_of_a_request_and_reissues_in_time() -> Outcome {
     site.write("terraform.tfstate", &aged)?;
     let applied = site.apply()?;
     applied.expect_ok();
-    applied.expect_says("renewal is due");
+    applied.expect_output("renewal is due");
     let second = deliver(&site, host)?;
     assert_ne!(second["certificate"], first["certificate"]);
     assert_eq!(second["status"], "ready");

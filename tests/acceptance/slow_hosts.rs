@@ -35,7 +35,7 @@ fn slow_services_are_not_drift_but_a_hung_member_is() -> Outcome {
     delay(&site.hosts()[0], "step-ca", 9000)?;
     delay(host, &unit, 2379)?;
     let apply = site.apply()?;
-    apply.expect_says("0 added, 0 changed, 0 destroyed");
+    apply.expect_output("0 added, 0 changed, 0 destroyed");
     assert!(!apply.text.contains("Warning:"), "{apply}");
     assert_eq!(site.state(CLUSTER)?["status"], "ready");
     assert_eq!(pid()?, before);
@@ -45,8 +45,8 @@ fn slow_services_are_not_drift_but_a_hung_member_is() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     assert!(started.elapsed() < Duration::from_mins(1), "{plan}");
-    plan.expect_says(&format!("{unit} is not responding"));
-    plan.expect_says(&format!("run `systemctl restart {unit}.service`"));
+    plan.expect_output(&format!("{unit} is not responding"));
+    plan.expect_output(&format!("run `systemctl restart {unit}.service`"));
 
     site.write("main.tf", &site.with("restart_trigger = \"1\"")?)?;
     site.apply()?.expect_ok();

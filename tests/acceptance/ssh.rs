@@ -136,7 +136,7 @@ resource "etcd_snapshot" "first" {{
             &host.private_key_file().display().to_string(),
         ],
     )?
-    .expect_says("1 of 1");
+    .expect_output("1 of 1");
 
     shell(
         host,
@@ -144,7 +144,7 @@ resource "etcd_snapshot" "first" {{
     )?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("has changed since it was pinned");
+    plan.expect_output("has changed since it was pinned");
     site.set(&json!({"generation": "second"}))?;
     site.apply()?.expect_ok();
     expect_pinned()?;
@@ -196,7 +196,7 @@ resource "etcd_cluster" "shop" {{
     site.init()?;
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says(&format!(
+    apply.expect_output(&format!(
         "the host key of {} is unknown",
         authority.address()
     ));
@@ -210,7 +210,7 @@ resource "etcd_cluster" "shop" {{
 
 /// Runs a command of the provider binary in the working directory, which is also its home.
 fn command(site: &Site, arguments: &[&str]) -> Result<Run, Box<dyn std::error::Error>> {
-    let mut command = Command::new(tests::desk::provider(&Home::open()?)?.binary);
+    let mut command = Command::new(tests::workdir::provider(&Home::open()?)?.binary);
     command.args(arguments).current_dir(site.directory());
     command
         .env("HOME", site.directory())

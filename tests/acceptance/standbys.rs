@@ -127,7 +127,7 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
     })?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("the node still signs, but node 2");
+    plan.expect_output("the node still signs, but node 2");
     site.apply()?.expect_ok();
     assert!(
         first

@@ -58,8 +58,8 @@ fn a_cluster_works_with_existing_users_proxies_and_disks() -> Outcome {
     let destroy = site.destroy()?;
     assert_eq!(destroy.code, 1, "{destroy}");
     let wal = "/var/lib/etcd/etcd-demo-1/member/wal";
-    destroy.expect_says(&format!("{wal} is a mount"));
-    destroy.expect_says(&format!("umount {wal}"));
+    destroy.expect_output(&format!("{wal} is a mount"));
+    destroy.expect_output(&format!("umount {wal}"));
     host.root_text(&["umount", wal])?;
     site.destroy()?.expect_ok();
     assert_eq!(difference(&before, &footprint(host)?), Vec::<String>::new());
@@ -77,7 +77,7 @@ fn opt_may_be_a_symlink() -> Outcome {
     let before = [footprint(&site.hosts()[0])?, footprint(&site.hosts()[1])?];
     let refused = site.apply()?;
     assert_eq!(refused.code, 1, "{refused}");
-    refused.expect_says("/opt is a symlink to /home/opt");
+    refused.expect_output("/opt is a symlink to /home/opt");
     shell(0, "test ! -e /opt/step-ca")?;
     shell(2, "mv /home/opt /srv/opt; ln -sfn /srv/opt /opt")?;
 

@@ -397,7 +397,7 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
     let apply = |messages: &str| {
         let run = site.apply()?;
         run.expect_ok();
-        run.expect_says(messages);
+        run.expect_output(messages);
         site.expect_no_change()
     };
     let written = older.write_during(|| {
@@ -412,10 +412,10 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
         );
         site.write("snapshot.tf", "")?;
         let plan = site.plan()?;
-        plan.expect_says("etcd.service becomes etcd-demo-3.service, /var/lib/etcd becomes /var/lib/etcd/etcd-demo-3");
+        plan.expect_output("etcd.service becomes etcd-demo-3.service, /var/lib/etcd becomes /var/lib/etcd/etcd-demo-3");
         // Debian's is the only true difference.
-        plan.expect_says("Options that change: version from 3.5.16 to 3.5.21.");
-        plan.expect_says("\"1: etcd-backup.timer\",");
+        plan.expect_output("Options that change: version from 3.5.16 to 3.5.21.");
+        plan.expect_output("\"1: etcd-backup.timer\",");
 
         // The previous tool renews a certificate.
         for (ending, text) in ["crt", "key"].iter().zip(older.ca.issue(first)?) {

@@ -42,7 +42,7 @@ fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
     at("3.7.3")?;
     let failed = site.apply()?;
     assert!(!failed.is_ok());
-    failed.expect_says("all members were rolled back to etcd 3.5.21 and are healthy");
+    failed.expect_output("all members were rolled back to etcd 3.5.21 and are healthy");
     assert_eq!(versions(&site)?, ["3.5.21"]);
     for host in site.hosts() {
         let clean = "rm -r /etc/systemd/system/etcd-demo-*.d && systemctl daemon-reload";
@@ -51,10 +51,10 @@ fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
 
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("take a snapshot before changing to etcd 3.5.35, and store it on node 1");
-    plan.expect_says("restart node 2 as etcd 3.5.35; 0 further failures tolerated meanwhile");
-    plan.expect_says("continue to etcd 3.6.16 in the same way");
-    plan.expect_says("restart node 2 as etcd 3.7.3");
+    plan.expect_output("take a snapshot before changing to etcd 3.5.35, and store it on node 1");
+    plan.expect_output("restart node 2 as etcd 3.5.35; 0 further failures tolerated meanwhile");
+    plan.expect_output("continue to etcd 3.6.16 in the same way");
+    plan.expect_output("restart node 2 as etcd 3.7.3");
     let members = [1, 2, 3].map(|number| site.member(number));
     while_writing(&members, || {
         site.apply()?.expect_ok();
@@ -71,8 +71,8 @@ fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
     // The downgrade works too.
     at("3.6.16")?;
     let plan = site.plan()?;
-    plan.expect_says("take a snapshot before changing to etcd 3.6.16");
-    plan.expect_says("enable the downgrade to etcd 3.6");
+    plan.expect_output("take a snapshot before changing to etcd 3.6.16");
+    plan.expect_output("enable the downgrade to etcd 3.6");
     while_writing(&members, || {
         site.apply()?.expect_ok();
         Ok(())
@@ -106,7 +106,7 @@ mod soak {
         site.write("main.tf", &new)?;
         let refused = site.apply()?;
         assert_eq!(refused.code, 1, "{refused}");
-        refused.expect_says("etcd 3.6 would not start on node 1 (");
+        refused.expect_output("etcd 3.6 would not start on node 1 (");
         assert!(member.etcdctl(&["endpoint", "status"])?.contains("3.5.21"));
 
         // The remedy from the guide.

@@ -5,7 +5,6 @@
 
 pub mod client;
 pub mod cluster;
-pub mod desk;
 pub mod footprint;
 pub mod frozen;
 pub mod layouts;
@@ -14,10 +13,11 @@ pub mod page;
 pub mod plugin;
 pub mod random;
 pub mod site;
+pub mod workdir;
 pub mod writer;
 
-pub use desk::{Desk, Run};
 pub use site::Site;
+pub use workdir::{Run, Workdir};
 
 /// The result type of a test.
 pub type Outcome = Result<(), Box<dyn std::error::Error>>;

@@ -9,7 +9,7 @@ use std::{
 
 use lab::{Home, cli::Cli, prerequisite, release, workstation::Workstation};
 
-use crate::{Run, Site, desk};
+use crate::{Run, Site, workdir};
 
 /// The host addresses that the docs and examples use.
 const CALLED: [&[&str]; 4] = [
@@ -59,7 +59,7 @@ impl<'a> Newcomer<'a> {
     pub fn download(&self) -> Result<(), Box<dyn Error>> {
         let home = Home::open()?;
         prerequisite::for_releases(&home)?;
-        let built = desk::provider(&home)?.binary;
+        let built = workdir::provider(&home)?.binary;
         let zip = release::pack(&built, &self.home().join("release"), None)?;
         let name = zip.file_name().ok_or("a file has a name")?;
         fs::copy(&zip, self.home().join(name))?;

@@ -10,26 +10,26 @@ use std::{
 use lab::{Home, Host, HostSpec, Lab, Release, Spec};
 use serde_json::{Value as Json, json};
 
-use crate::{Desk, cluster::Member};
+use crate::{Workdir, cluster::Member};
 
 /// Hosts, and a working directory for the CLI.
 pub struct Site {
     pub lab: Lab,
     archives: PathBuf,
-    desk: Desk,
+    workdir: Workdir,
 }
 
 impl Deref for Site {
-    type Target = Desk;
+    type Target = Workdir;
 
-    fn deref(&self) -> &Desk {
-        &self.desk
+    fn deref(&self) -> &Workdir {
+        &self.workdir
     }
 }
 
 impl DerefMut for Site {
-    fn deref_mut(&mut self) -> &mut Desk {
-        &mut self.desk
+    fn deref_mut(&mut self) -> &mut Workdir {
+        &mut self.workdir
     }
 }
 
@@ -38,13 +38,13 @@ impl Site {
     pub fn new(name: &str, hosts: Vec<HostSpec>) -> Result<Self, Box<dyn Error>> {
         let home = Home::open()?;
         let archives = lab::archive::ensure(&home)?;
-        let desk = Desk::new(home)?;
+        let workdir = Workdir::new(home)?;
         let name = format!("{name}-{}", std::process::id());
-        let lab = Lab::up(&desk.home, &Spec::ephemeral(&name, hosts))?;
+        let lab = Lab::up(&workdir.home, &Spec::ephemeral(&name, hosts))?;
         Ok(Self {
             lab,
             archives,
-            desk,
+            workdir,
         })
     }
 

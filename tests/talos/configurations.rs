@@ -7,7 +7,7 @@ use crate::scene::{RESOURCE, Scene, on_shared};
 /// Plans an artifact with these lines and asserts that the plan fails.
 fn refused(scene: &Scene, lines: &str) -> Result<Run, Box<dyn std::error::Error>> {
     scene.artifact(lines)?;
-    let plan = scene.desk.plan()?;
+    let plan = scene.workdir.plan()?;
     assert_eq!(plan.code, 1, "{lines}: {plan}");
     Ok(plan)
 }
@@ -16,7 +16,7 @@ fn refused(scene: &Scene, lines: &str) -> Result<Run, Box<dyn std::error::Error>
 fn reports_configuration_errors_with_suggestions() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact("")?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     for (lines, message, at) in [
         (
             "  extensions = [\"siderolabs/qemu-guest-agnt\"]",
@@ -105,7 +105,7 @@ fn reports_configuration_errors_with_suggestions() -> Outcome {
             "nodes = [\"pve01\", \"pve03\"]",
         ),
     ] {
-        refused(&scene, lines)?.expect_says_at(message, at);
+        refused(&scene, lines)?.expect_output_at(message, at);
     }
     assert!(scene.proxmox.files().is_empty());
     for (version, message) in [
@@ -115,9 +115,9 @@ fn reports_configuration_errors_with_suggestions() -> Outcome {
     ] {
         let line = format!("  talos_version = \"{version}\"\n");
         scene.write(&format!("{RESOURCE}\n  provider = etcd\n{line}}}\n"))?;
-        let plan = scene.desk.plan()?;
+        let plan = scene.workdir.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says_at(message, &line);
+        plan.expect_output_at(message, &line);
     }
     assert_eq!(scene.factory.front().builds(), Vec::<String>::new());
     Ok(())
@@ -130,18 +130,18 @@ fn overwrites_an_unmanaged_file_only_if_allowed() -> Outcome {
         .proxmox
         .put("pve01", "resources", "iso", "mine.iso", b"mine")?;
     scene.artifact(&format!("  file_name = \"mine.iso\"\n{}", on_shared()))?;
-    scene.desk.init()?;
-    let apply = scene.desk.apply()?;
+    scene.workdir.init()?;
+    let apply = scene.workdir.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says_at("File name already in use", "file_name = \"mine.iso\"");
+    apply.expect_output_at("File name already in use", "file_name = \"mine.iso\"");
     let path = scene.proxmox.path("pve01", "resources", "iso", "mine.iso");
     assert_eq!(std::fs::read(&path)?, b"mine");
     scene.artifact(&format!(
         "  file_name = \"mine.iso\"\n  overwrite = true\n{}",
         on_shared()
     ))?;
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     assert_ne!(std::fs::read(&path)?, b"mine");
     Ok(())
 }
@@ -152,9 +152,9 @@ fn the_function_computes_ids() -> Outcome {
     scene.write(
         "output \"id\" {\n  value = provider::etcd::schematic_id(\"customization: {}\\n\")\n}\n",
     )?;
-    scene.desk.init()?;
-    let apply = scene.desk.apply()?;
+    scene.workdir.init()?;
+    let apply = scene.workdir.apply()?;
     apply.expect_ok();
-    apply.expect_says("376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba");
+    apply.expect_output("376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba");
     Ok(())
 }

@@ -13,14 +13,14 @@ const ID: &str = "ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c75
 fn uploads_once_to_a_shared_storage_and_removes_on_destroy() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&format!("{EXTENSIONS}{}", on_shared()))?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     let plan = scene.changes()?;
     // The ID and the file name are known at plan time.
-    plan.expect_says(ID);
+    plan.expect_output(ID);
     let name = format!("talos-v1.11.5-nocloud-amd64-{}.iso", &ID[..8]);
-    plan.expect_says(&format!("{SHARED}:iso/{name}"));
-    plan.expect_says(&format!("upload {SHARED}:iso/{name}"));
-    scene.desk.apply()?.expect_ok();
+    plan.expect_output(&format!("{SHARED}:iso/{name}"));
+    plan.expect_output(&format!("upload {SHARED}:iso/{name}"));
+    scene.workdir.apply()?.expect_ok();
     assert_eq!(
         scene.proxmox.count("POST", "/upload"),
         1,
@@ -35,7 +35,7 @@ fn uploads_once_to_a_shared_storage_and_removes_on_destroy() -> Outcome {
     let ids = scene.state("talos_image_file_ids")?;
     assert_eq!(ids["pve01"], ids["pve03"]);
     for _ in 0..2 {
-        scene.desk.expect_no_change()?;
+        scene.workdir.expect_no_change()?;
     }
     // The factory built the image, and the installer whose digest was resolved.
     assert_eq!(front.builds().len(), 2, "{:?}", front.builds());
@@ -44,19 +44,19 @@ fn uploads_once_to_a_shared_storage_and_removes_on_destroy() -> Outcome {
     scene.artifact(&on_shared())?;
     let plan = scene.changes()?;
     assert!(!plan.text.contains("remove "), "{plan}");
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     assert_eq!(scene.proxmox.files().len(), 2);
     // Turning `keep_previous` off removes the old file.
     scene.artifact(&format!("  keep_previous = false\n{}", on_shared()))?;
     let step = format!("remove {SHARED}:iso/{name} on pve01 (shared)");
-    scene.changes()?.expect_says(&step);
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.changes()?.expect_output(&step);
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     let files = scene.proxmox.files();
     assert_eq!(files.len(), 1, "{files:?}");
 
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
     Ok(())
 }
@@ -70,9 +70,9 @@ fn uploads_to_each_local_storage_and_repairs_drift() -> Outcome {
     std::fs::remove_file(scene.proxmox.path("pve02", "local", "iso", name))?;
     scene
         .changes()?
-        .expect_says(&format!("pve02: local:iso/{name} is missing"));
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+        .expect_output(&format!("pve02: local:iso/{name} is missing"));
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     assert_eq!(
         scene.proxmox.count("POST", "/upload"),
         4,
@@ -81,12 +81,12 @@ fn uploads_to_each_local_storage_and_repairs_drift() -> Outcome {
 
     std::fs::write(scene.proxmox.path("pve03", "local", "iso", name), "short")?;
     let size = scene.state("size_bytes")?;
-    scene.changes()?.expect_says(&format!(
+    scene.changes()?.expect_output(&format!(
         "pve03: local:iso/{name} has 5 bytes instead of {size}"
     ));
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
+    scene.workdir.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
     Ok(())
 }
@@ -99,9 +99,9 @@ fn pushes_to_a_registry_and_restores_a_moved_tag() -> Outcome {
         "{EXTENSIONS}  artifact_repository = \"{host}/images\"\n  installer {{\n    repository = \
          \"{host}/installer\"\n    platform   = \"metal\"\n  }}\n"
     ))?;
-    scene.desk.init()?;
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.init()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     let tag = scene.state("installer_image")?;
     let tag = tag.as_str().unwrap_or_default().to_owned();
     assert!(
@@ -135,12 +135,12 @@ fn pushes_to_a_registry_and_restores_a_moved_tag() -> Outcome {
         .block_on(registries.copy(&other, &at, true, &silent))?;
     scene
         .changes()?
-        .expect_says(&format!("tag {tag} points to a different image"));
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+        .expect_output(&format!("tag {tag} points to a different image"));
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     assert_eq!(scene.state("installer_image_digest")?, digest);
     // The tag survives the destroy, because other clusters may install from it.
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.destroy()?.expect_ok();
     assert!(scene.runtime.block_on(registries.find(&at))?.is_some());
     Ok(())
 }
@@ -156,10 +156,10 @@ fn a_copy_distributes_the_image_of_an_artifact() -> Outcome {
         on_local()
     );
     scene.write(&copy)?;
-    scene.desk.init()?;
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
-    let state = scene.desk.state("talos_artifact_copy.copy")?;
+    scene.workdir.init()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
+    let state = scene.workdir.state("talos_artifact_copy.copy")?;
     assert_eq!(state["talos_version"], "v1.11.5");
     assert_eq!(state["kubernetes_version"], "1.31.4");
     assert_eq!(scene.proxmox.files().len(), 3);
@@ -167,8 +167,8 @@ fn a_copy_distributes_the_image_of_an_artifact() -> Outcome {
         .as_object()
         .map(serde_json::Map::len);
     assert_eq!(ids, Some(3));
-    frozen::keep(scene.desk.directory(), &[])?;
-    scene.desk.destroy()?.expect_ok();
+    frozen::keep(scene.workdir.directory(), &[])?;
+    scene.workdir.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
     Ok(())
 }
@@ -180,7 +180,7 @@ fn nodes_download_the_image_with_its_checksum() -> Outcome {
     assert_eq!(scene.proxmox.count("POST", "/upload"), 0);
     assert_eq!(scene.proxmox.count("POST", "/download-url"), 3);
     assert_eq!(scene.proxmox.files().len(), 3);
-    scene.desk.expect_no_change()?;
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.expect_no_change()?;
+    scene.workdir.destroy()?.expect_ok();
     Ok(())
 }

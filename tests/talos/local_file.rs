@@ -9,33 +9,33 @@ use crate::scene::{RESOURCE, SHARED, Scene, on_shared};
 #[test]
 fn a_local_file_is_written_repaired_and_removed() -> Outcome {
     let scene = Scene::new()?;
-    let path = scene.desk.directory().join("images/talos.iso");
+    let path = scene.workdir.directory().join("images/talos.iso");
     let at = |path: &str| scene.artifact(&format!("  local_file = \"{path}\""));
     at("main.tf/talos.iso")?;
-    scene.desk.init()?;
-    let refused = scene.desk.plan()?;
+    scene.workdir.init()?;
+    let refused = scene.workdir.plan()?;
     assert_eq!(refused.code, 1, "{refused}");
-    refused.expect_says_at("The local file cannot be written", "local_file =");
+    refused.expect_output_at("The local file cannot be written", "local_file =");
 
     at("images/talos.iso")?;
-    scene.desk.apply()?.expect_ok();
+    scene.workdir.apply()?.expect_ok();
     let image = fs::read(&path)?;
     assert_eq!(scene.state("sha256")?, registry::Digest::of(&image).hex());
 
     fs::write(&path, vec![0; image.len()])?;
-    let repaired = scene.desk.apply()?;
+    let repaired = scene.workdir.apply()?;
     repaired.expect_ok();
-    repaired.expect_says("images/talos.iso has different content");
+    repaired.expect_output("images/talos.iso has different content");
     assert!(fs::read(&path)? == image);
 
     // Another spelling of the path is the same file, which this resource still owns.
     let absolute = path.display().to_string();
     at(&absolute)?;
-    scene.desk.apply()?.expect_ok();
+    scene.workdir.apply()?.expect_ok();
     assert!(fs::read(&path)? == image);
     assert_eq!(scene.state("image")?["path"], absolute);
-    scene.desk.expect_no_change()?;
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.expect_no_change()?;
+    scene.workdir.destroy()?.expect_ok();
     assert!(!path.exists());
     Ok(())
 }
@@ -43,7 +43,7 @@ fn a_local_file_is_written_repaired_and_removed() -> Outcome {
 #[test]
 fn a_copy_reads_image_path_and_accepts_a_source_without_it() -> Outcome {
     let scene = Scene::new()?;
-    let [original, copied] = ["a.iso", "b.iso"].map(|name| scene.desk.directory().join(name));
+    let [original, copied] = ["a.iso", "b.iso"].map(|name| scene.workdir.directory().join(name));
     scene.write(&format!(
         r#"{RESOURCE}
   provider      = etcd
@@ -64,9 +64,9 @@ resource "talos_artifact_copy" "without_path" {{
         copied.display(),
         on_shared()
     ))?;
-    scene.desk.init()?;
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.init()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     let name = scene.state("talos_image_file_name")?;
     let name = name.as_str().ok_or("the image has no file name")?;
     let image = fs::read(&original)?;
@@ -74,9 +74,9 @@ resource "talos_artifact_copy" "without_path" {{
     assert!(fs::read(scene.proxmox.path("pve01", SHARED, "iso", name))? == image);
 
     fs::write(&copied, "not the image")?;
-    let destroyed = scene.desk.destroy()?;
+    let destroyed = scene.workdir.destroy()?;
     destroyed.expect_ok();
-    destroyed.expect_says("is no longer the file that this resource wrote");
+    destroyed.expect_output("is no longer the file that this resource wrote");
     assert_eq!(fs::read(&copied)?, b"not the image");
     assert!(!original.exists());
     Ok(())

@@ -5,11 +5,11 @@ use std::{error::Error, sync::Arc};
 use proxmox_server::{ROOT_TOKEN, Server, Spec};
 use registries::{Catalog, Factory, Options, RegistryServer};
 use serde_json::Value as Json;
-use tests::{Desk, Run};
+use tests::{Run, Workdir};
 use tokio::runtime::Runtime;
 
 pub(crate) struct Scene {
-    pub(crate) desk: Desk,
+    pub(crate) workdir: Workdir,
     pub(crate) proxmox: Server,
     pub(crate) factory: Factory,
     /// The user's own registry.
@@ -53,7 +53,7 @@ impl Scene {
         });
         let proxmox = Server::start(spec).map_err(|error| error.to_string())?;
         let scene = Self {
-            desk: Desk::new(lab::Home::open()?)?,
+            workdir: Workdir::new(lab::Home::open()?)?,
             proxmox,
             factory,
             registry,
@@ -65,14 +65,14 @@ impl Scene {
             },
         };
         // Keep the developer's registry credentials and cache out of the test.
-        scene.desk.write("auth.json", "{}")?;
-        let cache = scene.desk.directory().join("cache");
+        scene.workdir.write("auth.json", "{}")?;
+        let cache = scene.workdir.directory().join("cache");
         std::fs::write(
-            scene.desk.directory().join("ca.pem"),
+            scene.workdir.directory().join("ca.pem"),
             scene.proxmox.ca_pem(),
         )?;
         let mut scene = scene;
-        scene.desk.environment.push(("XDG_CACHE_HOME", cache));
+        scene.workdir.environment.push(("XDG_CACHE_HOME", cache));
         Ok(scene)
     }
 
@@ -113,7 +113,7 @@ provider "etcd" {{
 
     /// Writes the configuration: the provider blocks followed by `body`.
     pub(crate) fn write(&self, body: &str) -> Result<(), Box<dyn Error>> {
-        self.desk
+        self.workdir
             .write("main.tf", &format!("{}{body}", self.head()))
     }
 
@@ -121,19 +121,19 @@ provider "etcd" {{
     pub(crate) fn applied(lines: &str) -> Result<Self, Box<dyn Error>> {
         let scene = Self::new()?;
         scene.artifact(lines)?;
-        scene.desk.init()?;
-        scene.desk.apply()?.expect_ok();
+        scene.workdir.init()?;
+        scene.workdir.apply()?.expect_ok();
         Ok(scene)
     }
 
     /// An attribute of the artifact in the state.
     pub(crate) fn state(&self, attribute: &str) -> Result<Json, Box<dyn Error>> {
-        Ok(self.desk.state(IMAGE)?[attribute].clone())
+        Ok(self.workdir.state(IMAGE)?[attribute].clone())
     }
 
     /// A plan that must change something.
     pub(crate) fn changes(&self) -> Result<Run, Box<dyn Error>> {
-        let plan = self.desk.plan()?;
+        let plan = self.workdir.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
         Ok(plan)
     }

@@ -85,9 +85,9 @@ fn leak(bytes: &[u8]) -> Option<&'static str> {
 /// Plans into a file, and applies what was planned.
 fn by_saved_plan(scene: &Scene, name: &str) -> Outcome {
     let out = format!("-out={name}");
-    let plan = scene.desk.run(&["plan", "-no-color", &out])?;
+    let plan = scene.workdir.run(&["plan", "-no-color", &out])?;
     plan.expect_ok();
-    let apply = scene.desk.run(&["apply", "-no-color", name])?;
+    let apply = scene.workdir.run(&["apply", "-no-color", name])?;
     apply.expect_ok();
     for run in [plan, apply] {
         assert_eq!(leak(run.text.as_bytes()), None, "{run}");
@@ -120,19 +120,19 @@ fn no_login_is_written_anywhere() -> Outcome {
     }));
     let host = registry.host().to_owned();
     let auth = serde_json::json!({"auths": {&host: {"username": USER, "password": PASSWORD}}});
-    scene.desk.write(LOGINS, &auth.to_string())?;
+    scene.workdir.write(LOGINS, &auth.to_string())?;
 
     // Core does not persist ephemeral variables.
     let names = ["token", "password", "factory"];
     let variables = names.map(|name| {
         format!("variable \"{name}\" {{\n  type      = string\n  ephemeral = true\n}}\n")
     });
-    scene.desk.write("variables.tf", &variables.concat())?;
-    let directory = scene.desk.directory().to_owned();
+    scene.workdir.write("variables.tf", &variables.concat())?;
+    let directory = scene.workdir.directory().to_owned();
     let (temporary, log) = (directory.join("tmp"), directory.join("trace.log"));
     fs::create_dir(&temporary)?;
     let token = format!("{OPERATOR}!images={TOKEN_SECRET}");
-    scene.desk.environment.extend([
+    scene.workdir.environment.extend([
         ("TF_VAR_token", token.into()),
         ("TF_VAR_password", TICKET_PASSWORD.into()),
         ("TF_VAR_factory", FACTORY_PASSWORD.into()),
@@ -157,11 +157,11 @@ fn no_login_is_written_anywhere() -> Outcome {
         scene.lines.proxmox = login;
         scene.artifact(&artifact)?;
         if run == 0 {
-            scene.desk.init()?;
+            scene.workdir.init()?;
         }
         by_saved_plan(&scene, &format!("saved-{run}"))?;
         assert_eq!(scene.proxmox.count("POST", "/upload"), run + 1);
-        scene.desk.expect_no_change()?;
+        scene.workdir.expect_no_change()?;
         let name = scene.state("talos_image_file_name")?;
         let name = name.as_str().unwrap_or_default();
         fs::remove_file(scene.proxmox.path("pve01", SHARED, "iso", name))?;
@@ -169,8 +169,8 @@ fn no_login_is_written_anywhere() -> Outcome {
     // An error that quotes a server's response must not leak credentials either.
     scene.proxmox.expire_tickets();
     scene.factory.front().require_login("Basic another");
-    let plan = scene.desk.plan()?;
-    plan.expect_says("401");
+    let plan = scene.workdir.plan()?;
+    plan.expect_output("401");
     assert_eq!(leak(plan.text.as_bytes()), None, "{plan}");
 
     let mut searched = Vec::new();

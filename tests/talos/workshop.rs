@@ -6,7 +6,7 @@ use std::{error::Error, path::Path};
 use lab::{Host, HostSpec, Lab, Release, bridge::Family, build_host};
 use registries::{Options, RegistryServer};
 use serde_json::Value as Json;
-use tests::{Desk, footprint};
+use tests::{Workdir, footprint};
 
 use crate::scene::{IMAGE, Scene};
 
@@ -57,12 +57,12 @@ impl Workshop {
     }
 
     /// A separate working directory and cache, as another user or CI runner would have.
-    pub(crate) fn desk(&self) -> Result<Desk, Box<dyn Error>> {
-        let mut desk = Desk::new(lab::Home::open()?)?;
-        let cache = desk.directory().join("cache");
-        desk.environment.push(("XDG_CACHE_HOME", cache));
-        desk.write("ca.pem", self.scene.proxmox.ca_pem())?;
-        Ok(desk)
+    pub(crate) fn workdir(&self) -> Result<Workdir, Box<dyn Error>> {
+        let mut workdir = Workdir::new(lab::Home::open()?)?;
+        let cache = workdir.directory().join("cache");
+        workdir.environment.push(("XDG_CACHE_HOME", cache));
+        workdir.write("ca.pem", self.scene.proxmox.ca_pem())?;
+        Ok(workdir)
     }
 
     /// The `terraform` and `provider` blocks, with the SSH settings for the build host.
@@ -79,19 +79,19 @@ impl Workshop {
     }
 
     /// Writes an artifact in mode `imager` with these lines.
-    pub(crate) fn artifact(&self, desk: &Desk, lines: &str) -> Result<(), Box<dyn Error>> {
+    pub(crate) fn artifact(&self, workdir: &Workdir, lines: &str) -> Result<(), Box<dyn Error>> {
         let builder = format!(
             "  builder {{\n    host   = \"{}\"\n    imager = \"{}\"\n  }}\n",
             self.host().address(),
             self.imager,
         );
-        self.artifact_by(desk, &builder, lines)
+        self.artifact_by(workdir, &builder, lines)
     }
 
     /// Like [`Self::artifact`], with a custom `builder` block.
     pub(crate) fn artifact_by(
         &self,
-        desk: &Desk,
+        workdir: &Workdir,
         builder: &str,
         lines: &str,
     ) -> Result<(), Box<dyn Error>> {
@@ -99,7 +99,7 @@ impl Workshop {
             "resource \"talos_artifact\" \"image\" {{\n  provider      = etcd\n  talos_version = \"v1.11.5\"\n  mode          \
              = \"imager\"\n{builder}{lines}\n}}\n"
         );
-        desk.write("main.tf", &format!("{}{resource}", self.head()))
+        workdir.write("main.tf", &format!("{}{resource}", self.head()))
     }
 
     /// A line that keeps the image in the user's registry.
@@ -141,9 +141,9 @@ impl Workshop {
     }
 }
 
-/// An attribute of the artifact in the state of a desk.
-pub(crate) fn state(desk: &Desk, attribute: &str) -> Result<Json, Box<dyn Error>> {
-    Ok(desk.state(IMAGE)?[attribute].clone())
+/// An attribute of the artifact in the state of a working directory.
+pub(crate) fn state(workdir: &Workdir, attribute: &str) -> Result<Json, Box<dyn Error>> {
+    Ok(workdir.state(IMAGE)?[attribute].clone())
 }
 
 /// What the provider logged.

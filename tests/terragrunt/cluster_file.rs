@@ -43,7 +43,7 @@ fn names_that_nothing_reads_are_refused() -> Outcome {
         tree.edit(FILE, from, to)?;
         let plan = tree.terragrunt(UNIT, &["plan"])?;
         assert_ne!(plan.code, 0, "{plan}");
-        plan.expect_says(&format!(
+        plan.expect_output(&format!(
             "{FILE} sets {name}, which is not supported. Supported settings: {known}"
         ));
         tree.edit(FILE, to, from)?;
@@ -58,7 +58,7 @@ fn a_missing_value_stops_its_own_cluster_alone() -> Outcome {
     for unit in ["compute", "config", "bootstrap"] {
         let plan = tree.terragrunt(&format!("clusters/cluster-103/{unit}"), &["plan"])?;
         assert_ne!(plan.code, 0, "{plan}");
-        plan.expect_says(&format!("{FILE} does not set cluster_id"));
+        plan.expect_output(&format!("{FILE} does not set cluster_id"));
     }
     tree.terragrunt("clusters/cluster-101/compute", &["plan"])?
         .expect_ok();
@@ -78,7 +78,7 @@ fn a_file_that_cannot_be_read_stops_its_own_cluster_alone() -> Outcome {
         .expect_ok();
     let networks = tree.terragrunt("common/0-sdn-setup", &["plan"])?;
     assert_ne!(networks.code, 0, "{networks}");
-    networks.expect_says("clusters/cluster-102/cluster.hcl cannot be read");
+    networks.expect_output("clusters/cluster-102/cluster.hcl cannot be read");
     Ok(())
 }
 
@@ -87,7 +87,7 @@ fn the_nightly_run_fails_without_its_binaries() -> Outcome {
     let tree = Tree::new()?;
     let night = tree.shell("etcd", "PATH=/nowhere /bin/sh ../nightly.sh")?;
     assert_eq!(night.code, 1, "{night}");
-    night.expect_says("terragrunt is not on the PATH");
+    night.expect_output("terragrunt is not on the PATH");
     Ok(())
 }
 
@@ -96,7 +96,7 @@ fn a_plan_lists_the_required_networks() -> Outcome {
     let tree = Tree::new()?;
     let plan = tree.terragrunt(UNIT, &["plan"])?;
     plan.expect_ok();
-    plan.expect_says(
+    plan.expect_output(
         "fd00:103::/64 with gateway fd00:103::1, 10.0.103.0/24 with gateway 10.0.103.1: modules/address-plan makes all \
          addresses",
     );
@@ -115,7 +115,7 @@ fn a_cluster_without_a_mesh_has_no_mesh_settings() -> Outcome {
     }
     let plan = tree.terragrunt(UNIT, &["plan"])?;
     assert_ne!(plan.code, 0, "{plan}");
-    plan.expect_says("use_sdn is true, but bridge_mesh or mesh_mtu is missing");
+    plan.expect_output("use_sdn is true, but bridge_mesh or mesh_mtu is missing");
     tree.edit(FILE, "use_sdn       = true", "use_sdn       = false")?;
     for unit in ["compute", "config"] {
         tree.terragrunt(&format!("clusters/cluster-103/{unit}"), &["plan"])?
@@ -139,7 +139,7 @@ fn an_ipv4_only_cluster_plans_no_ipv6_address() -> Outcome {
         "endpoint = \"10.0.103.11\"",
         "ipv6.enabled=false",
     ] {
-        plan.expect_says(words);
+        plan.expect_output(words);
     }
     assert!(!plan.text.contains("fd00:"), "{plan}");
     Ok(())

@@ -61,14 +61,14 @@ fn a_plan_that_removes_control_planes_is_refused() -> Outcome {
         for arguments in [&["plan"][..], &["apply", "-auto-approve"]] {
             let run = tree.terragrunt(UNIT, arguments)?;
             assert_ne!(run.code, 0, "{run}");
-            run.expect_says(refusal);
+            run.expect_output(refusal);
             assert_eq!(fs::read(tree.state(UNIT))?, before);
         }
         tree.edit(cluster, to, from)?;
     }
     let destroy = tree.terragrunt(UNIT, &["destroy", "-auto-approve"])?;
     assert_ne!(destroy.code, 0, "{destroy}");
-    destroy.expect_says("set TALOS_PROTECTED=false");
+    destroy.expect_output("set TALOS_PROTECTED=false");
     assert_eq!(fs::read(tree.state(UNIT))?, before);
     Ok(())
 }
@@ -86,6 +86,6 @@ fn rules_of_a_cluster_that_lost_its_number_stay() -> Outcome {
     )?;
     let run = tree.terragrunt(UNIT, &["plan"])?;
     assert_ne!(run.code, 0, "{run}");
-    run.expect_says("would delete the firewall rules of cluster 102");
+    run.expect_output("would delete the firewall rules of cluster 102");
     Ok(())
 }

@@ -13,6 +13,6 @@ fn an_endpoint_without_a_login_stops_only_units_that_use_it() -> Outcome {
     assert!(!plan.text.contains("api_token"), "{plan}");
     let plan = tree.terragrunt("artifacts/registry", &["plan"])?;
     assert_ne!(plan.code, 0, "{plan}");
-    plan.expect_says("Set api_token");
+    plan.expect_output("Set api_token");
     Ok(())
 }

@@ -29,8 +29,8 @@ fn an_input_that_no_module_has_is_refused() -> Outcome {
         tree.edit(&format!("{unit}/{file}"), before, &with_input)?;
         let plan = tree.terragrunt(unit, &["plan"])?;
         assert_ne!(plan.code, 0, "{plan}");
-        plan.expect_says(input);
-        plan.expect_says("The module has no input named");
+        plan.expect_output(input);
+        plan.expect_output("The module has no input named");
     }
     Ok(())
 }
@@ -56,7 +56,7 @@ fn no_part_of_a_cluster_file_is_ignored() -> Outcome {
         fs::write(tree.live("etcd/k8s/cluster.hcl"), content)?;
         let plan = tree.terragrunt("etcd/k8s", &["plan", "-no-color"])?;
         assert_ne!(plan.code, 0, "{plan}");
-        plan.expect_says(error);
+        plan.expect_output(error);
     }
     Ok(())
 }
@@ -73,7 +73,7 @@ fn two_clusters_with_the_same_listen_address_are_refused_at_plan() -> Outcome {
     for unit in ["etcd/other", "etcd/k8s"] {
         let plan = tree.terragrunt(unit, &["plan"])?;
         assert_ne!(plan.code, 0, "{plan}");
-        plan.expect_says("also uses port 2380 on the same hosts");
+        plan.expect_output("also uses port 2380 on the same hosts");
     }
     Ok(())
 }
@@ -103,10 +103,10 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
 
     let plan = tree.all("etcd", &["plan", "-no-color"])?;
     plan.expect_ok();
-    plan.expect_says("Succeeded 4");
+    plan.expect_output("Succeeded 4");
     let apply = tree.all("etcd", &["apply", "-no-color"])?;
     apply.expect_ok();
-    apply.expect_says("Succeeded 4");
+    apply.expect_output("Succeeded 4");
     let state = fs::metadata(tree.live(".state"))?.permissions();
     assert_eq!(state.mode() & 0o777, 0o700, "it may hold secrets");
 
@@ -169,7 +169,7 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
     tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
     let refused = tree.terragrunt("etcd/ca", &["destroy", "-auto-approve", "-no-color"])?;
     assert_ne!(refused.code, 0, "{refused}");
-    refused.expect_says("still serves");
+    refused.expect_output("still serves");
     // It is refused at plan, so the outputs that the clusters read remain.
     let plan = tree.terragrunt("etcd/k8s", &["plan", "-no-color", "-detailed-exitcode"])?;
     assert_eq!(plan.code, 0, "{plan}");
@@ -199,7 +199,7 @@ fn a_shared_default_meets_one_member(site: &Site, tree: &Tree) -> Outcome {
     )?;
     let apply = tree.all("etcd", &["apply", "-no-color"])?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says("Change of cluster events");
+    apply.expect_output("Change of cluster events");
     let mut met = 0;
     for host in site.hosts() {
         let files = host.root_text(&[
@@ -252,7 +252,7 @@ mod soak {
 
         let apply = tree.all("etcd", &["apply", "-no-color"])?;
         apply.expect_ok();
-        apply.expect_says("2 of 3 members healthy");
+        apply.expect_output("2 of 3 members healthy");
         let member = Member {
             host: third,
             cluster: "k8s",

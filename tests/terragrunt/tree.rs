@@ -15,7 +15,7 @@ use lab::{
 };
 use proxmox_server::{ROOT_TOKEN, Server, Spec};
 use serde_json::{Value as Json, json};
-use tests::{Run, desk};
+use tests::{Run, workdir};
 
 /// Inherited environment variables that would affect Terragrunt, OpenTofu or a provider.
 const INHERITED: [&str; 6] = ["TG_", "TF_", "PROXMOX_", "TALOS_", "ETCD_", "SSH_"];
@@ -32,7 +32,7 @@ impl Tree {
     /// A fresh copy, with credentials that a plan never uses.
     pub(crate) fn new() -> Result<Self, Box<dyn Error>> {
         let home = Home::open()?;
-        let provider = desk::provider(&home)?;
+        let provider = workdir::provider(&home)?;
         let directory = tempfile::tempdir()?;
         let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../terragrunt-examples");
         for name in ["live", "modules"] {

@@ -27,7 +27,7 @@ fn a_local_user_cannot_inject_output_or_block_renewals() -> Outcome {
     })?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("[2J [1mApply is listening on it (unit squatter.service)");
+    plan.expect_output("[2J [1mApply is listening on it (unit squatter.service)");
     assert!(!plan.text.contains('\u{1b}'), "{:?}", plan.text);
     host.root_text(&["systemctl", "stop", "squatter"])?;
     site.apply()?.expect_ok();

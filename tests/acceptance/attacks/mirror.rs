@@ -52,7 +52,7 @@ fn a_malicious_mirror_cannot_install_its_own_binaries() -> Outcome {
 
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says(&format!(
+    apply.expect_output(&format!(
         "SHA-256 of {}/{RELEASE}/{NAME}.tar.gz is",
         mirror.url()
     ));
@@ -77,9 +77,9 @@ fn a_malicious_mirror_cannot_install_its_own_binaries() -> Outcome {
     site.set(&site.quickstart())?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("/opt/etcd/3.5.35 was extracted from an archive with SHA-256");
+    plan.expect_output("/opt/etcd/3.5.35 was extracted from an archive with SHA-256");
     for node in ["1", "2", "3"] {
-        plan.expect_says(&format!(
+        plan.expect_output(&format!(
             "restart node {node}; 0 further failures tolerated meanwhile"
         ));
     }

@@ -65,8 +65,8 @@ resource "etcd_cluster" "neighbour" {
     )?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("restart nodes 1, 2, 3 one at a time");
-    plan.expect_says(
+    plan.expect_output("restart nodes 1, 2, 3 one at a time");
+    plan.expect_output(
         "restart node 3 as user etcd-demo, which takes ownership of its data and keys; 0 further failures",
     );
     site.apply()?.expect_ok();
@@ -80,7 +80,7 @@ resource "etcd_cluster" "neighbour" {
     host.root_text(&["useradd", "--non-unique", "--uid", "0", "toor"])?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("toor is root on");
+    plan.expect_output("toor is root on");
 
     // A client of a destroyed cluster cannot access its successor, which gets a dedicated user by
     // default.

@@ -104,7 +104,7 @@ fn the_service_user_cannot_redirect_root_to_other_users_files() -> Outcome {
     site.expect_no_change()?;
     host.root_text(&["chown", "former", "/opt/bin"])?;
     site.plan()?
-        .expect_says("/opt/bin has mode 0755 and owner former:etcd: users other than root");
+        .expect_output("/opt/bin has mode 0755 and owner former:etcd: users other than root");
     site.apply()?.expect_ok();
     assert_eq!(host.root_text(&theirs)?, "");
     let attacker = Attacker::on(host)?;
@@ -140,7 +140,7 @@ fn the_service_user_cannot_redirect_root_to_other_users_files() -> Outcome {
     attacker.does("ln -s /etc/cron.daily /var/lib/etcd/deleted")?;
     let refused = site.destroy()?;
     assert_eq!(refused.code, 1, "{refused}");
-    refused.expect_says("/var/lib/etcd/deleted");
+    refused.expect_output("/var/lib/etcd/deleted");
     expect_theirs(host)?;
     host.root_text(&["rm", "/var/lib/etcd/deleted"])?;
     attacker.does(DEEP)?;

@@ -90,7 +90,7 @@ fn lists_and_restores_the_backups_of_etcd_ansible() -> Outcome {
     ] {
         restore(from, "null")?;
         site.plan()?
-            .expect_says(&format!("will be restored from {from}"));
+            .expect_output(&format!("will be restored from {from}"));
     }
     for (passphrase, refusal) in [
         ("null", "set restore.passphrase"),
@@ -99,7 +99,7 @@ fn lists_and_restores_the_backups_of_etcd_ansible() -> Outcome {
         restore(WITH_PASSPHRASE, passphrase)?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says(refusal);
+        plan.expect_output(refusal);
     }
     restore(WITH_PASSPHRASE, "\"sesame\"")?;
     expect_color("green")?;
@@ -108,8 +108,8 @@ fn lists_and_restores_the_backups_of_etcd_ansible() -> Outcome {
     restore(OFFLINE, "\"sesame\"")?;
     fs::write(&checksum, "0".repeat(64))?;
     let refused = site.apply()?;
-    refused.expect_says("It is an offline backup");
-    refused.expect_says("checksum does not match");
+    refused.expect_output("It is an offline backup");
+    refused.expect_output("checksum does not match");
     assert!(member.etcdctl(&["get", "color"])?.ends_with("green"));
     fs::copy(copied("db.sha256"), &checksum)?;
     expect_color("red")?;

@@ -16,7 +16,7 @@ const PASSPHRASE: &str = "correct horse battery staple";
 /// Runs a command of the provider binary in the working directory.
 fn cli(site: &Site, words: &[&str]) -> Result<Run, Box<dyn Error>> {
     let (provider, host) = (
-        tests::desk::provider(&lab::Home::open()?)?,
+        tests::workdir::provider(&lab::Home::open()?)?,
         &site.hosts()[0],
     );
     let mut command = Command::new(provider.binary);
@@ -155,8 +155,8 @@ fn the_cli_takes_and_lists_backups_that_a_passphrase_restores() -> Outcome {
     assert_eq!(listed[1]["backups"][0]["path"], path, "{listed}");
     let first = &hosts[0].address().to_string();
     cli(&site, &["backups", "demo", "--host", first])?
-        .expect_says(&format!("/srv/backups/demo/ on {first}"));
-    cli(&site, &["backup", "other"])?.expect_says("(known clusters: demo)");
+        .expect_output(&format!("/srv/backups/demo/ on {first}"));
+    cli(&site, &["backup", "other"])?.expect_output("(known clusters: demo)");
 
     // Stock tools restore it.
     let by_hand = site.directory().join("by-hand");
@@ -187,12 +187,12 @@ fn the_cli_takes_and_lists_backups_that_a_passphrase_restores() -> Outcome {
     );
     restore(&local)?;
     site.plan()?
-        .expect_says("Cluster demo will be restored from /");
+        .expect_output("Cluster demo will be restored from /");
     let latest = guide("## 5. Restore", &bucket, &age)?;
     let with = |passphrase: &str| latest.replace("identity = file(\"identity.txt\")", passphrase);
     restore(&with("passphrase = \"another\""))?;
     site.plan()?
-        .expect_says("restore.passphrase does not decrypt 20");
+        .expect_output("restore.passphrase does not decrypt 20");
     restore(&with("passphrase = var.passphrase"))?;
     site.apply()?.expect_ok();
     assert!(member.etcdctl(&["get", "color"])?.ends_with("green"));
@@ -203,10 +203,10 @@ fn the_cli_takes_and_lists_backups_that_a_passphrase_restores() -> Outcome {
     hosts[0].kill()?;
     let taken = cli(&site, &["backup", "demo", "--timeout", "2"])?;
     taken.expect_ok();
-    taken.expect_says(&format!("demo demo {} s3://", hosts[1].address()));
+    taken.expect_output(&format!("demo demo {} s3://", hosts[1].address()));
     let listed = cli(&site, &["backups", "--timeout", "2"])?;
     assert_eq!(listed.code, 1, "{listed}");
-    listed.expect_says(&format!("error: demo: {first} is unreachable"));
+    listed.expect_output(&format!("error: demo: {first} is unreachable"));
     site.down()
 }
 
@@ -252,7 +252,8 @@ mod soak {
             "passphrase = var.passphrase",
         );
         site.write("main.tf", &site.with(&latest)?)?;
-        site.plan()?.expect_says("restored to exactly revision 3,");
+        site.plan()?
+            .expect_output("restored to exactly revision 3,");
         site.down()
     }
 

@@ -162,7 +162,7 @@ fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
     // Neither a time without a recovery point nor a corrupt delta stops a member.
     scene.restore("first", "to_time = \"2020-01-01T00:00:00Z\"")?;
     site.plan()?
-        .expect_says("The target is outside every recovery window");
+        .expect_output("The target is outside every recovery window");
     scene.restore("first", &format!("to_time = \"{}\"", before.time))?;
     let pid = || {
         member
@@ -179,7 +179,7 @@ fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
 
     let restored = site.apply()?;
     restored.expect_ok();
-    restored.expect_says(&format!(
+    restored.expect_output(&format!(
         "restored to exactly revision {},",
         before.revision
     ));
@@ -215,7 +215,7 @@ fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
     let last = scene.point(1)?.revision;
     scene.restore("second", "")?;
     site.run(&["plan", "-no-color", "-out=plan"])?
-        .expect_says(&format!(".db.age@{last}"));
+        .expect_output(&format!(".db.age@{last}"));
     let deltas = found(
         &scene.bucket.path("etcd/demo.deltas"),
         &format!("-{last}.delta.age"),

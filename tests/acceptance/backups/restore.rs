@@ -49,7 +49,7 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     ] {
         fs::write(&backup, damaged)?;
         let refused = site.apply()?;
-        refused.expect_says("Nothing was changed. Choose another backup");
+        refused.expect_output("Nothing was changed. Choose another backup");
         let mut titles = refused.text.lines().filter(|line| line.contains("Error: "));
         assert!(titles.all(|title| !title.contains("lost")), "{refused}");
         assert_eq!(pid("demo")?, pids.0);
@@ -60,8 +60,8 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     // snapshot.
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("stop all members and restore backup 20");
-    plan.expect_says("Cluster demo will be restored from 20");
+    plan.expect_output("stop all members and restore backup 20");
+    plan.expect_output("Cluster demo will be restored from 20");
     let events = Member {
         cluster: "events",
         port: 2479,
@@ -119,7 +119,7 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
         &recreated.replace("# trigger ", "gone_nodes = [\"3\"] #"),
     )?;
     site.plan()?
-        .expect_says("The CA main serves another cluster named demo");
+        .expect_output("The CA main serves another cluster named demo");
     site.write(
         "main.tf",
         &recreated.replace("# trigger ", "gone_nodes = [\"1\", \"2\", \"3\"] #"),
@@ -149,7 +149,7 @@ fn a_creation_resumes_after_a_restore_that_left_only_the_wal() -> Outcome {
     // A truncated snapshot ends the creation on a host that has everything but the data.
     let file = site.directory().join("snapshot.db");
     fs::write(&file, &snapshot[..snapshot.len() / 2])?;
-    site.apply()?.expect_says("the snapshot is corrupt");
+    site.apply()?.expect_output("the snapshot is corrupt");
     // The state after a power cut between the restore's two renames.
     let reboot = "cd /srv/wal/etcd-copy-1.wal; mkdir wal; chown --reference=. wal; \
                   systemctl start --no-block etcd-copy-1";

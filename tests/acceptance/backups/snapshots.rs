@@ -79,7 +79,7 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     site.apply()?.expect_ok();
     let refused = site.destroy()?;
     assert!(!refused.is_ok());
-    refused.expect_says("Cluster demo was not destroyed: the final snapshot failed");
+    refused.expect_output("Cluster demo was not destroyed: the final snapshot failed");
     // Neither a local copy nor one from an earlier attempt substitutes for a failed upload.
     let id = site.state("etcd_cluster.demo")?["id"].clone();
     let earlier = BackupName {
@@ -99,16 +99,16 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     site.write("main.tf", &site.with(&last("beside").replace('{', &both))?)?;
     site.apply()?.expect_ok();
     let refused = site.destroy()?;
-    refused.expect_says("Cluster demo was not destroyed: the final snapshot failed");
-    refused.expect_says("AccessDenied");
+    refused.expect_output("Cluster demo was not destroyed: the final snapshot failed");
+    refused.expect_output("AccessDenied");
     site.write("main.tf", &former)?;
     site.write("main.tf", &site.with(&last("kept"))?)?;
     site.apply()?.expect_ok();
     assert!(member.etcdctl(&["get", "color"])?.ends_with("blue"));
     let removed = site.destroy()?;
     removed.expect_ok();
-    removed.expect_says("The final snapshot of cluster demo was saved");
-    removed.expect_says("It is stored in /");
+    removed.expect_output("The final snapshot of cluster demo was saved");
+    removed.expect_output("It is stored in /");
     let kept = found(&site.directory().join("kept"), ".db.age")
         .pop()
         .ok_or("a snapshot")?;

@@ -67,7 +67,7 @@ fn switching_the_gateway_and_tls_1_3_loses_no_write_and_admits_no_other_cluster(
     while_writing(&members, || {
         let apply = site.apply()?;
         apply.expect_ok();
-        apply.expect_says("will reject client certificates with additional names");
+        apply.expect_output("will reject client certificates with additional names");
         Ok(())
     })?;
     site.expect_no_change()?;
@@ -122,8 +122,8 @@ resource "etcd_step_ca" "next" {
         format!("rm {MEMBER}-gateway.pem; cp /etc/etcd/ssl/root_ca.crt {MEMBER}-gateway-*.crt");
     host.root_text(&["sh", "-ec", &damage])?;
     let plan = site.plan()?;
-    plan.expect_says("etcd-demo-1-gateway.pem is missing");
-    plan.expect_says("-anchors.crt was edited");
+    plan.expect_output("etcd-demo-1-gateway.pem is missing");
+    plan.expect_output("-anchors.crt was edited");
     apply("main", "")?;
     expect_rejected(host, &format!("{MEMBER}-server"))?;
 
@@ -183,7 +183,7 @@ fn a_request_without_a_token_has_no_user_in_any_version() -> Outcome {
     site.write("main.tf", &enabled)?;
     let refused = site.plan()?;
     assert_eq!(refused.code, 1, "{refused}");
-    refused.expect_says("sans cannot be used with http_gateway");
+    refused.expect_output("sans cannot be used with http_gateway");
     let certificates = NAMELESS.replace("each.value", "null");
     // Whichever of the member's own certificates the gateway presented, it would be an administrator.
     for user in [

@@ -69,7 +69,7 @@ impl Scene {
     pub(crate) fn converge_under_a_writer(&self, lines: &str, announced: &str) -> Outcome {
         let members = [1, 2, 3].map(|number| self.site.member(number));
         while_writing_as(OPERATOR, &members, || {
-            self.converge(lines)?.expect_says(announced);
+            self.converge(lines)?.expect_output(announced);
             Ok(())
         })
     }
@@ -146,22 +146,24 @@ impl Scene {
     fn needs_authentication_first(&self) -> Result<[String; 2], Box<dyn Error>> {
         self.configure(ON)?;
         self.configure_users("")?;
-        self.site.plan()?.expect_says("a new cluster has no users");
+        self.site
+            .plan()?
+            .expect_output("a new cluster has no users");
         self.configure("")?;
         let plan = self.site.plan()?;
-        plan.expect_says("etcd_rbac.demo will be created");
+        plan.expect_output("etcd_rbac.demo will be created");
         assert!(!plan.text.contains("lose access"), "{plan}");
         self.site.write("rbac.tf", "")?;
         let open = self.snapshot("open")?;
         self.configure(ON)?;
         self.site
             .plan()?
-            .expect_says("authentication is disabled in cluster demo");
+            .expect_output("authentication is disabled in cluster demo");
         self.configure("")?;
         self.configure_users("")?;
         let apply = self.site.apply()?;
         apply.expect_ok();
-        apply.expect_says("clients will lose access");
+        apply.expect_output("clients will lose access");
         Ok([open, self.snapshot("protected")?])
     }
 
@@ -179,7 +181,7 @@ impl Scene {
         self.configure_users("enabled = false")?;
         self.site
             .plan()?
-            .expect_says("authentication cannot be disabled");
+            .expect_output("authentication cannot be disabled");
         self.configure_users("")
     }
 
@@ -190,7 +192,7 @@ impl Scene {
                 "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member {TOKEN_KEYS}"
             ),
         )?;
-        self.converge(ON)?.expect_says("token.pem is missing");
+        self.converge(ON)?.expect_output("token.pem is missing");
         self.expect_one_key(&[1, 2, 3])?;
         self.expect(
             2,
@@ -198,7 +200,7 @@ impl Scene {
             "Authentication Disabled",
         )?;
         self.converge(ON)?
-            .expect_says("Cluster demo is unprotected");
+            .expect_output("Cluster demo is unprotected");
         self.expect_protected(&[3])
     }
 
@@ -206,7 +208,7 @@ impl Scene {
         self.configure(&format!("{ON}\n{open}"))?;
         let refused = self.site.apply()?;
         assert!(!refused.is_ok(), "{refused}");
-        refused.expect_says("Authentication is disabled in the backup");
+        refused.expect_output("Authentication is disabled in the backup");
         self.expect(1, "--user app:app-password get /app/a", "/app/a")?;
         // This backup is older than the token key.
         self.converge(&format!("{ON}\n{protected}"))?;

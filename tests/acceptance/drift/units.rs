@@ -26,8 +26,8 @@ fn expect_timer_without_next_run_is_drift(site: &Site) -> Outcome {
     add_drop_in(site, TIMER_DROP_IN, past)?;
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("timer step-renew-demo-peer.timer has no next run");
-    apply.expect_says(&format!("{TIMER_DROP_IN}/local.conf"));
+    apply.expect_output("timer step-renew-demo-peer.timer has no next run");
+    apply.expect_output(&format!("{TIMER_DROP_IN}/local.conf"));
     run(site, &format!("rm -r {TIMER_DROP_IN}"))
 }
 
@@ -40,7 +40,7 @@ fn expect_setup_failure_names_the_drop_in(site: &Site) -> Outcome {
     run(site, "systemctl stop etcd-demo-1")?;
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says(&format!(
+    apply.expect_output(&format!(
         "systemd could not set up the process of etcd-demo-1.service (status 226/NAMESPACE); \
          {MEMBER_DROP_IN}/local.conf changes the unit"
     ));

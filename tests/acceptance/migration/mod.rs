@@ -24,8 +24,8 @@ fn a_tls_cluster_is_joined_rolled_back_and_migrated() -> Outcome {
         scene.configure(Some(&join.replace(":2379", ":2378")))?;
         let refused = scene.apply()?;
         assert!(!refused.is_ok(), "{refused}");
-        refused.expect_says("stop: the old members stay until all clients use");
-        refused.expect_says("The old cluster cannot be joined");
+        refused.expect_output("stop: the old members stay until all clients use");
+        refused.expect_output("The old cluster cannot be joined");
         scene.expect_voters(2379, 1, 0)?;
 
         scene.reach(Some(&join), None)?;

@@ -124,7 +124,7 @@ fn a_cluster_spans_the_traits_of_rhel_ubuntu_and_flatcar() -> Outcome {
         return Err("three hosts".into());
     };
     let plan = site.plan()?;
-    plan.expect_says("Members will not reach each other");
+    plan.expect_output("Members will not reach each other");
     follow_hint(&plan, rhel, "firewalld")?;
     follow_hint(&plan, ubuntu, "ufw")?;
     follow_hint(&plan, immutable, "iptables")?;
@@ -144,14 +144,14 @@ resource "etcd_backup_schedule" "demo" {{
         ),
     )?;
     let blocked = site.apply()?;
-    blocked.expect_says("cannot reach the CA main");
+    blocked.expect_output("cannot reach the CA main");
     follow_hint(&blocked, rhel, "firewalld")?;
     site.apply()?.expect_ok();
     assert_eq!(site.state("etcd_backup_schedule.demo")?["status"], "ready");
 
     shell(rhel, "firewall-cmd --zone=internal --remove-port=9000/tcp")?;
     let plan = site.plan()?;
-    plan.expect_says("cannot reach the CA main");
+    plan.expect_output("cannot reach the CA main");
     follow_hint(&plan, rhel, "firewalld")?;
     expect_quiet_plan(&site)?;
 
@@ -182,7 +182,7 @@ fn a_plan_names_nftables_or_else_the_network_firewall() -> Outcome {
     let rule = format!("to {address} ipproto 6 dport 2380 unreachable");
     shell(caller, &format!("ip rule add {rule}"))?;
     let plan = site.plan()?;
-    plan.expect_says(&format!(
+    plan.expect_output(&format!(
         "No host firewall was detected on {address}, so check the security group"
     ));
     follow_hint(&plan, filtered, "nftables")?;

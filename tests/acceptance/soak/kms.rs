@@ -73,8 +73,8 @@ resource "etcd_backup_schedule" "demo" {{
          --pending-window-in-days 7"
     ))?;
     let plan = site.plan()?;
-    plan.expect_says("the key is pending deletion");
-    plan.expect_says("alias/etcd-backup does not point to this key");
+    plan.expect_output("the key is pending deletion");
+    plan.expect_output("alias/etcd-backup does not point to this key");
     site.apply()?.expect_ok();
     site.run(&["state", "rm", "etcd_backup_key.main"])?
         .expect_ok();

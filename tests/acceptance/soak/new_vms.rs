@@ -4,7 +4,7 @@ use std::{fs, io, path::Path};
 
 use lab::{Home, HostSpec, Release};
 use serde_json::json;
-use tests::{Desk, Outcome, Run, Site, cluster::until};
+use tests::{Outcome, Run, Site, Workdir, cluster::until};
 
 use crate::ssh::{RECIPIENT, shell, until_waiting};
 
@@ -43,13 +43,14 @@ fn example(file: &str) -> io::Result<String> {
 fn the_example_is_valid_with_the_proxmox_provider() -> Outcome {
     let home = Home::open()?;
     lab::upstream::ensure(&home)?;
-    let desk = Desk::new(home)?;
+    let workdir = Workdir::new(home)?;
     for file in ["main.tf", "vms.tf"] {
-        desk.write(file, &example(file)?)?;
+        workdir.write(file, &example(file)?)?;
     }
-    desk.init()?;
-    desk.run(&["validate", "-no-color"])?.expect_ok();
-    desk.run(&["fmt", "-check", "-diff", "-no-color"])?
+    workdir.init()?;
+    workdir.run(&["validate", "-no-color"])?.expect_ok();
+    workdir
+        .run(&["fmt", "-check", "-diff", "-no-color"])?
         .expect_ok();
     Ok(())
 }

@@ -137,7 +137,7 @@ fn three_applies_refuse_no_client() -> Outcome {
 
     site.write("main.tf", &steps[1])?;
     site.plan()?
-        .expect_says("trusted_roots and the CA cannot change in one apply");
+        .expect_output("trusted_roots and the CA cannot change in one apply");
     site.write("main.tf", &steps[0])?;
     client.work_through_kills()?;
     assert_eq!(roots()?, "2");

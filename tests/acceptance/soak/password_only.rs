@@ -63,7 +63,7 @@ fn members_are_replaced_upgraded_and_recovered() -> Outcome {
     scene
         .site
         .plan()?
-        .expect_says("Cluster demo has lost quorum");
+        .expect_output("Cluster demo has lost quorum");
     scene.converge(&format!(
         "{lines}\nrestore {{\n from = \"member:1\"\n trigger = \"1\"\n}}"
     ))?;

@@ -245,7 +245,7 @@ fn retention_keeps_the_snapshot_that_a_chain_needs() -> Outcome {
     scene.restore("old", "to_revision = 2")?;
     let restored = site.apply()?;
     restored.expect_ok();
-    restored.expect_says("2021/01/20210101T000000Z");
+    restored.expect_output("2021/01/20210101T000000Z");
     assert_eq!(
         member.etcdctl(&["get", "color", "--print-value-only"])?,
         "green"
@@ -319,7 +319,7 @@ fn a_forced_new_cluster_and_a_rolled_back_disk_start_new_timelines() -> Outcome 
     scene.point(1)?;
     scene.restore("both", "to_revision = 4")?;
     site.plan()?
-        .expect_says("The revision exists in several histories");
+        .expect_output("The revision exists in several histories");
     scene.restore("latest", "")?;
     site.apply()?.expect_ok();
     let color: Json =

@@ -273,9 +273,9 @@ impl<'a> Scene<'a> {
         self.user.download()?;
         self.follow(&code(GUIDE, "## 2.", "shell")?[0])?;
         let upgraded = self.follow(&code(GUIDE, "## Upgrade the provider", "shell")?[0])?;
-        upgraded.expect_says(concat!("etcd v", env!("CARGO_PKG_VERSION")));
+        upgraded.expect_output(concat!("etcd v", env!("CARGO_PKG_VERSION")));
         if case.repairs.is_empty() {
-            upgraded.expect_says("No changes.");
+            upgraded.expect_output("No changes.");
             return self.apply();
         }
         self.apply_only(|change| is_repair(change, case.repairs))

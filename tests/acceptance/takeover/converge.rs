@@ -82,12 +82,12 @@ impl Single {
         self.run(RETURN)?;
         let plan = self.site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
-        plan.expect_says("etcd.service is enabled and uses the ports of etcd-demo-1.service");
+        plan.expect_output("etcd.service is enabled and uses the ports of etcd-demo-1.service");
         self.run(WIN_PORTS)?;
         let apply = self.site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
-        apply.expect_says("etcd.service listens on");
-        apply.expect_says("is not a member of this cluster");
+        apply.expect_output("etcd.service listens on");
+        apply.expect_output("is not a member of this cluster");
         self.run("systemctl disable --quiet --now etcd")?;
         self.site.apply()?.expect_ok();
         self.site.expect_no_change()
@@ -100,8 +100,8 @@ fn converging_protects_dependents_and_clients_and_detects_the_previous_unit() ->
     single.run(DEPENDENT)?;
     single.configure(CONVERGE)?;
     let plan = single.refused_plan()?;
-    plan.expect_says("app.service has Requires=etcd.service");
-    plan.expect_says(r#"accept_losses = ["enable-v2", "http://127.0.0.1:4001"]"#);
+    plan.expect_output("app.service has Requires=etcd.service");
+    plan.expect_output(r#"accept_losses = ["enable-v2", "http://127.0.0.1:4001"]"#);
 
     let application = "systemctl show -P MainPID app";
     let before = single.run(application)?;

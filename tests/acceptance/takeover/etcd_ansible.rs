@@ -73,7 +73,7 @@ impl Scene {
         self.configure(edits)?;
         let run = self.cluster.site.apply()?;
         run.expect_ok();
-        run.expect_says(message);
+        run.expect_output(message);
         self.cluster.site.expect_no_change()
     }
 
@@ -118,7 +118,7 @@ fn takes_over_the_cluster_and_its_ca_without_changing_a_client() -> Outcome {
     )?;
     let plan = site.plan()?;
     assert!(!plan.is_ok(), "{plan}");
-    plan.expect_says("app.service would stop with it");
+    plan.expect_output("app.service would stop with it");
     cluster.run(
         1,
         &format!("systemctl stop app; rm {dependent}; systemctl daemon-reload"),
@@ -204,7 +204,7 @@ mod soak {
             )?;
             let destroy = site.destroy()?;
             destroy.expect_ok();
-            destroy.expect_says("systemctl enable --now step-ca.service");
+            destroy.expect_output("systemctl enable --now step-ca.service");
             scene.on_all("sha256sum --check --quiet untouched")?;
             cluster.run(1, "systemctl enable --quiet --now step-ca")?;
             until("the previous CA serves", || cluster.run(1, USE_CA).is_ok())

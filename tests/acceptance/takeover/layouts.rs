@@ -94,7 +94,7 @@ fn expect_refusal(cluster: &Unmanaged, expected: &[&str]) -> Result<String, Box<
     let plan = cluster.site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
     for words in expected {
-        plan.expect_says(words);
+        plan.expect_output(words);
     }
     Ok(configuration)
 }
@@ -113,7 +113,7 @@ fn kubespray_is_adopted_and_the_rbac_hint_clears_the_warning() -> Outcome {
         "user add etcd-member-node1 --no-password",
         "user grant-role etcd-member-node1 root",
     ] {
-        plan.expect_says(&format!("`etcdctl {command}`"));
+        plan.expect_output(&format!("`etcdctl {command}`"));
         cluster.etcdctl(command)?;
     }
     let plan = cluster.site.plan()?;
@@ -161,7 +161,7 @@ fn kubeasz_is_adopted_and_its_plain_listener_is_a_loss() -> Outcome {
     let adopted = Adopted::new(cluster, &["by kubeasz", "\"10485760\""])?;
     adopted.add(CONVERGE)?;
     let plan = adopted.cluster.site.plan()?;
-    plan.expect_says(r#"accept_losses = ["http://127.0.0.1:2379"]"#);
+    plan.expect_output(r#"accept_losses = ["http://127.0.0.1:2379"]"#);
     adopted.cluster.site.down()
 }
 
@@ -176,7 +176,7 @@ fn a_server_only_certificate_is_adopted_and_its_last_backup_job_needs_a_schedule
     let (site, warning) = (&adopted.cluster.site, "retire disables the last backup job");
     let retire = r#"retire = ["1: /etc/cron.daily/save"]"#;
     adopted.add(retire)?;
-    site.plan()?.expect_says(warning);
+    site.plan()?.expect_output(warning);
 
     // The first backup of a schedule also shows that the timers have a certificate that the member accepts.
     adopted.add("")?;
@@ -205,7 +205,7 @@ fn credentials_can_be_named() -> Outcome {
 
     configure(&CREDENTIALS.replace("/root/fixture/app", "/etc/pki/etcd/peer"))?;
     site.plan()?
-        .expect_says("cannot be queried with /etc/pki/etcd/peer.crt");
+        .expect_output("cannot be queried with /etc/pki/etcd/peer.crt");
 
     configure(&format!("{CREDENTIALS}\n{CONVERGE}"))?;
     apply(&cluster)?;
@@ -295,7 +295,7 @@ mod soak {
         cluster.site.write("main.tf", &configuration)?;
         let plan = cluster.site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says("are on different file systems");
+        plan.expect_output("are on different file systems");
         let adopted = Adopted {
             cluster,
             configuration,

@@ -111,7 +111,7 @@ pub async fn check_update(lifecycle: &mut Lifecycle) -> Outcome {
 /// Checks a fixture that this build has just written, with a provider that has no credentials.
 pub(super) async fn check_fresh(fixture: &Json) -> Outcome {
     let start = Start::new(
-        &crate::desk::provider(&Home::open()?)?.binary,
+        &crate::workdir::provider(&Home::open()?)?.binary,
         Trust::Mutual,
     )?;
     let home = start.temporary().to_owned();

@@ -45,10 +45,10 @@ fn name(scene: &Scene) -> Result<String, Box<dyn std::error::Error>> {
 /// Asserts that an apply rejects a different build, and returns the next plan.
 fn refused(scene: &Scene) -> Result<Run, Box<dyn std::error::Error>> {
     let before = scene.state("sha256")?;
-    let apply = scene.desk.apply()?;
+    let apply = scene.workdir.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says("has changed:");
-    apply.expect_says("Run plan again");
+    apply.expect_output("has changed:");
+    apply.expect_output("Run plan again");
     assert_eq!(scene.state("sha256")?, before);
     assert_eq!(hashes(scene)?.len(), 1, "nothing was written");
     scene.changes()
@@ -58,30 +58,30 @@ fn refused(scene: &Scene) -> Result<Run, Box<dyn std::error::Error>> {
 fn rejects_a_different_build_then_plans_it_for_all_destinations() -> Outcome {
     let scene = Scene::new()?;
     both(&scene, &on_local())?;
-    scene.desk.init()?;
-    scene.desk.apply()?.expect_ok();
+    scene.workdir.init()?;
+    scene.workdir.apply()?.expect_ok();
     assert_eq!(scene.proxmox.files().len(), 4);
     let name = name(&scene)?;
     scene.factory.front().rebuild();
     std::fs::remove_file(scene.proxmox.path("pve02", LOCAL, "iso", &name))?;
     // The recorded checksum stays known, so the copy does not change.
     let plan = scene.changes()?;
-    plan.expect_says("0 to add, 1 to change");
+    plan.expect_output("0 to add, 1 to change");
     assert!(!plan.text.contains("sha256"), "{plan}");
     let before = scene.state("sha256")?;
     let plan = refused(&scene)?;
     for node in ["pve01", "pve03"] {
-        plan.expect_says(&format!("{node}: {LOCAL}:iso/{name} is a different build"));
+        plan.expect_output(&format!("{node}: {LOCAL}:iso/{name} is a different build"));
         let step = format!("upload {LOCAL}:iso/{name} on {node}, replacing the existing one");
-        plan.expect_says(&step);
+        plan.expect_output(&step);
     }
-    plan.expect_says("0 to add, 2 to change");
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    plan.expect_output("0 to add, 2 to change");
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     assert_eq!(scene.proxmox.files().len(), 4);
     let after = scene.state("sha256")?;
     assert_ne!(before, after);
-    assert_eq!(scene.desk.state(COPY)?["sha256"], after);
+    assert_eq!(scene.workdir.state(COPY)?["sha256"], after);
     let hashes = hashes(&scene)?;
     assert_eq!(
         hashes.iter().map(String::as_str).collect::<Vec<_>>(),
@@ -98,9 +98,9 @@ fn recovers_after_a_node_downloads_a_different_build() -> Outcome {
     scene.factory.front().rebuild();
     std::fs::remove_file(scene.proxmox.path("pve02", LOCAL, "iso", &name))?;
     let plan = refused(&scene)?;
-    plan.expect_says(&format!("pve01: {LOCAL}:iso/{name} is a different build"));
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    plan.expect_output(&format!("pve01: {LOCAL}:iso/{name} is a different build"));
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     assert_eq!(scene.proxmox.files().len(), 3);
     assert_eq!(hashes(&scene)?.len(), 1);
     Ok(())
@@ -112,8 +112,8 @@ fn restores_the_image_from_the_registry() -> Outcome {
     let host = scene.registry.host().to_owned();
     let lines = format!("  artifact_repository = \"{host}/images\"\n{}", on_local());
     scene.artifact(&lines)?;
-    scene.desk.init()?;
-    scene.desk.apply()?.expect_ok();
+    scene.workdir.init()?;
+    scene.workdir.apply()?.expect_ok();
     let sha256 = scene.state("sha256")?;
     let front = scene.factory.front();
     front.rebuild();
@@ -125,20 +125,20 @@ fn restores_the_image_from_the_registry() -> Outcome {
     };
     assert_eq!(fetched(), 1);
     std::fs::remove_file(scene.proxmox.path("pve02", LOCAL, "iso", &name(&scene)?))?;
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     // Simulate a second machine with its own state.
     let places = places(&scene)?;
     scene
-        .desk
+        .workdir
         .run(&["state", "rm", "talos_artifact.image"])?
         .expect_ok();
     assert_eq!(places.len(), 3);
     for path in places {
         std::fs::remove_file(path)?;
     }
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     assert_eq!(scene.state("sha256")?, sha256);
     assert_eq!(hashes(&scene)?.len(), 1);
     assert_eq!(
@@ -153,13 +153,13 @@ fn restores_the_image_from_the_registry() -> Outcome {
 fn change_plan_records_the_steps_that_were_taken() -> Outcome {
     let scene = Scene::applied(&on_shared())?;
     scene
-        .desk
+        .workdir
         .run(&["state", "rm", "talos_artifact.image"])?
         .expect_ok();
-    let apply = scene.desk.apply()?;
-    apply.expect_says("upload resources:iso/");
-    scene.desk.expect_no_change()?;
-    scene.desk.apply()?.expect_ok();
+    let apply = scene.workdir.apply()?;
+    apply.expect_output("upload resources:iso/");
+    scene.workdir.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
     let done = scene.state("change_plan")?.to_string();
     assert!(done.contains(&format!("adopt {SHARED}:iso/")), "{done}");
     assert!(!done.contains("upload"), "{done}");
@@ -167,8 +167,8 @@ fn change_plan_records_the_steps_that_were_taken() -> Outcome {
     let path = scene.proxmox.path("pve01", SHARED, "iso", &name(&scene)?);
     for _ in 0..2 {
         std::fs::remove_file(&path)?;
-        scene.changes()?.expect_says("upload resources:iso/");
-        scene.desk.apply()?.expect_ok();
+        scene.changes()?.expect_output("upload resources:iso/");
+        scene.workdir.apply()?.expect_ok();
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use crate::scene::{LOCAL, RESOURCE, SHARED, Scene, on_local, on_shared};
 
 /// Points the provider at another cluster, and returns the previous one.
 fn switch_cluster(scene: &mut Scene, other: Server) -> Result<Server, Box<dyn std::error::Error>> {
-    scene.desk.write("ca.pem", other.ca_pem())?;
+    scene.workdir.write("ca.pem", other.ca_pem())?;
     let previous = std::mem::replace(&mut scene.proxmox, other);
     scene.artifact(&on_shared())?;
     Ok(previous)
@@ -24,22 +24,22 @@ fn another_cluster_with_the_same_names_is_not_touched() -> Outcome {
     other.put("pve01", SHARED, "iso", &name, &image)?;
     let first = switch_cluster(&mut scene, other)?;
     let message = "The endpoint belongs to a different Proxmox cluster";
-    let plan = scene.desk.plan()?;
-    plan.expect_says_at(message, "storage = \"resources\"");
+    let plan = scene.workdir.plan()?;
+    plan.expect_output_at(message, "storage = \"resources\"");
     let without_refresh = ["destroy", "-auto-approve", "-refresh=false", "-no-color"];
     for run in [
         plan,
-        scene.desk.apply()?,
-        scene.desk.destroy()?,
-        scene.desk.run(&without_refresh)?,
+        scene.workdir.apply()?,
+        scene.workdir.destroy()?,
+        scene.workdir.run(&without_refresh)?,
     ] {
         assert_eq!(run.code, 1, "{run}");
-        run.expect_says(message);
+        run.expect_output(message);
     }
     assert_eq!(scene.proxmox.files().len(), 1);
     let other = switch_cluster(&mut scene, first)?;
-    scene.desk.expect_no_change()?;
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.expect_no_change()?;
+    scene.workdir.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
     assert_eq!(other.files().len(), 1);
     Ok(())
@@ -51,26 +51,26 @@ fn keeps_tracking_files_on_a_disabled_storage() -> Outcome {
     scene
         .proxmox
         .change_storage(LOCAL, |storage| storage.is_disabled = true);
-    let plan = scene.desk.plan()?;
+    let plan = scene.workdir.plan()?;
     assert_ne!(plan.code, 1, "{plan}");
-    plan.expect_says("storage local on pve01, pve02 and pve03 could not be checked");
-    plan.expect_says("The storage is disabled or restricted to other nodes");
-    let destroy = scene.desk.destroy()?;
+    plan.expect_output("storage local on pve01, pve02 and pve03 could not be checked");
+    plan.expect_output("The storage is disabled or restricted to other nodes");
+    let destroy = scene.workdir.destroy()?;
     assert_eq!(destroy.code, 1, "{destroy}");
-    destroy.expect_says("Cannot remove local:iso/");
-    destroy.expect_says("set forget_unreachable = true");
+    destroy.expect_output("Cannot remove local:iso/");
+    destroy.expect_output("set forget_unreachable = true");
     // Removing the resource block fails in the same way.
     scene.write("")?;
-    let apply = scene.desk.apply()?;
+    let apply = scene.workdir.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("Cannot remove local:iso/");
+    apply.expect_output("Cannot remove local:iso/");
     assert_eq!(scene.proxmox.files().len(), 3);
     scene
         .proxmox
         .change_storage(LOCAL, |storage| storage.is_disabled = false);
     scene.artifact(&on_local())?;
-    scene.desk.expect_no_change()?;
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.expect_no_change()?;
+    scene.workdir.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
     Ok(())
 }
@@ -86,15 +86,15 @@ fn repairs_drift_when_the_configuration_is_unknown_at_plan() -> Outcome {
         ))
     };
     write(1)?;
-    scene.desk.init()?;
-    scene.desk.apply()?.expect_ok();
+    scene.workdir.init()?;
+    scene.workdir.apply()?.expect_ok();
     let name = scene.state("talos_image_file_name")?;
     let name = name.as_str().ok_or("a name")?.to_owned();
     std::fs::remove_file(scene.proxmox.path("pve02", LOCAL, "iso", &name))?;
     write(2)?;
-    scene.desk.apply()?.expect_ok();
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     assert_eq!(scene.proxmox.files().len(), 3);
     Ok(())
 }

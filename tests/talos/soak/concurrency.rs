@@ -3,7 +3,7 @@
 use std::{path::PathBuf, process::Child};
 
 use lab::build_host::{self, GATE};
-use tests::{Desk, Outcome, cluster::until};
+use tests::{Outcome, Workdir, cluster::until};
 
 use crate::{
     scene::{SHARED, Scene, on_shared},
@@ -17,10 +17,10 @@ struct Apply {
 }
 
 impl Apply {
-    fn start(desk: &Desk) -> Result<Self, Box<dyn std::error::Error>> {
-        let log = desk.directory().join("apply.log");
+    fn start(workdir: &Workdir) -> Result<Self, Box<dyn std::error::Error>> {
+        let log = workdir.directory().join("apply.log");
         let _ = std::fs::remove_file(&log);
-        let child = desk.start(&["apply", "-auto-approve", "-no-color"], &log)?;
+        let child = workdir.start(&["apply", "-auto-approve", "-no-color"], &log)?;
         Ok(Self { child, log })
     }
 
@@ -40,7 +40,7 @@ impl Apply {
 #[test]
 fn two_machines_that_build_at_once_have_one_image() -> Outcome {
     let shop = Workshop::new("turns")?;
-    let desks = [shop.desk()?, shop.desk()?];
+    let workdirs = [shop.workdir()?, shop.workdir()?];
     let lines = format!(
         "  extension_images = [\"oci:{GATE}\"]\n{}{}",
         on_shared(),
@@ -48,10 +48,10 @@ fn two_machines_that_build_at_once_have_one_image() -> Outcome {
     );
     build_host::hold(shop.host(), true)?;
     let mut applies = Vec::new();
-    for desk in &desks {
-        shop.artifact(desk, &lines)?;
-        desk.init()?;
-        let apply = Apply::start(desk)?;
+    for workdir in &workdirs {
+        shop.artifact(workdir, &lines)?;
+        workdir.init()?;
+        let apply = Apply::start(workdir)?;
         // The imager's progress is logged at level info.
         apply.until_logged("percent=50")?;
         applies.push(apply);
@@ -61,17 +61,17 @@ fn two_machines_that_build_at_once_have_one_image() -> Outcome {
         apply.end()?;
     }
     // Each imager run has different bytes, so the first build in the registry wins.
-    let [first, second] = &desks;
+    let [first, second] = &workdirs;
     for attribute in ["sha256", "installer_image_digest"] {
         assert_eq!(state(first, attribute)?, state(second, attribute)?);
     }
     assert_eq!(shop.scene.proxmox.files().len(), 1);
-    for desk in &desks {
-        desk.expect_no_change()?;
+    for workdir in &workdirs {
+        workdir.expect_no_change()?;
     }
     assert_eq!(shop.changes()?, Vec::<String>::new());
-    for desk in &desks {
-        desk.destroy()?.expect_ok();
+    for workdir in &workdirs {
+        workdir.destroy()?.expect_ok();
     }
     shop.down()
 }
@@ -79,16 +79,16 @@ fn two_machines_that_build_at_once_have_one_image() -> Outcome {
 #[test]
 fn killing_the_provider_stops_the_build_and_the_next_apply_rebuilds() -> Outcome {
     let shop = Workshop::new("killed")?;
-    let desk = shop.desk()?;
+    let workdir = shop.workdir()?;
     let lines = format!(
         "  extension_images = [\"oci:{GATE}\"]\n{}{}",
         on_shared(),
         shop.in_registry()
     );
-    shop.artifact(&desk, &lines)?;
-    desk.init()?;
+    shop.artifact(&workdir, &lines)?;
+    workdir.init()?;
     build_host::hold(shop.host(), true)?;
-    let mut killed = Apply::start(&desk)?;
+    let mut killed = Apply::start(&workdir)?;
     killed.until_logged("phase=building")?;
     tests::plugin::kill_provider(&killed.child)?;
     killed.child.wait()?;
@@ -97,10 +97,10 @@ fn killing_the_provider_stops_the_build_and_the_next_apply_rebuilds() -> Outcome
     })?;
     assert!(shop.scene.proxmox.files().is_empty());
     build_host::hold(shop.host(), false)?;
-    desk.apply()?.expect_ok();
-    desk.expect_no_change()?;
+    workdir.apply()?.expect_ok();
+    workdir.expect_no_change()?;
     assert_eq!(shop.changes()?, Vec::<String>::new());
-    desk.destroy()?.expect_ok();
+    workdir.destroy()?.expect_ok();
     assert!(shop.scene.proxmox.files().is_empty());
     shop.down()
 }
@@ -109,17 +109,17 @@ fn killing_the_provider_stops_the_build_and_the_next_apply_rebuilds() -> Outcome
 fn two_applies_of_a_factory_image_give_one_upload() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&on_shared())?;
-    scene.desk.init()?;
-    let mut second = Desk::new(lab::Home::open()?)?;
-    second.environment.clone_from(&scene.desk.environment);
+    scene.workdir.init()?;
+    let mut second = Workdir::new(lab::Home::open()?)?;
+    second.environment.clone_from(&scene.workdir.environment);
     for name in ["ca.pem", "main.tf"] {
-        let text = std::fs::read_to_string(scene.desk.directory().join(name))?;
+        let text = std::fs::read_to_string(scene.workdir.directory().join(name))?;
         second.write(name, &text)?;
     }
     second.init()?;
     // Hold the first apply while it has the cache lock.
     scene.proxmox.hold_tasks();
-    let one = Apply::start(&scene.desk)?;
+    let one = Apply::start(&scene.workdir)?;
     until("the upload has started", || {
         scene.proxmox.count("POST", "/upload") == 1
     })?;
@@ -130,12 +130,12 @@ fn two_applies_of_a_factory_image_give_one_upload() -> Outcome {
     other.end()?;
     assert_eq!(scene.proxmox.count("POST", "/upload"), 1);
     assert_eq!(scene.proxmox.files().len(), 1);
-    scene.desk.expect_no_change()?;
+    scene.workdir.expect_no_change()?;
     second.expect_no_change()?;
     // The resource that wrote the file removes it. The one that adopted it does not.
     second.destroy()?.expect_ok();
     assert_eq!(scene.proxmox.files().len(), 1, "{SHARED}");
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
     Ok(())
 }

@@ -9,7 +9,7 @@ use crate::scene::{LOCAL, RESOURCE, SHARED, Scene, on_local, on_shared};
 fn the_next_apply_recovers_from_failed_uploads() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&on_local())?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     scene.proxmox.fault(
         Fault::once(
             "/nodes/pve02/storage/local/upload",
@@ -17,9 +17,9 @@ fn the_next_apply_recovers_from_failed_uploads() -> Outcome {
         )
         .times(1000),
     );
-    let apply = scene.desk.apply()?;
-    apply.expect_says_at("was lost after", "storage = \"local\"");
-    apply.expect_says("pve02");
+    let apply = scene.workdir.apply()?;
+    apply.expect_output_at("was lost after", "storage = \"local\"");
+    apply.expect_output("pve02");
     // The completed uploads are in the state, and the resource is not tainted.
     assert_ne!(scene.state("status")?, "ready");
     assert_eq!(scene.proxmox.files().len(), 2, "no partial file remains");
@@ -27,19 +27,19 @@ fn the_next_apply_recovers_from_failed_uploads() -> Outcome {
     scene
         .proxmox
         .end_task("imgcopy", TaskEnd::Early("disk quota exceeded".to_owned()));
-    let apply = scene.desk.apply()?;
+    let apply = scene.workdir.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says_at("disk quota exceeded", "storage = \"local\"");
-    scene.desk.apply()?.expect_ok();
+    apply.expect_output_at("disk quota exceeded", "storage = \"local\"");
+    scene.workdir.apply()?.expect_ok();
     assert_eq!(scene.state("status")?, "ready");
-    scene.desk.expect_no_change()?;
+    scene.workdir.expect_no_change()?;
     let builds = scene.factory.front().builds();
     assert_eq!(
         builds.len(),
         2,
         "image and installer, built once: {builds:?}"
     );
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
     Ok(())
 }
@@ -48,19 +48,19 @@ fn the_next_apply_recovers_from_failed_uploads() -> Outcome {
 fn an_offline_storage_is_not_treated_as_empty() -> Outcome {
     let scene = Scene::applied(&on_local())?;
     scene.proxmox.take_offline(LOCAL, &["pve02"]);
-    let plan = scene.desk.plan()?;
+    let plan = scene.workdir.plan()?;
     assert_eq!(plan.code, 0, "{plan}");
-    plan.expect_says("storage local on pve02 could not be checked");
+    plan.expect_output("storage local on pve02 could not be checked");
     scene.proxmox.take_offline(LOCAL, &["pve02", "pve03"]);
-    let plan = scene.desk.plan()?;
+    let plan = scene.workdir.plan()?;
     assert_eq!(plan.code, 0, "{plan}");
-    plan.expect_says("storage local on pve02 and pve03 could not be checked");
-    let destroy = scene.desk.destroy()?;
+    plan.expect_output("storage local on pve02 and pve03 could not be checked");
+    let destroy = scene.workdir.destroy()?;
     assert_ne!(destroy.code, 0, "{destroy}");
-    destroy.expect_says("forget_unreachable");
+    destroy.expect_output("forget_unreachable");
     assert_eq!(scene.proxmox.files().len(), 3, "all or nothing");
     scene.proxmox.bring_online(LOCAL);
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.destroy()?.expect_ok();
     Ok(())
 }
 
@@ -68,14 +68,14 @@ fn an_offline_storage_is_not_treated_as_empty() -> Outcome {
 fn retries_transient_factory_errors() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&on_shared())?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     scene.factory.front().fail([
         registries::Fault::Status(500),
         registries::Fault::CutAfter(1000),
         registries::Fault::Status(503),
     ]);
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     Ok(())
 }
 
@@ -83,18 +83,18 @@ fn retries_transient_factory_errors() -> Outcome {
 fn expect_factory_outage(scene: &Scene, line: &str) -> Outcome {
     let plan = scene.changes()?;
     let version = "talos_version = \"v1.11.5\"";
-    plan.expect_says_at("Cannot verify the Talos version and extensions", version);
-    plan.expect_says_at("a required service is unreachable", line);
-    let apply = scene.desk.apply()?;
+    plan.expect_output_at("Cannot verify the Talos version and extensions", version);
+    plan.expect_output_at("a required service is unreachable", line);
+    let apply = scene.workdir.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says_at("cannot continue", line);
-    apply.expect_says_at(
+    apply.expect_output_at("cannot continue", line);
+    apply.expect_output_at(
         &format!("The Image Factory {} is unreachable", url(line, scene)),
         line,
     );
     assert!(scene.proxmox.files().is_empty());
     // No resource was created, so none is tainted.
-    let state = scene.desk.run(&["state", "list"])?;
+    let state = scene.workdir.run(&["state", "list"])?;
     assert_eq!(state.text.trim(), "", "{state}");
     Ok(())
 }
@@ -115,7 +115,7 @@ fn reports_a_factory_outage() -> Outcome {
     drop(listener);
     let line = format!("factory_url = \"http://{closed}\"");
     scene.artifact(&format!("  {line}\n{}", on_shared()))?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     expect_factory_outage(&scene, &line)?;
 
     // The factory is reachable but keeps failing.
@@ -125,36 +125,36 @@ fn reports_a_factory_outage() -> Outcome {
     // The factory recovers, but every download is interrupted.
     front.set_outage(None);
     front.fail(vec![registries::Fault::CutAfter(1000); 4]);
-    let apply = scene.desk.apply()?;
+    let apply = scene.workdir.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says_at("could not fetch the image", RESOURCE);
+    apply.expect_output_at("could not fetch the image", RESOURCE);
     assert!(scene.proxmox.files().is_empty());
-    scene.desk.apply()?.expect_ok();
+    scene.workdir.apply()?.expect_ok();
     assert_eq!(scene.state("status")?, "ready");
-    scene.desk.expect_no_change()?;
+    scene.workdir.expect_no_change()?;
 
     // A resource that has its image does not need the factory.
     front.set_outage(Some(503));
-    let plan = scene.desk.plan()?;
+    let plan = scene.workdir.plan()?;
     assert_eq!(plan.code, 0, "{plan}");
-    plan.expect_says("could not be checked");
-    plan.expect_says("503");
-    scene.desk.apply()?.expect_ok();
+    plan.expect_output("could not be checked");
+    plan.expect_output("503");
+    scene.workdir.apply()?.expect_ok();
     assert_eq!(scene.state("status")?, "ready");
     // New content cannot be applied, and the existing file is kept.
     scene.artifact(&format!("  kernel_args = [\"a=b\"]\n{}", on_shared()))?;
     scene
         .changes()?
-        .expect_says("Cannot verify the Talos version and extensions");
-    let apply = scene.desk.apply()?;
+        .expect_output("Cannot verify the Talos version and extensions");
+    let apply = scene.workdir.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says_at("is unreachable", RESOURCE);
+    apply.expect_output_at("is unreachable", RESOURCE);
     assert_eq!(scene.proxmox.files().len(), 1);
-    let shown = scene.desk.run(&["show", "-no-color"])?;
+    let shown = scene.workdir.run(&["show", "-no-color"])?;
     assert!(!shown.text.contains("tainted"), "{shown}");
     front.set_outage(None);
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     Ok(())
 }
 
@@ -170,13 +170,13 @@ fn registers_a_schematic_that_the_factory_lost() -> Outcome {
     let catalog = registries::Catalog::default();
     scene.runtime.block_on(scene.factory.restart_with(&catalog));
     let plan = scene.changes()?;
-    plan.expect_says(&format!("no longer has schematic {id}"));
-    plan.expect_says(&format!(
+    plan.expect_output(&format!("no longer has schematic {id}"));
+    plan.expect_output(&format!(
         "register schematic {id} with {}",
         scene.factory.url()
     ));
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     let front = scene.factory.front();
     let asked = front.requests();
     assert!(asked.contains(&"POST /schematics".to_owned()), "{asked:?}");
@@ -191,15 +191,15 @@ fn reports_an_expired_token() -> Outcome {
     let scene = Scene::applied(&format!("{}  forget_unreachable = true\n", on_shared()))?;
     scene.proxmox.expire_token("root@pam!lab");
     // This must be an error, or a nightly plan would report no changes forever.
-    let plan = scene.desk.plan()?;
+    let plan = scene.workdir.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says_at("Proxmox authentication failed", "storage = \"resources\"");
-    plan.expect_says("expired");
+    plan.expect_output_at("Proxmox authentication failed", "storage = \"resources\"");
+    plan.expect_output("expired");
     // An expired token is not a lost storage, so `forget_unreachable` does not apply.
     let destroy = ["destroy", "-auto-approve", "-no-color", "-refresh=false"];
-    let destroy = scene.desk.run(&destroy)?;
+    let destroy = scene.workdir.run(&destroy)?;
     assert_ne!(destroy.code, 0, "{destroy}");
-    destroy.expect_says("Proxmox authentication failed");
+    destroy.expect_output("Proxmox authentication failed");
     assert_eq!(scene.state("status")?, "ready");
     Ok(())
 }
@@ -208,12 +208,12 @@ fn reports_an_expired_token() -> Outcome {
 fn waits_for_a_slow_first_build() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&on_shared())?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     let front = scene.factory.front();
     front.hold();
-    let log = scene.desk.directory().join("provider.log");
+    let log = scene.workdir.directory().join("provider.log");
     let apply = ["apply", "-auto-approve", "-no-color"];
-    let mut cli = scene.desk.start(&apply, &log)?;
+    let mut cli = scene.workdir.start(&apply, &log)?;
     let is_asked = |line: &String| line.starts_with("GET /image/");
     while !front.requests().iter().any(is_asked) {
         assert!(cli.try_wait()?.is_none(), "the apply did not wait");
@@ -222,7 +222,7 @@ fn waits_for_a_slow_first_build() -> Outcome {
     assert!(scene.proxmox.files().is_empty());
     front.release();
     assert!(cli.wait()?.success());
-    scene.desk.expect_no_change()?;
+    scene.workdir.expect_no_change()?;
     Ok(())
 }
 
@@ -231,8 +231,8 @@ fn a_copy_rejects_a_build_that_differs_from_its_source() -> Outcome {
     let scene = Scene::new()?;
     let image = "resource \"talos_artifact\" \"image\" {\n  provider = etcd\n  talos_version = \"v1.11.5\"\n}\n";
     scene.write(image)?;
-    scene.desk.init()?;
-    scene.desk.apply()?.expect_ok();
+    scene.workdir.init()?;
+    scene.workdir.apply()?.expect_ok();
     // The factory has rebuilt the image with different bytes.
     scene.factory.front().set_image_size(2 << 20);
     scene.write(&format!(
@@ -240,13 +240,13 @@ fn a_copy_rejects_a_build_that_differs_from_its_source() -> Outcome {
          talos_artifact.image.image\n{}}}\n",
         on_shared()
     ))?;
-    let apply = scene.desk.apply()?;
+    let apply = scene.workdir.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says_at(", expected ", "source = talos_artifact.image.image");
-    apply.expect_says("-replace=ADDRESS");
+    apply.expect_output_at(", expected ", "source = talos_artifact.image.image");
+    apply.expect_output("-replace=ADDRESS");
     assert!(scene.proxmox.files().is_empty());
     scene
-        .desk
+        .workdir
         .run(&[
             "apply",
             "-auto-approve",
@@ -254,7 +254,7 @@ fn a_copy_rejects_a_build_that_differs_from_its_source() -> Outcome {
             "-replace=talos_artifact.image",
         ])?
         .expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.expect_no_change()?;
     assert_eq!(scene.proxmox.files().len(), 1);
     Ok(())
 }

@@ -28,8 +28,8 @@ fn decompresses_a_raw_image_before_the_upload() -> Outcome {
         let path = scene.proxmox.path(node, LOCAL, "import", &name);
         assert!(std::fs::read(path)? == image.bytes(), "{node}");
     }
-    scene.desk.expect_no_change()?;
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.expect_no_change()?;
+    scene.workdir.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
     Ok(())
 }
@@ -58,8 +58,8 @@ fn transfers_a_qcow2_image_by_upload_and_by_download() -> Outcome {
         );
         let path = scene.proxmox.path("pve01", SHARED, "import", &name);
         assert!(std::fs::read(path)? == image_of(&scene).bytes(), "{how}");
-        scene.desk.expect_no_change()?;
-        scene.desk.destroy()?.expect_ok();
+        scene.workdir.expect_no_change()?;
+        scene.workdir.destroy()?.expect_ok();
         assert!(scene.proxmox.files().is_empty());
     }
     Ok(())
@@ -70,16 +70,16 @@ fn rejects_unsupported_destinations_for_raw_images() -> Outcome {
     let scene = Scene::new()?;
     let on_isos = "  proxmox {\n    storage = \"isos\"\n    nodes = [\"pve01\", \"pve02\"]\n  }\n";
     scene.artifact(&format!("  image_format = \"raw\"\n{on_isos}"))?;
-    scene.desk.init()?;
-    let plan = scene.desk.plan()?;
+    scene.workdir.init()?;
+    let plan = scene.workdir.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("--content iso,import");
+    plan.expect_output("--content iso,import");
     // Nodes cannot decompress a download.
     let download = on_local().replace("  }\n", "    transfer = \"download\"\n  }\n");
     scene.artifact(&format!("  image_format = \"raw\"\n{download}"))?;
-    let plan = scene.desk.plan()?;
+    let plan = scene.workdir.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("The factory serves raw images compressed");
+    plan.expect_output("The factory serves raw images compressed");
     Ok(())
 }
 
@@ -88,13 +88,13 @@ fn reports_checksum_size_and_digest_without_a_destination() -> Outcome {
     for (format, path) in [("iso", "nocloud-amd64.iso"), ("raw", "nocloud-amd64.raw")] {
         let scene = Scene::new()?;
         scene.artifact(&format!("  image_format = \"{format}\"\n"))?;
-        scene.desk.init()?;
+        scene.workdir.init()?;
         scene
             .changes()?
-            .expect_says("compute the checksum of the image");
-        scene.desk.apply()?.expect_ok();
+            .expect_output("compute the checksum of the image");
+        scene.workdir.apply()?.expect_ok();
         let image = scene.factory.front().image(ID, "v1.11.5", path);
-        let state = scene.desk.state(crate::scene::IMAGE)?;
+        let state = scene.workdir.state(crate::scene::IMAGE)?;
         assert_eq!(state["sha256"], image.digest().hex());
         assert_eq!(state["size_bytes"], image.size_bytes());
         assert_eq!(state["image"]["sha256"], image.digest().hex());
@@ -106,8 +106,8 @@ fn reports_checksum_size_and_digest_without_a_destination() -> Outcome {
             "{digest}"
         );
         assert_eq!(state["image"]["installer_image_digest"], digest);
-        scene.desk.expect_no_change()?;
-        let cache = scene.desk.directory().join("cache");
+        scene.workdir.expect_no_change()?;
+        let cache = scene.workdir.directory().join("cache");
         let mut kept = 0;
         let mut folders = vec![cache];
         while let Some(folder) = folders.pop() {
@@ -128,13 +128,13 @@ fn reports_checksum_size_and_digest_without_a_destination() -> Outcome {
 fn a_missing_installer_digest_is_only_a_warning() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&on_shared())?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     scene.factory.front().refuse_installers(true);
-    let apply = scene.desk.apply()?;
+    let apply = scene.workdir.apply()?;
     apply.expect_ok();
-    apply.expect_says("Cannot resolve the installer digest");
+    apply.expect_output("Cannot resolve the installer digest");
     assert!(scene.state("installer_image_digest")?.is_null());
     assert_eq!(scene.state("status")?, "ready");
-    scene.desk.expect_no_change()?;
+    scene.workdir.expect_no_change()?;
     Ok(())
 }

@@ -18,9 +18,9 @@ const LARGE: u64 = 24 << 20;
 
 /// Starts an apply, waits until `is_there`, and kills the provider.
 fn kill_when(scene: &Scene, is_there: impl Fn() -> bool) -> Result<(), Box<dyn Error>> {
-    let log = scene.desk.directory().join("provider.log");
+    let log = scene.workdir.directory().join("provider.log");
     let apply = ["apply", "-auto-approve", "-no-color"];
-    let mut cli = scene.desk.start(&apply, &log)?;
+    let mut cli = scene.workdir.start(&apply, &log)?;
     let end = Instant::now() + TIMEOUT;
     while !is_there() {
         if let Some(status) = cli.try_wait()? {
@@ -66,9 +66,9 @@ fn settle(scene: &Scene) {
 /// and that a destroy removes everything.
 fn completes(scene: &Scene, files: usize, uploads: usize) -> Outcome {
     let fetched = fetches(scene);
-    scene.desk.apply()?.expect_ok();
+    scene.workdir.apply()?.expect_ok();
     assert_eq!(scene.state("status")?, "ready");
-    scene.desk.expect_no_change()?;
+    scene.workdir.expect_no_change()?;
     assert_eq!(fetches(scene), fetched, "the image was on this machine");
     assert_eq!(images(scene), 1, "built once");
     let found = scene.proxmox.files();
@@ -86,7 +86,7 @@ fn completes(scene: &Scene, files: usize, uploads: usize) -> Outcome {
             file.display()
         );
     }
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.destroy()?.expect_ok();
     let left = scene.proxmox.files();
     assert!(
         left.is_empty(),
@@ -116,11 +116,11 @@ fn in_the_middle_of_an_upload() -> Outcome {
     let scene = Scene::new()?;
     scene.factory.front().set_image_size(LARGE);
     scene.artifact(&on_local())?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     scene.proxmox.hold_uploads(&["pve03"]);
     // Two nodes have the image, and the third has part of it in a temporary file.
     let proxmox = &scene.proxmox;
-    let log = scene.desk.directory().join("provider.log");
+    let log = scene.workdir.directory().join("provider.log");
     kill_when(&scene, || {
         let is_whole = |call: &proxmox_server::LoggedCall| {
             call.method == "GET" && call.path.contains("/content?") && call.status == 200
@@ -159,7 +159,7 @@ fn in_the_middle_of_an_upload() -> Outcome {
 fn between_upload_and_state() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&on_shared())?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     scene.proxmox.hold_tasks();
     let proxmox = &scene.proxmox;
     let is_held = std::cell::Cell::new(true);
@@ -184,7 +184,7 @@ fn between_upload_and_state() -> Outcome {
 fn replaces_a_partial_file_from_a_failed_copy() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&on_shared())?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     scene.proxmox.hold_tasks();
     let proxmox = &scene.proxmox;
     kill_when(&scene, || proxmox.count("POST", "/upload") == 1)?;
@@ -204,10 +204,13 @@ fn replaces_a_partial_file_from_a_failed_copy() -> Outcome {
 /// The planned file name of the image.
 fn planned_name(scene: &Scene) -> Result<String, Box<dyn Error>> {
     scene
-        .desk
+        .workdir
         .run(&["plan", "-no-color", "-out=saved"])?
         .expect_ok();
-    let shown = scene.desk.command(&["show", "-json", "saved"])?.output()?;
+    let shown = scene
+        .workdir
+        .command(&["show", "-json", "saved"])?
+        .output()?;
     let plan: serde_json::Value = serde_json::from_slice(&shown.stdout)?;
     let after = &plan["resource_changes"][0]["change"]["after"];
     let name = after["talos_image_file_name"].as_str();

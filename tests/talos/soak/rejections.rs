@@ -35,19 +35,19 @@ fn a_file_that_may_not_be_deleted_stays_with_a_warning() -> Outcome {
     let mut scene = Scene::with(cluster(&["Datastore.Audit", "Datastore.AllocateTemplate"]))?;
     as_ci(&mut scene);
     scene.artifact(&on_local())?;
-    scene.desk.init()?;
-    scene.desk.apply()?.expect_ok();
+    scene.workdir.init()?;
+    scene.workdir.apply()?.expect_ok();
     let name = scene.state("talos_image_file_name")?;
     let name = name.as_str().unwrap_or_default();
-    let destroy = scene.desk.destroy()?;
+    let destroy = scene.workdir.destroy()?;
     destroy.expect_ok();
     for node in ["pve01", "pve02", "pve03"] {
-        destroy.expect_says(&format!("local:iso/{name} was not removed from {node}"));
+        destroy.expect_output(&format!("local:iso/{name} was not removed from {node}"));
     }
-    destroy.expect_says("Datastore.Allocate on /storage/local");
+    destroy.expect_output("Datastore.Allocate on /storage/local");
     assert_eq!(scene.proxmox.files().len(), 3);
     // The resource has left the state, so there is nothing to destroy.
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.destroy()?.expect_ok();
     Ok(())
 }
 
@@ -56,15 +56,15 @@ fn names_the_missing_upload_privilege() -> Outcome {
     let mut scene = Scene::with(cluster(&["Datastore.Audit"]))?;
     as_ci(&mut scene);
     scene.artifact(&on_shared())?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     let lacks = "lacks Datastore.AllocateTemplate on /storage/resources";
-    for run in [scene.desk.plan()?, scene.desk.apply()?] {
+    for run in [scene.workdir.plan()?, scene.workdir.apply()?] {
         assert_eq!(run.code, 1, "{run}");
-        run.expect_says_at(lacks, "storage = \"resources\"");
+        run.expect_output_at(lacks, "storage = \"resources\"");
     }
     let download = on_shared().replace("  }\n", "    transfer = \"download\"\n  }\n");
     scene.artifact(&download)?;
-    scene.desk.plan()?.expect_says_at(
+    scene.workdir.plan()?.expect_output_at(
         "Sys.AccessNetwork on /nodes/pve01",
         "storage = \"resources\"",
     );
@@ -74,24 +74,24 @@ fn names_the_missing_upload_privilege() -> Outcome {
     // With the privilege, the apply succeeds.
     let may_not = std::mem::replace(&mut scene.lines.proxmox, as_root());
     scene.artifact(&on_shared())?;
-    scene.desk.apply()?.expect_ok();
+    scene.workdir.apply()?.expect_ok();
     scene.proxmox.forget_calls();
-    scene.desk.expect_no_change()?;
+    scene.workdir.expect_no_change()?;
     assert_eq!(scene.proxmox.count("GET", "/access/permissions"), 0);
     // An existing file needs no write privilege, but restoring a missing one does.
     scene.lines.proxmox = may_not;
     scene.artifact(&on_shared())?;
-    scene.desk.expect_no_change()?;
+    scene.workdir.expect_no_change()?;
     let name = scene.state("talos_image_file_name")?;
     let name = name.as_str().unwrap_or_default();
     std::fs::remove_file(scene.proxmox.path("pve01", SHARED, "iso", name))?;
-    let plan = scene.desk.plan()?;
+    let plan = scene.workdir.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says_at(lacks, "storage = \"resources\"");
+    plan.expect_output_at(lacks, "storage = \"resources\"");
     scene.lines.proxmox = as_root();
     scene.artifact(&on_shared())?;
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     Ok(())
 }
 
@@ -99,19 +99,19 @@ fn names_the_missing_upload_privilege() -> Outcome {
 fn an_expired_token_stops_an_apply_before_anything_is_sent() -> Outcome {
     let mut scene = Scene::with(cluster(&["Datastore.Audit", "Datastore.AllocateTemplate"]))?;
     scene.artifact(&on_shared())?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     scene.proxmox.expire_token("root@pam!lab");
-    for run in [scene.desk.plan()?, scene.desk.apply()?] {
+    for run in [scene.workdir.plan()?, scene.workdir.apply()?] {
         assert_eq!(run.code, 1, "{run}");
-        run.expect_says_at("the credentials have expired", "storage = \"resources\"");
+        run.expect_output_at("the credentials have expired", "storage = \"resources\"");
     }
     assert_eq!(scene.proxmox.count("POST", "/upload"), 0);
     assert_eq!(scene.factory.front().builds(), Vec::<String>::new());
     // With a valid token, the apply succeeds.
     as_ci(&mut scene);
     scene.artifact(&on_shared())?;
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     assert_eq!(scene.proxmox.count("POST", "/upload"), 1);
     Ok(())
 }
@@ -126,21 +126,21 @@ fn sends_nothing_to_a_server_with_the_wrong_fingerprint() -> Outcome {
     };
     scene.lines.proxmox = pin(&other);
     scene.artifact(&on_shared())?;
-    scene.desk.init()?;
-    let plan = scene.desk.plan()?;
+    scene.workdir.init()?;
+    let plan = scene.workdir.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
     let expected = format!("has the fingerprint {right}");
-    plan.expect_says_at(&expected, "storage = \"resources\"");
-    let apply = scene.desk.apply()?;
+    plan.expect_output_at(&expected, "storage = \"resources\"");
+    let apply = scene.workdir.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says_at(&expected, "storage = \"resources\"");
-    apply.expect_says("which does not match the configured fingerprint");
-    apply.expect_says("in the provider's proxmox block");
+    apply.expect_output_at(&expected, "storage = \"resources\"");
+    apply.expect_output("which does not match the configured fingerprint");
+    apply.expect_output("in the provider's proxmox block");
     assert!(scene.proxmox.calls().is_empty(), "no token was sent");
     scene.lines.proxmox = pin(&right);
     scene.artifact(&on_shared())?;
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     Ok(())
 }
 
@@ -148,28 +148,28 @@ fn sends_nothing_to_a_server_with_the_wrong_fingerprint() -> Outcome {
 fn reports_a_full_storage_and_leaves_no_partial_file() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&on_shared())?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     // Less than the image's size, which is unknown until it is fetched.
     scene.proxmox.set_available(SHARED, 1000);
-    let apply = scene.desk.apply()?;
+    let apply = scene.workdir.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says_at("1000 bytes free", "storage = \"resources\"");
+    apply.expect_output_at("1000 bytes free", "storage = \"resources\"");
     assert!(scene.proxmox.files().is_empty());
     // The storage has enough space, but the node's upload directory does not.
     scene.proxmox.set_available(SHARED, 1 << 30);
     for node in ["pve01", "pve02", "pve03"] {
         scene.proxmox.set_upload_space(node, 1000);
     }
-    let apply = scene.desk.apply()?;
+    let apply = scene.workdir.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says_at("No space left on device", "storage = \"resources\"");
-    apply.expect_says("/var/tmp");
+    apply.expect_output_at("No space left on device", "storage = \"resources\"");
+    apply.expect_output("/var/tmp");
     assert!(scene.proxmox.files().is_empty());
     for node in ["pve01", "pve02", "pve03"] {
         scene.proxmox.set_upload_space(node, 1 << 30);
     }
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     let builds = scene.factory.front().builds();
     let images = builds
         .iter()
@@ -191,15 +191,15 @@ fn an_identical_file_is_adopted_and_stays() -> Outcome {
             .put(node, LOCAL, "iso", name, &image.bytes())?;
     }
     scene.artifact(&format!("  file_name = \"{name}\"\n{}", on_local()))?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     scene
         .changes()?
-        .expect_says("was not written by this resource");
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+        .expect_output("was not written by this resource");
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     assert_eq!(scene.proxmox.count("POST", "/upload"), 0);
     assert_eq!(scene.state("sha256")?, image.digest().hex());
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.destroy()?.expect_ok();
     assert_eq!(
         scene.proxmox.files().len(),
         3,
@@ -212,7 +212,7 @@ fn an_identical_file_is_adopted_and_stays() -> Outcome {
 fn rejects_missing_storages_and_nodes_at_plan() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact("")?;
-    scene.desk.init()?;
+    scene.workdir.init()?;
     let on = |storage: &str, node: &str| {
         format!(
             "  proxmox {{\n    storage = \"{storage}\"\n    nodes = [\"pve01\", \"{node}\"]\n  }}\n"
@@ -253,9 +253,9 @@ fn rejects_missing_storages_and_nodes_at_plan() -> Outcome {
         ),
     ] {
         scene.artifact(&lines)?;
-        let plan = scene.desk.plan()?;
+        let plan = scene.workdir.plan()?;
         assert_eq!(plan.code, 1, "{lines}: {plan}");
-        plan.expect_says_at(message, at);
+        plan.expect_output_at(message, at);
     }
     assert!(scene.proxmox.files().is_empty());
     // Without read access, the error names the privilege and does not claim that the storage is
@@ -263,10 +263,10 @@ fn rejects_missing_storages_and_nodes_at_plan() -> Outcome {
     let mut scene = Scene::with(cluster(&[]))?;
     as_ci(&mut scene);
     scene.artifact(&on("absent", "pve02"))?;
-    scene.desk.init()?;
-    let plan = scene.desk.plan()?;
+    scene.workdir.init()?;
+    let plan = scene.workdir.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says_at(
+    plan.expect_output_at(
         "lacks Datastore.Audit or Datastore.AllocateSpace on /storage/absent",
         "storage = \"absent\"",
     );

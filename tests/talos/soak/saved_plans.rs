@@ -13,15 +13,15 @@ fn rejects_a_step_that_the_plan_did_not_include() -> Outcome {
     let name = scene.state("talos_image_file_name")?;
     let name = name.as_str().unwrap_or_default();
     scene.artifact(&on_local().replace(", \"pve03\"", ""))?;
-    scene.desk.run(&PLAN)?.expect_ok();
+    scene.workdir.run(&PLAN)?.expect_ok();
     std::fs::remove_file(scene.proxmox.path("pve01", LOCAL, "iso", name))?;
     // The factory has rebuilt the image in the meantime.
     scene.factory.front().set_image_size(2 << 20);
-    let apply = scene.desk.run(&APPLY)?;
+    let apply = scene.workdir.run(&APPLY)?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says("infrastructure changed since the plan");
-    apply.expect_says(&format!("\"upload {LOCAL}:iso/{name} on pve01\""));
-    apply.expect_says("Run plan again");
+    apply.expect_output("infrastructure changed since the plan");
+    apply.expect_output(&format!("\"upload {LOCAL}:iso/{name} on pve01\""));
+    apply.expect_output("Run plan again");
     assert!(!apply.text.contains("bug in the provider"), "{apply}");
     assert_eq!(
         scene.proxmox.count("POST", "/upload"),
@@ -34,8 +34,8 @@ fn rejects_a_step_that_the_plan_did_not_include() -> Outcome {
         "it stops before all steps"
     );
     scene.factory.front().set_image_size(1 << 20);
-    scene.desk.apply()?.expect_ok();
-    scene.desk.expect_no_change()?;
+    scene.workdir.apply()?.expect_ok();
+    scene.workdir.expect_no_change()?;
     assert_eq!(scene.proxmox.files().len(), 2);
     Ok(())
 }
@@ -45,10 +45,10 @@ fn applies_a_saved_plan() -> Outcome {
     let scene = Scene::applied(&on_local())?;
     // Move to a storage that no earlier plan has observed.
     scene.artifact(&on_shared())?;
-    let plan = scene.desk.run(&PLAN)?;
-    plan.expect_says(&format!("upload {SHARED}:iso/"));
-    scene.desk.run(&APPLY)?.expect_ok();
-    scene.desk.expect_no_change()?;
+    let plan = scene.workdir.run(&PLAN)?;
+    plan.expect_output(&format!("upload {SHARED}:iso/"));
+    scene.workdir.run(&APPLY)?.expect_ok();
+    scene.workdir.expect_no_change()?;
     Ok(())
 }
 
@@ -58,13 +58,13 @@ fn forgets_a_permanently_lost_node() -> Outcome {
     scene.proxmox.stop_node("pve03");
     let fewer = on_local().replace(", \"pve03\"", "");
     scene.artifact(&format!("{fewer}  forget_unreachable = true\n"))?;
-    let apply = scene.desk.apply()?;
+    let apply = scene.workdir.apply()?;
     apply.expect_ok();
-    apply.expect_says("is no longer tracked");
-    let plan = scene.desk.plan()?;
+    apply.expect_output("is no longer tracked");
+    let plan = scene.workdir.plan()?;
     assert_eq!(plan.code, 0, "{plan}");
     assert!(!plan.text.contains("could not be checked"), "{plan}");
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.destroy()?.expect_ok();
     assert_eq!(scene.proxmox.files().len(), 1, "that of pve03");
     Ok(())
 }

@@ -20,13 +20,14 @@ fn artifacts(names: &[(&str, &str)]) -> String {
 fn create_before_destroy_keeps_the_file() -> Outcome {
     let lines = "  lifecycle {\n    create_before_destroy = true\n  }\n";
     let scene = Scene::applied(&format!("{}{lines}", on_shared()))?;
-    let replaced = scene
-        .desk
-        .run(&["apply", "-auto-approve", "-replace=talos_artifact.image"])?;
+    let replaced =
+        scene
+            .workdir
+            .run(&["apply", "-auto-approve", "-replace=talos_artifact.image"])?;
     replaced.expect_ok();
     assert_eq!(scene.proxmox.files().len(), 1, "{replaced}");
     assert_eq!(scene.proxmox.count("DELETE", ""), 0);
-    scene.desk.expect_no_change()?;
+    scene.workdir.expect_no_change()?;
     Ok(())
 }
 
@@ -34,16 +35,16 @@ fn create_before_destroy_keeps_the_file() -> Outcome {
 fn keeps_a_shared_file_until_its_last_resource_is_destroyed() -> Outcome {
     let scene = Scene::new()?;
     scene.write(&artifacts(&[("image", ""), ("twin", "")]))?;
-    scene.desk.init()?;
-    scene.desk.apply()?.expect_ok();
+    scene.workdir.init()?;
+    scene.workdir.apply()?.expect_ok();
     assert_eq!(scene.proxmox.count("POST", "/upload"), 1);
-    scene.desk.expect_no_change()?;
+    scene.workdir.expect_no_change()?;
     // The file stays, regardless of which resource wrote it.
     scene.write(&artifacts(&[("image", "")]))?;
-    scene.desk.apply()?.expect_ok();
+    scene.workdir.apply()?.expect_ok();
     assert_eq!(scene.proxmox.files().len(), 1);
-    scene.desk.expect_no_change()?;
-    scene.desk.destroy()?.expect_ok();
+    scene.workdir.expect_no_change()?;
+    scene.workdir.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
     Ok(())
 }
@@ -54,11 +55,11 @@ fn rejects_two_resources_with_one_name_and_different_content() -> Outcome {
     let name = "  file_name = \"same.iso\"\n";
     let other = format!("{name}  kernel_args = [\"quiet\"]\n");
     scene.write(&artifacts(&[("image", name), ("other", &other)]))?;
-    scene.desk.init()?;
-    let plan = scene.desk.plan()?;
+    scene.workdir.init()?;
+    let plan = scene.workdir.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Two resources write the same file");
-    plan.expect_says(&format!("{SHARED}:iso/same.iso"));
+    plan.expect_output("Two resources write the same file");
+    plan.expect_output(&format!("{SHARED}:iso/same.iso"));
     Ok(())
 }
 
@@ -80,9 +81,9 @@ fn checks_new_destinations_at_plan() -> Outcome {
         (on_shared().replace("pve03", "pve77"), "no node pve77"),
     ] {
         scene.artifact(&lines)?;
-        let plan = scene.desk.plan()?;
+        let plan = scene.workdir.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says(message);
+        plan.expect_output(message);
     }
     Ok(())
 }
@@ -94,9 +95,9 @@ fn does_not_remove_a_file_that_was_overwritten() -> Outcome {
     let name = name.as_str().unwrap_or_default();
     let stored = scene.proxmox.path("pve01", SHARED, "iso", name);
     std::fs::write(&stored, "mine")?;
-    let destroy = scene.desk.destroy()?;
+    let destroy = scene.workdir.destroy()?;
     destroy.expect_ok();
-    destroy.expect_says("Modified file was not removed");
+    destroy.expect_output("Modified file was not removed");
     assert_eq!(std::fs::read(&stored)?, b"mine");
     Ok(())
 }

@@ -61,7 +61,7 @@ fn the_call_in_every_readme_is_valid() -> Outcome {
         let script = format!("'{0}' init && '{0}' validate", binary.display());
         let run = tree.shell(cli.name(), &script)?;
         run.expect_ok();
-        run.expect_says("The configuration is valid");
+        run.expect_output("The configuration is valid");
     }
     Ok(())
 }
@@ -80,6 +80,6 @@ fn one_file_points_every_unit_at_a_tag() -> Outcome {
     tree.pretend_artifacts()?;
     let plan = tree.terragrunt("clusters/cluster-101/config", &["plan", "-no-color"])?;
     plan.expect_ok();
-    plan.expect_says("talos_machine_secrets.this will be created");
+    plan.expect_output("talos_machine_secrets.this will be created");
     Ok(())
 }

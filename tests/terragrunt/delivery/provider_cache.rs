@@ -3,7 +3,7 @@
 use std::fs;
 
 use lab::Home;
-use tests::{Outcome, desk};
+use tests::{Outcome, workdir};
 
 use super::{example, read};
 use crate::tree::Tree;
@@ -27,11 +27,11 @@ fn init_finds_the_installed_provider() -> Outcome {
     let script = format!(
         "unset TF_CLI_CONFIG_FILE && '{}' install &&
          unshare --net sh -c 'ip link set lo up && terragrunt init && terragrunt validate'",
-        desk::provider(&Home::open()?)?.binary.display()
+        workdir::provider(&Home::open()?)?.binary.display()
     );
     let run = tree.shell("etcd/ca", &script)?;
     run.expect_ok();
-    run.expect_says("The configuration is valid");
+    run.expect_output("The configuration is valid");
     let cached = cache.join("registry.opentofu.org/etcd-fleet/etcd");
     assert!(cached.is_dir(), "{run}");
     Ok(())

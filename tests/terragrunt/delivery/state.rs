@@ -30,6 +30,6 @@ fn minio_without_a_kms_stores_state_unless_encryption_is_requested() -> Outcome 
     // `root.hcl` would retry the lock for ten minutes.
     let refused = tree.terragrunt(UNIT, &[&apply[..], &["-lock-timeout=0s"]].concat())?;
     assert_ne!(refused.code, 0, "{refused}");
-    refused.expect_says("KMS is not configured");
+    refused.expect_output("KMS is not configured");
     Ok(())
 }

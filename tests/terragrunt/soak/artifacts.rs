@@ -74,16 +74,16 @@ fn artifacts_are_built_once_for_all_clusters() -> Outcome {
     let plan = tree.all("artifacts", &["plan", "-no-color"])?;
     plan.expect_ok();
     let installer = format!("{}/nocloud-installer/{ID}", works.factory.host());
-    plan.expect_says(&format!("{installer}:v1.11.5"));
+    plan.expect_output(&format!("{installer}:v1.11.5"));
     let iso = format!("talos-v1.11.5-nocloud-amd64-{}.iso", &ID[..8]);
-    plan.expect_says(&format!("talos_image_file_name = \"{iso}\""));
-    plan.expect_says("upload resources:iso/");
+    plan.expect_output(&format!("talos_image_file_name = \"{iso}\""));
+    plan.expect_output("upload resources:iso/");
     assert!(!plan.text.contains("Warning: Kernel argument"), "{plan}");
     assert_eq!(works.work(), (Vec::new(), 0), "a plan makes nothing");
 
     let apply = tree.all("artifacts", &["apply", "-no-color"])?;
     apply.expect_ok();
-    apply.expect_says("Succeeded 2");
+    apply.expect_output("Succeeded 2");
     let built = works.work();
     let images = built
         .0
@@ -128,7 +128,7 @@ fn artifacts_are_built_once_for_all_clusters() -> Outcome {
     clusters::copy(tree)?;
     let plan = tree.all("clusters/cluster-104", &["plan", "-no-color"])?;
     plan.expect_ok();
-    plan.expect_says(&format!("file_id = \"resources:iso/{iso}\""));
+    plan.expect_output(&format!("file_id = \"resources:iso/{iso}\""));
     let config = "clusters/cluster-104/config";
     tree.terragrunt(config, &["apply", "-auto-approve", "-no-color"])?
         .expect_ok();

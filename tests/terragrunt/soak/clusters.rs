@@ -54,9 +54,9 @@ fn four_values_define_a_cluster_without_a_build() -> Outcome {
     let before = (shared("images")?, shared("registry")?);
     let plan = tree.all("clusters/cluster-104", &["plan", "-no-color"])?;
     plan.expect_ok();
-    plan.expect_says("Run Summary 3 units");
-    plan.expect_says("0 to change, 0 to destroy");
-    plan.expect_says(&format!("file_id = \"{SHARED_ISO}\""));
+    plan.expect_output("Run Summary 3 units");
+    plan.expect_output("0 to change, 0 to destroy");
+    plan.expect_output(&format!("file_id = \"{SHARED_ISO}\""));
     for address in [
         "fd00:104::11/64",
         "10.0.104.21/24",
@@ -64,7 +64,7 @@ fn four_values_define_a_cluster_without_a_build() -> Outcome {
         "cerescp01",
         "cereswk03",
     ] {
-        plan.expect_says(address);
+        plan.expect_output(address);
     }
     for other in ["terra", "fd00:103", "vnet103"] {
         assert!(
@@ -80,8 +80,8 @@ fn four_values_define_a_cluster_without_a_build() -> Outcome {
     // Its network and its security group need no edit either.
     let networks = tree.all("common", &["plan", "-no-color"])?;
     networks.expect_ok();
-    networks.expect_says("id = \"vnet104\" + tag = 10104 + zone = \"talos\"");
-    networks.expect_says("name = \"talos-104\"");
+    networks.expect_output("id = \"vnet104\" + tag = 10104 + zone = \"talos\"");
+    networks.expect_output("name = \"talos-104\"");
     let config = "clusters/cluster-104/config";
     tree.terragrunt(config, &["apply", "-auto-approve", "-no-color"])?
         .expect_ok();
@@ -113,9 +113,9 @@ fn a_copied_directory_is_refused_until_it_is_a_cluster_of_its_own() -> Outcome {
     // The other clusters are unaffected.
     let plan = tree.all("clusters", &["plan", "-no-color"])?;
     assert_ne!(plan.code, 0, "{plan}");
-    plan.expect_says(&all);
+    plan.expect_output(&all);
     for count in ["12 units", "Succeeded 6", "Failed 2", "Early Exits 4"] {
-        plan.expect_says(count);
+        plan.expect_output(count);
     }
     // Running a single unit does not bypass the check, and nothing is created.
     for unit in ["0-sdn-setup", "1-firewall"].map(|unit| format!("common/{unit}")) {
@@ -158,7 +158,7 @@ fn a_copied_directory_is_refused_until_it_is_a_cluster_of_its_own() -> Outcome {
 fn refused(tree: &Tree, unit: &str, arguments: &[&str], sentence: &str) -> Outcome {
     let run = tree.terragrunt(unit, arguments)?;
     assert_ne!(run.code, 0, "{unit}: {run}");
-    run.expect_says(sentence);
+    run.expect_output(sentence);
     Ok(())
 }
 
@@ -217,7 +217,7 @@ fn machines_and_configurations_are_of_one_version() -> Outcome {
         "v1.11.5"
     );
     let plan = tree.terragrunt("clusters/cluster-101/compute", &["plan", "-no-color"])?;
-    plan.expect_says("talos_version = \"v1.11.5\"");
+    plan.expect_output("talos_version = \"v1.11.5\"");
     // The images are newer than what was distributed: a machine would boot one version and install another.
     tree.pretend(
         "artifacts/images",
@@ -225,7 +225,7 @@ fn machines_and_configurations_are_of_one_version() -> Outcome {
     )?;
     let plan = tree.terragrunt(unit, &["plan", "-no-color"])?;
     assert_ne!(plan.code, 0, "{plan}");
-    plan.expect_says(
+    plan.expect_output(
         "The machines boot Talos v1.11.5, but the shared installer would install v1.12.0",
     );
     Ok(())
@@ -252,7 +252,7 @@ fn a_new_version_waits_for_each_cluster() -> Outcome {
         after.code, 2,
         "the plan shows what an apply would change: {after}"
     );
-    after.expect_says(&SHARED_INSTALLER.replace("v1.11.5", "v1.12.0"));
+    after.expect_output(&SHARED_INSTALLER.replace("v1.11.5", "v1.12.0"));
     assert!(
         !after.text.contains("must be replaced"),
         "the secrets of the cluster stay: {after}"
@@ -302,7 +302,7 @@ fn staging_goes_first() -> Outcome {
 
     let plan = tree.all("clusters/cluster-102", &["plan", "-no-color"])?;
     plan.expect_ok();
-    plan.expect_says(&SHARED_INSTALLER.replace("v1.11.5", "v1.12.0"));
+    plan.expect_output(&SHARED_INSTALLER.replace("v1.11.5", "v1.12.0"));
     tree.terragrunt(&config("102"), &["apply", "-auto-approve", "-no-color"])?
         .expect_ok();
     let upgrade = commands("102")?;
@@ -328,6 +328,6 @@ fn staging_goes_first() -> Outcome {
     let compute = tree.terragrunt("clusters/cluster-101/compute", &["plan", "-no-color"])?;
     compute.expect_ok();
     // A machine that is created now boots the newer image, and installs what the cluster runs.
-    compute.expect_says(&SHARED_ISO.replace("v1.11.5", "v1.12.0"));
+    compute.expect_output(&SHARED_ISO.replace("v1.11.5", "v1.12.0"));
     Ok(())
 }

@@ -16,7 +16,7 @@ fn an_encrypted_file_is_enough() -> Outcome {
     tree.unset("PROXMOX_VE_API_TOKEN");
     let plan = tree.terragrunt(UNIT, &["plan", "-no-color"])?;
     assert_ne!(plan.code, 0, "{plan}");
-    plan.expect_says("Unable to create Proxmox VE API credentials");
+    plan.expect_output("Unable to create Proxmox VE API credentials");
 
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("terragrunt/sops");
     fs::copy(

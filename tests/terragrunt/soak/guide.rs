@@ -26,10 +26,10 @@ fn everything_plans_before_anything_exists() -> Outcome {
     let run = tree.shell("", &commands(3)?)?;
     run.expect_ok();
     // Networks, artifacts and clusters; the extension is off.
-    run.expect_says("Run Summary 14 units");
-    run.expect_says("Succeeded 13");
-    run.expect_says("Excluded 1");
-    run.expect_says("terraform_data.mock");
+    run.expect_output("Run Summary 14 units");
+    run.expect_output("Succeeded 13");
+    run.expect_output("Excluded 1");
+    run.expect_output("terraform_data.mock");
     assert_eq!(files(&tree.live(".state"))?, Vec::<String>::new());
     Ok(())
 }
@@ -51,8 +51,8 @@ fn a_ci_builds_once_and_then_deploys() -> Outcome {
     first.expect_ok();
     // Every change: artifacts and all clusters. Then the artifacts, then each cluster by itself.
     for (units, succeeded) in [("12", "11"), ("3", "2"), ("3", "3")] {
-        first.expect_says(&format!("Run Summary {units} units"));
-        first.expect_says(&format!("Succeeded {succeeded}"));
+        first.expect_output(&format!("Run Summary {units} units"));
+        first.expect_output(&format!("Succeeded {succeeded}"));
     }
     let built = works.work();
     assert_eq!(built.1, 1, "{built:?}");
@@ -71,7 +71,7 @@ fn a_ci_builds_once_and_then_deploys() -> Outcome {
     works.tree = works.tree.elsewhere()?;
     let second = works.tree.shell("", &commands)?;
     second.expect_ok();
-    second.expect_says(&format!("file_id = {file}"));
+    second.expect_output(&format!("file_id = {file}"));
     assert_eq!(works.work(), built, "nothing is built or sent again");
 
     // Every night.
@@ -85,7 +85,7 @@ fn a_ci_builds_once_and_then_deploys() -> Outcome {
     let name = remove_image(&works.proxmox, &file)?;
     let night = works.tree.shell("artifacts", nightly)?;
     assert_eq!(night.code, 2, "{night}");
-    night.expect_says(&format!("{name} is missing"));
+    night.expect_output(&format!("{name} is missing"));
     Ok(())
 }
 

@@ -189,15 +189,15 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     // Everything can be planned before anything is created.
     let plan = tree.all("artifacts", &["plan", "-no-color"])?;
     plan.expect_ok();
-    plan.expect_says("Succeeded 3");
+    plan.expect_output("Succeeded 3");
     let repository = format!("{}/talos-frr-extension:v1.0.18-", shop.registry.host());
-    plan.expect_says(&repository);
+    plan.expect_output(&repository);
     for step in [
         "build the ISO for nocloud",
         "build the installer for metal",
         "upload resources:iso/",
     ] {
-        plan.expect_says(step);
+        plan.expect_output(step);
     }
     assert_eq!(
         shop.reported(),
@@ -207,7 +207,7 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
 
     let apply = tree.all("artifacts", &["apply", "-no-color"])?;
     apply.expect_ok();
-    apply.expect_says("Succeeded 3");
+    apply.expect_output("Succeeded 3");
     let extension = shop.works.output("extension", "extension_image")?;
     let extension = extension.as_str().ok_or("a reference")?.to_owned();
     assert!(extension.starts_with(&repository), "{extension}");
@@ -278,8 +278,8 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     let plan = || tree.terragrunt("artifacts/images", &["plan", "-no-color"]);
     let refused = plan()?;
     assert_ne!(refused.code, 0, "{refused}");
-    refused.expect_says(&format!("{installer} points to"));
-    refused.expect_says("a different installer, sha256:");
+    refused.expect_output(&format!("{installer} points to"));
+    refused.expect_output("a different installer, sha256:");
     for name in ["installer_tag        = ", "iso_name             = "] {
         let file = "common/install-schematic.hcl";
         let text = fs::read_to_string(tree.live(file))?;
@@ -290,7 +290,7 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     let plan = plan()?;
     plan.expect_ok();
     for words in [newer, "build the installer for metal", "push the image to"] {
-        plan.expect_says(words);
+        plan.expect_output(words);
     }
     shop.lab.down()?;
     Ok(())

@@ -18,7 +18,7 @@ fn check(name: &str) -> Outcome {
     tree.tofu(&directory, &["init", "-no-color"])?.expect_ok();
     let run = tree.tofu(&directory, &["test", "-no-color"])?;
     run.expect_ok();
-    run.expect_says("Success!");
+    run.expect_output("Success!");
     Ok(())
 }
 

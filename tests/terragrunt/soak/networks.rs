@@ -55,7 +55,7 @@ fn every_change_of_the_vnets_takes_effect() -> Outcome {
     fs::remove_dir_all(tree.live("clusters/cluster-104"))?;
     let refused = tree.terragrunt(SDN, APPLY)?;
     assert_ne!(refused.code, 0, "{refused}");
-    refused.expect_says("would delete the VNet of cluster 104");
+    refused.expect_output("would delete the VNet of cluster 104");
     tree.set("REMOVED_CLUSTER", "104");
     tree.terragrunt(SDN, APPLY)?.expect_ok();
     assert_eq!(vnets(&proxmox), all[..4]);

@@ -65,12 +65,12 @@ fn a_complete_override_needs_no_shared_artifact() -> Outcome {
     );
     let compute = plan(&tree, "compute")?;
     compute.expect_ok();
-    compute.expect_says(&format!("file_id = \"{OWN_ISO}\""));
-    compute.expect_says("talos_version = \"v1.12.0\"");
-    compute.expect_says("kubernetes_version = \"1.32.0\"");
+    compute.expect_output(&format!("file_id = \"{OWN_ISO}\""));
+    compute.expect_output("talos_version = \"v1.12.0\"");
+    compute.expect_output("kubernetes_version = \"1.32.0\"");
     let config = plan(&tree, "config")?;
     config.expect_ok();
-    config.expect_says(&format!("installer_image = \"{OWN_INSTALLER}\""));
+    config.expect_output(&format!("installer_image = \"{OWN_INSTALLER}\""));
     for run in [compute, config] {
         assert!(
             !run.text.contains("mock-") && !run.text.contains("v1.11.5"),
@@ -85,8 +85,8 @@ fn an_override_does_not_affect_other_clusters() -> Outcome {
     let tree = overridden(&complete())?;
     let plan = tree.all("clusters/cluster-101", &["plan", "-no-color"])?;
     plan.expect_ok();
-    plan.expect_says(&format!("file_id = \"{SHARED_ISO}\""));
-    plan.expect_says(&format!("installer_image = \"{SHARED_INSTALLER}\""));
+    plan.expect_output(&format!("file_id = \"{SHARED_ISO}\""));
+    plan.expect_output(&format!("installer_image = \"{SHARED_INSTALLER}\""));
     assert!(!plan.text.contains("v1.12.0"), "{plan}");
     Ok(())
 }
@@ -106,9 +106,9 @@ fn absent_empty_and_null_are_the_shared_artifacts() -> Outcome {
         written = overrides;
         let run = tree.all(STAGING, &["plan", "-no-color"])?;
         assert!(run.is_ok(), "{overrides}: {run}");
-        run.expect_says(&format!("file_id = \"{SHARED_ISO}\""));
-        run.expect_says(&format!("installer_image = \"{SHARED_INSTALLER}\""));
-        run.expect_says("talos_version = \"v1.11.5\"");
+        run.expect_output(&format!("file_id = \"{SHARED_ISO}\""));
+        run.expect_output(&format!("installer_image = \"{SHARED_INSTALLER}\""));
+        run.expect_output("talos_version = \"v1.11.5\"");
     }
     Ok(())
 }
@@ -128,8 +128,8 @@ fn an_old_installer_pins_a_cluster() -> Outcome {
     );
     let run = tree.all(STAGING, &["plan", "-no-color"])?;
     run.expect_ok();
-    run.expect_says("installer_image = \"example.test/installer:v1.10.8\"");
-    run.expect_says(&format!("file_id = \"{SHARED_ISO}\""));
+    run.expect_output("installer_image = \"example.test/installer:v1.10.8\"");
+    run.expect_output(&format!("file_id = \"{SHARED_ISO}\""));
     Ok(())
 }
 
@@ -145,8 +145,8 @@ fn a_manually_uploaded_iso_is_accepted() -> Outcome {
     );
     let run = tree.all(STAGING, &["plan", "-no-color"])?;
     run.expect_ok();
-    run.expect_says("file_id = \"resources:iso/by-hand.iso\"");
-    run.expect_says(&format!("installer_image = \"{SHARED_INSTALLER}\""));
+    run.expect_output("file_id = \"resources:iso/by-hand.iso\"");
+    run.expect_output(&format!("installer_image = \"{SHARED_INSTALLER}\""));
     Ok(())
 }
 
@@ -166,7 +166,7 @@ fn clusters_use_the_built_artifacts_and_not_the_configured_version() -> Outcome 
     )?;
     let run = plan(&tree, "config")?;
     assert_ne!(run.code, 0, "{run}");
-    run.expect_says("so the shared installer would install v1.11.5");
+    run.expect_output("so the shared installer would install v1.11.5");
     Ok(())
 }
 
@@ -199,7 +199,7 @@ fn a_partial_override_is_refused_with_an_explanation() -> Outcome {
         for unit in ["compute", "config"] {
             let run = plan(&tree, unit)?;
             assert_ne!(run.code, 0, "{unit}, {overrides}: {run}");
-            run.expect_says(sentence);
+            run.expect_output(sentence);
         }
     }
     let apply = tree.terragrunt(

@@ -14,8 +14,8 @@ const MOCK_ISO: &str = "resources:iso/mock-talos-image.iso";
 #[track_caller]
 fn expect_units(run: &Run, count: usize) {
     run.expect_ok();
-    run.expect_says(&format!("Run Summary {count} units"));
-    run.expect_says(&format!("Succeeded {count}"));
+    run.expect_output(&format!("Run Summary {count} units"));
+    run.expect_output(&format!("Succeeded {count}"));
 }
 
 #[test]
@@ -25,8 +25,8 @@ fn clusters_plan_before_anything_exists() -> Outcome {
         expect_units(&tree.all("clusters", &[command, "-no-color"])?, 9);
     }
     let plan = tree.all("clusters/cluster-101", &["plan", "-no-color"])?;
-    plan.expect_says("mock-talos-image.iso");
-    plan.expect_says("terraform_data.mock");
+    plan.expect_output("mock-talos-image.iso");
+    plan.expect_output("terraform_data.mock");
     // Nothing exists, and nothing blocks a destroy.
     expect_units(
         &tree.all("clusters", &["destroy", "-auto-approve", "-no-color"])?,
@@ -79,7 +79,7 @@ fn a_cluster_can_be_destroyed_after_its_images_are_deleted() -> Outcome {
     fs::remove_dir_all(tree.live(".state/artifacts"))?;
     let destroy = tree.all("clusters/cluster-103", &["destroy", "-no-color"])?;
     expect_units(&destroy, 3);
-    destroy.expect_says("talos_machine_secrets.this: Destroying");
+    destroy.expect_output("talos_machine_secrets.this: Destroying");
     let left: Json = serde_json::from_slice(&fs::read(tree.state(unit))?)?;
     assert_eq!(left["resources"], json!([]));
     Ok(())
@@ -91,7 +91,7 @@ fn networks_plan_before_anything_exists() -> Outcome {
     let plan = tree.all("common", &["plan", "-no-color"])?;
     expect_units(&plan, 2);
     for vnet in ["vnet100", "vnet101", "vnet102", "vnet103"] {
-        plan.expect_says(vnet);
+        plan.expect_output(vnet);
     }
     Ok(())
 }
@@ -112,7 +112,7 @@ fn an_apply_takes_no_mocks() -> Outcome {
         let directory = format!("clusters/cluster-101/{unit}");
         let apply = tree.terragrunt(&directory, &["apply", "-auto-approve", "-no-color"])?;
         assert_ne!(apply.code, 0, "{unit}: {apply}");
-        apply.expect_says("detected no outputs");
+        apply.expect_output("detected no outputs");
     }
     Ok(())
 }
@@ -135,7 +135,7 @@ fn a_saved_plan_with_mocks_cannot_be_applied() -> Outcome {
     );
     let plan = tree.terragrunt("clusters/cluster-101/compute", &["plan", "-no-color"])?;
     plan.expect_ok();
-    plan.expect_says(SHARED_ISO);
+    plan.expect_output(SHARED_ISO);
     assert!(!plan.text.contains("mock-"), "{plan}");
     Ok(())
 }
@@ -147,9 +147,9 @@ fn the_whole_tree_plans_before_anything_exists() -> Outcome {
         let run = tree.all("", &[command, "-no-color"])?;
         run.expect_ok();
         // All but the optional extension.
-        run.expect_says("Run Summary 18 units");
-        run.expect_says("Succeeded 17");
-        run.expect_says("Excluded 1");
+        run.expect_output("Run Summary 18 units");
+        run.expect_output("Succeeded 17");
+        run.expect_output("Excluded 1");
     }
     Ok(())
 }

@@ -72,7 +72,7 @@ fn migrating_local_state_is_refused() -> Outcome {
     )?;
     let migrate = tree.terragrunt("", &["backend", "migrate", UNIT, "clusters/other/config"])?;
     assert_ne!(migrate.code, 0, "{migrate}");
-    migrate.expect_says("refusing to migrate");
+    migrate.expect_output("refusing to migrate");
     // Two clusters with the same number are invalid.
     fs::remove_dir_all(tree.live("clusters/other"))?;
     expect_no_change(&tree, UNIT)

@@ -67,7 +67,7 @@ fn backs_up_through_a_proxy_and_restores_through_the_controller() -> Outcome {
         scene.schedule(&store, "ca_certificate = file(\"ca.pem\")", &proxy)
     };
     schedule(&proxy.to_string())?;
-    scene.site.plan()?.expect_says("Invalid proxy URL");
+    scene.site.plan()?.expect_output("Invalid proxy URL");
     schedule(&format!("http://ops:hunter2@{proxy}"))?;
     scene.site.apply()?.expect_ok();
     // The user and the password, in base64.

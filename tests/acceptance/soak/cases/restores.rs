@@ -59,7 +59,7 @@ fn the_snapshot_has_authentication_enabled(scene: &Scene) -> Outcome {
     scene
         .site
         .plan()?
-        .expect_says("etcd has no user demo.client");
+        .expect_output("etcd has no user demo.client");
     scene.on(1, disable)?;
     scene.serves(1)
 }

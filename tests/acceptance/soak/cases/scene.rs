@@ -135,7 +135,7 @@ resource "etcd_cluster" "demo" {{
         let run = self.apply(lines)?;
         assert_eq!(run.code, 1, "{run}");
         for words in messages {
-            run.expect_says(words);
+            run.expect_output(words);
         }
         println!("{}", &run.text[run.text.find("Error: ").unwrap_or(0)..]);
         Ok(())

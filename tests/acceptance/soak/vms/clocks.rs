@@ -29,11 +29,11 @@ fn a_skewed_clock_works_or_is_named_in_the_plan() -> Outcome {
     set_clock(&scene, -15)?;
     let apply = scene.site.apply()?;
     assert!(!apply.is_ok(), "{apply}");
-    apply.expect_says("one of the clocks is wrong");
+    apply.expect_output("one of the clocks is wrong");
     // Only now, because under emulation the first upload of the helper can take longer than a plan waits.
     let plan = scene.site.plan()?;
-    plan.expect_says(&clock);
-    plan.expect_says("min behind");
+    plan.expect_output(&clock);
+    plan.expect_output("min behind");
 
     // Ahead of the CA, everything works, with a warning.
     set_clock(&scene, 210)?;
@@ -44,7 +44,7 @@ fn a_skewed_clock_works_or_is_named_in_the_plan() -> Outcome {
     client.write()?;
     let plan = scene.site.plan()?;
     assert_eq!(plan.code, 0, "{plan}");
-    plan.expect_says(&format!("{clock} is 3 h ahead"));
+    plan.expect_output(&format!("{clock} is 3 h ahead"));
 
     // A clock that is set back under a running member: nothing is replaced or restarted.
     let state = "sha256sum /etc/etcd/ssl/*; systemctl show -P InvocationID etcd-demo-1";
@@ -54,7 +54,7 @@ fn a_skewed_clock_works_or_is_named_in_the_plan() -> Outcome {
     assert!(!renewal.is_ok(), "{renewal}");
     let apply = scene.site.apply()?;
     assert!(!apply.is_ok(), "{apply}");
-    apply.expect_says(&format!("{clock} is 3 h behind"));
+    apply.expect_output(&format!("{clock} is 3 h behind"));
     assert_eq!(scene.vm.shell(state)?, before, "{apply}");
 
     set_clock(&scene, 0)?;

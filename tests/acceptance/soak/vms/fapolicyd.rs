@@ -40,12 +40,12 @@ fn a_denial_by_fapolicyd_says_what_to_allow() -> Outcome {
     enforce(ENFORCE);
     let apply = scene.site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says(&format!("put \"{RULE}\" into {RULE_FILE}"));
+    apply.expect_output(&format!("put \"{RULE}\" into {RULE_FILE}"));
 
     allow(&RULE.replace("/opt/step/,", ""));
     let apply = scene.site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("fapolicyd is active, and must allow");
+    apply.expect_output("fapolicyd is active, and must allow");
 
     allow(RULE);
     scene.converge()?;

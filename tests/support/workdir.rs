@@ -15,7 +15,7 @@ use lab::{
 use serde_json::Value as Json;
 
 /// A working directory and a CLI.
-pub struct Desk {
+pub struct Workdir {
     pub(crate) home: Home,
     provider: Provider,
     /// A private directory, removed on drop.
@@ -66,7 +66,7 @@ impl Run {
     /// Fails the test unless the output contains `words`, whatever line breaks the CLI put into
     /// them.
     #[track_caller]
-    pub fn expect_says(&self, words: &str) {
+    pub fn expect_output(&self, words: &str) {
         assert!(
             flat(&self.text).contains(&flat(words)),
             "the output does not contain {words:?}: {self}"
@@ -76,7 +76,7 @@ impl Run {
     /// Fails the test unless one diagnostic contains `words` and shows the user this line of
     /// main.tf.
     #[track_caller]
-    pub fn expect_says_at(&self, words: &str, line: &str) {
+    pub fn expect_output_at(&self, words: &str, line: &str) {
         let (words, line) = (flat(words), flat(line));
         let reported = diagnostics(&self.text);
         let is_it = |reported: &String| reported.contains(&words) && is_at(reported, &line);
@@ -140,7 +140,7 @@ pub fn provider(home: &Home) -> Result<Provider, Box<dyn Error>> {
     Ok(built.insert(provider).clone())
 }
 
-impl Desk {
+impl Workdir {
     /// An empty working directory.
     pub fn new(home: Home) -> Result<Self, Box<dyn Error>> {
         let provider = provider(&home)?;
