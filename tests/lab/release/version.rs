@@ -6,7 +6,10 @@ use super::{Error, failed};
 use crate::command::{self, command, run};
 use crate::repository;
 
-/// Sets the version in `Cargo.toml` and `Cargo.lock`, and moves the changelog's unreleased entries to its section.
+/// The directories with a lock file that records the version.
+const WORKSPACES: [&str; 2] = [".", "src/plugin/fuzz"];
+
+/// Sets the version in `Cargo.toml` and the lock files, and moves the changelog's unreleased entries to its section.
 pub fn prepare(version: &str) -> Result<(), Error> {
     let today = run(&["date", "--utc", "+%F"])?;
     let edit = |file: &str, change: &dyn Fn(&str) -> String| {
@@ -18,8 +21,10 @@ pub fn prepare(version: &str) -> Result<(), Error> {
     edit("CHANGELOG.md", &|text| {
         with_section(text, version, today.trim())
     })?;
-    let mut update = command(&["cargo", "update", "--workspace"]);
-    command::output(update.current_dir(repository::root()))?;
+    for workspace in WORKSPACES {
+        let mut update = command(&["cargo", "update", "--workspace"]);
+        command::output(update.current_dir(repository::root().join(workspace)))?;
+    }
     Ok(())
 }
 
