@@ -4,6 +4,8 @@ use std::{
     collections::BTreeMap,
     io::{self, BufRead, BufReader, Read, Write},
     net::TcpStream,
+    thread,
+    time::Duration,
 };
 
 /// A request with its complete body.
@@ -24,6 +26,8 @@ pub(crate) struct Request {
 pub(crate) struct Reply {
     pub(crate) status: u16,
     pub(crate) headers: Vec<(&'static str, String)>,
+    /// The time between the headers and the body.
+    pub(crate) pause: Duration,
     pub(crate) body: Vec<u8>,
 }
 
@@ -32,6 +36,7 @@ impl Reply {
         Self {
             status,
             headers: Vec::new(),
+            pause: Duration::ZERO,
             body: body.into(),
         }
     }
@@ -119,5 +124,6 @@ pub(crate) fn write(stream: &mut TcpStream, reply: &Reply) -> io::Result<()> {
     }
     stream.write_all(head.as_bytes())?;
     stream.write_all(b"\r\n")?;
+    thread::sleep(reply.pause);
     stream.write_all(&reply.body)
 }

@@ -17,6 +17,7 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
     thread,
+    time::Duration,
 };
 
 pub use kms::KEY;
@@ -34,6 +35,8 @@ pub enum Fault {
     Damage,
     /// The server does not respond until it is healed.
     Stall,
+    /// The server sends the status and the headers, and the body only after this time.
+    LateBody(Duration),
 }
 
 #[derive(Debug, Default)]
@@ -197,6 +200,10 @@ fn serve(state: &Mutex<State>, stream: TcpStream) {
                         .objects
                         .answer(request)
                 }
+                Some(Fault::LateBody(pause)) => http::Reply {
+                    pause,
+                    ..state.objects.answer(request)
+                },
                 Some(Fault::Cut) => return,
                 Some(Fault::Error(status, code) | Fault::Header(_, status, code)) => {
                     s3::error(status, code)

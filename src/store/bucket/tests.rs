@@ -83,6 +83,19 @@ async fn a_verifying_upload_needs_what_a_large_one_needs() {
     assert!(error.hint().contains("kms:Decrypt"), "{}", error.hint());
 }
 
+/// Amazon S3 sends the status of a completion first, and the result once it has assembled the parts.
+#[tokio::test]
+async fn waits_while_the_store_assembles_the_parts() {
+    let cloud = Cloud::start();
+    // Longer than the SDK's default grace period for a stalled response.
+    let assembly = Fault::LateBody(Duration::from_secs(8));
+    cloud.fail("CompleteMultipartUpload", assembly);
+    assert_eq!(upload(&open(&cloud).await, "large", 5).await, Ok(500));
+    let mut completions = cloud.log();
+    completions.retain(|request| request.starts_with("CompleteMultipartUpload"));
+    assert_eq!(completions.len(), 1, "{completions:?}");
+}
+
 #[tokio::test]
 async fn a_conflict_does_not_count_as_written() {
     let cloud = Cloud::start();

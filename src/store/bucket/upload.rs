@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use aws_sdk_s3::{
     Config,
-    config::timeout::TimeoutConfig,
+    config::{Builder, StalledStreamProtectionConfig, timeout::TimeoutConfig},
     primitives::ByteStream,
     types::{ChecksumAlgorithm, CompletedMultipartUpload, CompletedPart},
 };
@@ -26,10 +26,14 @@ const MAX_PARTS: u64 = 9000;
 /// The number of concurrent part uploads. Each part stays in memory until it is uploaded.
 const CONCURRENT_PARTS: usize = 3;
 
-/// How long a store may take to assemble the parts of `size` bytes. Some copy them before they respond, for which this
-/// allows 20 MB/s.
-fn join_timeout(size: u64) -> Duration {
-    Duration::from_mins(1) + Duration::from_secs(size / 20_000_000)
+/// The timeouts for assembling the parts of `size` bytes. Some stores copy them, for which this allows 20 MB/s. They do
+/// so either before they send the response's headers, or before its body.
+fn join_timeouts(size: u64) -> Builder {
+    let limit = Duration::from_mins(1) + Duration::from_secs(size / 20_000_000);
+    let body = StalledStreamProtectionConfig::enabled().grace_period(limit);
+    Config::builder()
+        .timeout_config(TimeoutConfig::builder().read_timeout(limit).build())
+        .stalled_stream_protection(body.build())
 }
 
 /// Size of the parts for an object of about `size` bytes.
@@ -188,9 +192,8 @@ impl Upload {
         let call = call.bucket(&self.bucket.name).key(&self.path);
         let call = call.set_upload_id(self.id.clone());
         let call = call.set_if_none_match(is_new.then(|| "*".to_owned()));
-        let timeouts = TimeoutConfig::builder().read_timeout(join_timeout(self.size));
         let call = call.multipart_upload(parts.build()).customize();
-        let call = call.config_override(Config::builder().timeout_config(timeouts.build()));
+        let call = call.config_override(join_timeouts(self.size));
         let answer = Box::pin(call.send()).await;
         let answer = answer.map_err(|error| self.failed(&error))?;
         // The checksum of a multipart object is the checksum of its parts' checksums (S3,
