@@ -218,8 +218,10 @@ pub(crate) fn remove_files(root: &Root) {
     };
     let own = directory.join(format!("{HOST}.lock"));
     for entry in entries.flatten().filter(|entry| entry.path() != own) {
-        let free = File::open(entry.path()).is_ok_and(|file| file.try_lock().is_ok());
-        if free {
+        // The lock is held during the removal, so that no other run acquires it first.
+        if let Ok(file) = File::open(entry.path())
+            && file.try_lock().is_ok()
+        {
             let _ = fs::remove_file(entry.path());
         }
     }
