@@ -142,6 +142,11 @@ fn learner_must_catch_up_within_the_update_timeout() {
     assert_eq!(cluster::grow_slowly(40), Ok(0));
 }
 
+#[test]
+fn a_retried_full_restart_stops_no_member_again() {
+    assert_eq!(cluster::lose_host_in_full_restart(), Ok(2));
+}
+
 mod soak {
     use super::{cluster, run_seeds};
 

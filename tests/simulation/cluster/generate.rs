@@ -215,6 +215,46 @@ pub(crate) async fn grow_slowly(terraform: &mut Terraform, minutes: i64) -> Resu
     Ok(with(terraform, |world| world.member_list.len()) - before)
 }
 
+/// Returns the members that run after an apply that restarts all three at once, and loses the host of the last one when
+/// the others have started.
+pub(crate) async fn lose_host_in_full_restart(
+    terraform: &mut Terraform,
+) -> Result<Vec<NodeKey>, String> {
+    let running_members = |world: &World| {
+        let mut keys = world.keys();
+        keys.retain(|key| world.process(key).is_some());
+        keys
+    };
+    ensure_created(terraform).await?;
+    change(terraform, Fault::RotateCa, &["old-ca-lost".to_owned()]);
+    with(terraform, |world| {
+        let choices = ["peer".to_owned(), "missing".to_owned()];
+        for key in world.keys() {
+            world.inject(Fault::DamageCertificate, &key, &choices);
+        }
+    });
+    let world = terraform.world.clone();
+    let lose_host = async {
+        for count in [0, 2] {
+            while running_members(&locked(&world)).len() != count {
+                sleep(Duration::from_millis(1)).await;
+            }
+        }
+        let last = locked(&world).keys().remove(2);
+        locked(&world).inject(Fault::BlockSsh, &last, &[]);
+        std::future::pending::<()>().await;
+    };
+    let result = tokio::select! {
+        biased;
+        result = terraform.apply(None) => result,
+        () = lose_host => unreachable!("it never completes"),
+    };
+    if result.is_ok() {
+        return Err("the apply succeeded without a host".to_owned());
+    }
+    Ok(running_members(&locked(&world)))
+}
+
 async fn apply_until_complete(terraform: &mut Terraform) -> Result<(), String> {
     let mut kill_after = 0;
     loop {

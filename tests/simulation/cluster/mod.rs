@@ -100,6 +100,14 @@ pub(crate) fn grow_slowly(minutes: i64) -> Result<usize, String> {
     })
 }
 
+/// Returns how many of three members run after an apply that loses a host while it restarts all of them.
+pub(crate) fn lose_host_in_full_restart() -> Result<usize, String> {
+    let Scenario { setup, .. } = "cluster 3 3.6.16 9".parse()?;
+    simulate(setup, Random::new(0), &async |terraform| {
+        Ok(generate::lose_host_in_full_restart(terraform).await?.len())
+    })
+}
+
 /// The log of a generated run, and the log of replaying the text of its events.
 pub(crate) fn generate_and_replay(seed: u64) -> Result<[Vec<String>; 2], String> {
     let (text, generated) = simulate_seed(seed, &async |terraform| {

@@ -260,16 +260,24 @@ impl ClusterWork<'_> {
     }
 
     /// Stops all given members before starting any, because their old certificates keep them from reaching each other.
+    ///
+    /// If a host fails, the other members still start. A retry leaves them running, because they may have quorum by then.
     pub(super) async fn restart_all(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
-        let owner = self.owner();
-        let stops = nodes.iter().map(|key| {
-            let (owner, unit) = (&owner, names::unit(&self.desired.name, key));
-            async move { control(self.hosts, key, owner, &unit, Verb::Stop, true).await }
+        let is_stopped = |key: &NodeKey| held(&self.stopped_together).contains(key);
+        let stops = nodes.iter().map(|key| async move {
+            if !is_stopped(key) {
+                let unit = names::unit(&self.desired.name, key);
+                control(self.hosts, key, &self.owner(), &unit, Verb::Stop, true).await?;
+                held(&self.stopped_together).insert(key.clone());
+            }
+            Ok::<_, HostError>(())
         });
-        for stopped in join_all(stops).await {
-            stopped?;
-        }
-        self.start_all(nodes).await?;
+        let stops = join_all(stops).await;
+        let mut stopped = nodes.to_vec();
+        stopped.retain(is_stopped);
+        let started = self.start_all(&stopped).await;
+        stops.into_iter().collect::<Result<(), _>>().and(started)?;
+        held(&self.stopped_together).clear();
         Ok(Ensure::Updated)
     }
 

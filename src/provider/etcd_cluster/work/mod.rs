@@ -103,6 +103,8 @@ struct ClusterWork<'a> {
     signs_last: Mutex<bool>,
     /// This apply has compacted the history.
     has_compacted: Mutex<bool>,
+    /// The members that the current full restart has stopped, and may have started again.
+    stopped_together: Mutex<BTreeSet<NodeKey>>,
     /// The version that all members must reach before any step runs.
     awaits: Mutex<Option<Version>>,
     root: OnceCell<String>,
@@ -130,6 +132,7 @@ impl<'a> ClusterWork<'a> {
             changed: Mutex::default(),
             signs_last: Mutex::default(),
             has_compacted: Mutex::default(),
+            stopped_together: Mutex::default(),
             root: OnceCell::new(),
             token_key_source: OnceCell::new(),
         };
