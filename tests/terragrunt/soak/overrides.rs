@@ -7,6 +7,7 @@ use tests::{Outcome, Run};
 use crate::tree::{SHARED_INSTALLER, SHARED_ISO, Tree};
 
 const STAGING: &str = "clusters/cluster-102";
+const NETWORKS: &str = "common/0-sdn-setup";
 const OWN_ISO: &str = "resources:iso/talos-frr-v1.12.0-nocloud-amd64.iso";
 const OWN_INSTALLER: &str = "registry.example.org/infra/talos-frr-installer:v1.12.0-frr-1.0.19";
 
@@ -58,7 +59,7 @@ fn a_complete_override_needs_no_shared_artifact() -> Outcome {
     // Not even their directories.
     fs::remove_dir_all(tree.live("artifacts"))?;
     fs::remove_dir_all(tree.live(".state"))?;
-    assert_eq!(dependencies(&tree, "compute")?, Vec::<String>::new());
+    assert_eq!(dependencies(&tree, "compute")?, [NETWORKS]);
     assert_eq!(
         dependencies(&tree, "config")?,
         [format!("{STAGING}/compute")]
@@ -118,7 +119,10 @@ fn an_old_installer_pins_a_cluster() -> Outcome {
     let tree = overridden(
         "artifact_overrides = { installer_image = \"example.test/installer:v1.10.8\", talos_version = \"v1.10.8\", kubernetes_version = \"1.31.4\" }",
     )?;
-    assert_eq!(dependencies(&tree, "compute")?, ["artifacts/registry"]);
+    assert_eq!(
+        dependencies(&tree, "compute")?,
+        ["artifacts/registry", NETWORKS]
+    );
     assert_eq!(
         dependencies(&tree, "config")?,
         [
@@ -138,7 +142,7 @@ fn a_manually_uploaded_iso_is_accepted() -> Outcome {
     let tree = overridden(
         "artifact_overrides = { iso_file_id = \"resources:iso/by-hand.iso\", talos_version = \"v1.11.5\", kubernetes_version = \"1.31.4\" }",
     )?;
-    assert_eq!(dependencies(&tree, "compute")?, Vec::<String>::new());
+    assert_eq!(dependencies(&tree, "compute")?, [NETWORKS]);
     assert_eq!(
         dependencies(&tree, "config")?,
         ["artifacts/images".to_owned(), format!("{STAGING}/compute")]
