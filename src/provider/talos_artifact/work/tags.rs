@@ -1,8 +1,11 @@
 //! Steps for the registry tags of the installer and of the OCI artifact.
 
-use planner::talos_artifact::{StepOutcome, Tagged};
-use registry::{Artifact, Image, Outcome, Pushed};
+use std::time::Duration;
+
+use planner::talos_artifact::{Source, StepOutcome, Tagged};
+use registry::{Artifact, Image, Outcome, Pushed, Reference};
 use tf_plugin::Diagnostic;
+use tokio::time::sleep;
 
 use super::{ArtifactWork, listener};
 use crate::{
@@ -15,6 +18,9 @@ use crate::{
         publish,
     },
 };
+
+/// How long another run that also found the tag missing may take to write it.
+const CONCURRENT_WRITE: Duration = Duration::from_secs(2);
 
 impl ArtifactWork<'_> {
     /// Resolves the digest of the factory's installer. No other step needs it, so a failure is only
@@ -65,7 +71,8 @@ impl ArtifactWork<'_> {
         let progress = listener(Progress::new(format!("pushing {place}")));
         let overwrite = replaces || self.overwrites_tag();
         let to = reference(&place.to_string())?;
-        after_push(registries.push(&image, &to, overwrite, &progress).await)
+        let pushed = registries.push(&image, &to, overwrite, &progress).await;
+        self.after_push(&to, pushed).await
     }
 
     fn overwrites_tag(&self) -> bool {
@@ -119,7 +126,30 @@ impl ArtifactWork<'_> {
         let pushed = registries
             .push_artifact(&artifact, &to, replaces, &progress)
             .await;
-        after_push(pushed)
+        self.after_push(&to, pushed).await
+    }
+
+    /// Converts the result of a push. If the tag holds the image of another run, nothing is recorded, and the next
+    /// observation compares the two images.
+    async fn after_push(
+        &self,
+        to: &Reference,
+        pushed: Result<Pushed, registry::Error>,
+    ) -> Result<StepOutcome, ArtifactError> {
+        let pushed = match pushed {
+            Err(registry::Error::OtherContent { .. }) => return Ok(StepOutcome::default()),
+            pushed => pushed?,
+        };
+        // Only the imager gives different bytes for the same inputs.
+        if pushed.outcome == Outcome::Created && matches!(self.desired.source, Source::Imager(_)) {
+            sleep(CONCURRENT_WRITE).await;
+            let registries = self.context.services.registries();
+            let found = observe::digest(registries, &to.to_string()).await;
+            if matches!(found, Ok(Some(digest)) if digest != pushed.digest.to_string()) {
+                return Ok(StepOutcome::default());
+            }
+        }
+        Ok(done(&pushed))
     }
 
     pub(super) async fn restore_tag(
@@ -133,15 +163,6 @@ impl ArtifactWork<'_> {
         let progress = registry::Progress::silent();
         let pushed = registries.copy(&from, &to, true, &progress).await?;
         Ok(done(&pushed))
-    }
-}
-
-/// Converts the result of a push. If another run pushed first, the next observation compares the
-/// two images.
-fn after_push(pushed: Result<Pushed, registry::Error>) -> Result<StepOutcome, ArtifactError> {
-    match pushed {
-        Err(registry::Error::OtherContent { .. }) => Ok(StepOutcome::default()),
-        pushed => Ok(done(&pushed?)),
     }
 }
 
