@@ -240,10 +240,11 @@ impl World {
 
     /// Whether the member has notified systemd that it is ready. Fails if it has exited or cannot start.
     pub(super) fn has_started(&self, key: &NodeKey) -> CallResult<bool> {
-        let unit = &self.hosts[key].units[&self.unit_name(key)];
-        match &unit.process {
+        // The unit is gone if the host was wiped during the wait.
+        let unit = self.hosts[key].units.get(&self.unit_name(key));
+        match unit.and_then(|unit| unit.process.as_ref()) {
             Some(process) => Ok(process.since_ms != 0),
-            None if unit.is_up && unit.restarts == 0 => Ok(false),
+            None if unit.is_some_and(|unit| unit.is_up && unit.restarts == 0) => Ok(false),
             None => failed(Kind::UnitFailed, format!("{} ended", self.unit_name(key))),
         }
     }
