@@ -66,6 +66,7 @@ pub use render::restoration::{
 };
 pub use render::revocation::{revocation_list, revocation_timer};
 pub use render::running::as_it_runs;
+pub use render::running::halfway_moved;
 pub use render::token_key::{TokenKeyAction, token_key_action};
 pub use resource::Answers;
 pub use spec::adoption::Adoption;

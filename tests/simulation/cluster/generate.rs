@@ -400,7 +400,7 @@ pub(super) async fn repair(terraform: &mut Terraform) -> Result<bool, String> {
     if matches!(&result, Err(ApplyError::Refused(reason)) if reason.contains(REVERT_NODES_HINT)) {
         result = apply_via_previous_nodes(terraform).await;
     }
-    if matches!(&result, Err(ApplyError::Refused(reason)) if stop_skipped_members(terraform, reason))
+    if matches!(&result, Err(ApplyError::Refused(reason)) if stop_rejected_members(terraform, reason))
     {
         result = apply(terraform).await;
     }
@@ -462,17 +462,20 @@ async fn apply_via_previous_nodes(terraform: &mut Terraform) -> Result<(), Apply
     apply(terraform).await
 }
 
-/// Follows the hint to stop members that a CA rotation has skipped. Returns whether there were any. The hint counts only
-/// if the cluster has no quorum, and the member indeed rejects the current CA.
-fn stop_skipped_members(terraform: &Terraform, reason: &str) -> bool {
+/// Follows the hints to stop members that missed a CA rotation or a change of address. Returns whether there were any.
+/// A hint counts only if the cluster has no quorum, and the member indeed rejects the current CA or runs at another address
+/// than the listed one.
+fn stop_rejected_members(terraform: &Terraform, reason: &str) -> bool {
     with(terraform, |world| {
         let mut keys = world.keys();
         keys.retain(|key| {
             let process = world.process(key);
             reason.contains(&format!("`systemctl stop {}`", names::unit(key)))
                 && !world.has_quorum()
-                && process
-                    .is_some_and(|process| !process.peer_tls.roots.contains(&world.desired.ca))
+                && process.is_some_and(|process| {
+                    !process.peer_tls.roots.contains(&world.desired.ca)
+                        || process.peer_url() != world.peer_url(key)
+                })
         });
         for key in &keys {
             world.log(format!("{key} is stopped, as the hint says"));

@@ -79,6 +79,23 @@ pub(crate) fn has_arrived(desired: &Desired, observed: &Observed, key: &NodeKey)
     manifest.is_some_and(|manifest| manifest.started_with == expected)
 }
 
+/// The members that may be why there is no quorum: their peers expect them at a new address, but they have not been
+/// restarted with it.
+pub fn halfway_moved<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
+    if observed.members().is_some() {
+        return Vec::new();
+    }
+    let is_halfway = |key: &&NodeKey| {
+        let url = desired.peer_url(&desired.nodes[*key]);
+        let former = desired.change.former_places.get(*key);
+        former.is_some_and(|former| former.peer_url != url)
+            && observed.is_recorded_peer_url(key, &url)
+            && observed.has_data(desired, key)
+            && !has_arrived(desired, observed, key)
+    };
+    desired.nodes.keys().filter(is_halfway).collect()
+}
+
 #[cfg(test)]
 #[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 mod tests;

@@ -207,6 +207,15 @@ impl ClusterWork<'_> {
             hint.push_str(" An apply does not repair a member that is being removed. If the quorum needs it, revert nodes \
              and apply first.");
         }
+        for key in cluster::halfway_moved(self.desired, &held(&self.last)) {
+            hint = format!(
+                "{hint} The member of {} still runs at its previous address, and an apply restarts no member \
+                 without quorum. First bring back any other member that is down. If there is still no quorum, run \
+                 `systemctl stop {}` on its host and apply again, which starts it at the new address.",
+                self.desired.label(key),
+                names::unit(&self.desired.name, key)
+            );
+        }
         if !held(&self.notes).is_bootstrapped() {
             // etcd creates its WAL before it has parsed all options, and writes the member list to it later.
             let moves = self
