@@ -130,6 +130,7 @@ fn members(desired: &Desired) -> Vec<MemberFact> {
         name: names::member(&desired.name, key),
         peer_urls: vec![desired.peer_url(node)],
         is_learner: false,
+        has_served: true,
     };
     desired.nodes.iter().map(member).collect()
 }

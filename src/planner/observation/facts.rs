@@ -451,10 +451,13 @@ pub struct EtcdFact {
 #[allow(missing_docs, reason = "some names need no explanation")]
 pub struct MemberFact {
     pub id: u64,
-    /// Empty until it has started once.
+    /// Empty until a member that joins has started once.
     pub name: String,
     pub peer_urls: Vec<String>,
     pub is_learner: bool,
+    /// It has published its client URLs, which a member does when it first reaches a quorum.
+    #[serde(default)]
+    pub has_served: bool,
 }
 
 /// A CA on the host.

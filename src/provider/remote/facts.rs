@@ -247,6 +247,7 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
                 name: member.name,
                 peer_urls: member.peer_urls,
                 is_learner: member.is_learner,
+                has_served: !member.client_urls.is_empty(),
             })
             .collect(),
         database_size_bytes: u64::try_from(fact.database_size_bytes).unwrap_or_default(),

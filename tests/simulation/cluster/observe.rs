@@ -340,8 +340,13 @@ impl World {
                 id: member.id,
                 name: member.name.clone(),
                 peer_urls: vec![member.peer_url.clone()],
+                // The provider only checks whether there is one.
+                client_urls: Vec::from_iter(
+                    self.confirmed_members
+                        .contains(&member.id)
+                        .then(|| format!("https://{}", member.name)),
+                ),
                 is_learner: member.is_learner,
-                ..EtcdMember::default()
             };
             fact.members = self.member_list.iter().map(member).collect();
         } else {

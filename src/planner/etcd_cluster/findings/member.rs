@@ -167,8 +167,7 @@ pub(super) fn starting(
     found: &mut Vec<Finding>,
 ) {
     found.push(requested(Remedy::Finish));
-    if state.standing(key) == Standing::Absent {
-        // The other members already form a cluster. This one joins after the bootstrap is recorded.
+    if state.is_late_for_bootstrap(key) {
         return;
     }
     let unit = host.units.get(&names::unit(&state.desired.name, key));

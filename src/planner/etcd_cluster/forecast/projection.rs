@@ -126,6 +126,7 @@ fn entries<'a>(
             name: names::member(&stage.name, key),
             peer_urls: vec![stage.peer_url(node)],
             is_learner: false,
+            has_served: true,
         };
         let may_have_data = observed.host(key).is_none() || observed.has_data(stage, key);
         let entry = match (standing(stage, observed, key), voters.contains(&key)) {

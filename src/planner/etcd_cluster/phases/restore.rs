@@ -20,9 +20,17 @@ use crate::{
 
 /// Restores the backup on the nodes of a new cluster that have no data yet.
 pub(crate) fn at_creation(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let is_restored = |key| {
+        let manifest = state.observed.manifest(key);
+        manifest.is_some_and(|manifest| manifest.restored.is_some())
+    };
+    // A cluster that has formed without a backup is restored in place, on all members.
+    if state.observed.members().is_some() && !state.nodes().any(is_restored) {
+        return;
+    }
     let nodes: Vec<NodeKey> = state
         .nodes()
-        .filter(|key| !state.has_data(key))
+        .filter(|key| !state.has_data(key) && !state.is_late_for_bootstrap(key))
         .cloned()
         .collect();
     if let Some(restore) = state.desired.restore.as_ref().filter(|_| !nodes.is_empty()) {

@@ -173,6 +173,16 @@ impl<'a> ClusterState<'a> {
         self.is_bootstrapped
     }
 
+    /// Whether the other members already form a cluster that this one must join, once the bootstrap is recorded. It has
+    /// been removed, or has lost the data that it served.
+    pub(crate) fn is_late_for_bootstrap(&self, key: &NodeKey) -> bool {
+        match self.standing(key) {
+            Standing::Absent => true,
+            Standing::Voter(entry) => entry.has_served && !self.has_data(key),
+            Standing::Learner(_) | Standing::Unknown => false,
+        }
+    }
+
     /// The quorum of the voters in the member list, or of all nodes if no member returned the list.
     pub(crate) fn quorum(&self) -> Quorum {
         self.quorum

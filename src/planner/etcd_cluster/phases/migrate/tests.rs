@@ -64,6 +64,7 @@ fn joined() -> Observed {
             name: format!("old-{id}"),
             peer_urls: vec![url("https", id, 2380)],
             is_learner: false,
+            has_served: true,
         }));
     });
     for node in ["1", "2", "3"] {
