@@ -4,7 +4,7 @@ use formats::role::is_scope;
 
 use crate::{etcd_cluster::change::Desired, observation::observed::Observed, problem::Problems};
 
-/// Refuses to resume creation `id` with a different version or issuer once a member has started.
+/// Refuses to resume creation `id` with a different version or issuer, or with a new restore, once a member has started.
 /// Only an update may change a member that has data, because only updates validate the transition.
 pub(crate) fn check_unfinished_create(
     desired: &Desired,
@@ -22,6 +22,26 @@ pub(crate) fn check_unfinished_create(
         return;
     };
     let label = desired.label(key);
+    let summary = format!(
+        "An unfinished creation of cluster {} used other settings",
+        desired.name
+    );
+    let is_restored = |key| {
+        let manifest = observed.manifest(key);
+        manifest.is_some_and(|manifest| manifest.restored.is_some())
+    };
+    let lacks_backup = manifest.origin.is_none() && !desired.nodes.keys().any(is_restored);
+    if desired.restore.is_some() && lacks_backup {
+        problems.error(
+            &["restore"],
+            &summary,
+            format!(
+                "The member on {label} was started without a backup, but the configuration has \
+                 restore. Nothing was changed.\nHint: To finish creating the cluster, remove restore \
+                 and apply. Then add restore with a trigger, which replaces the data of all members."
+            ),
+        );
+    }
     let version = desired.version.to_string();
     for (attribute, actual, configured, hint) in [
         (
@@ -40,10 +60,7 @@ pub(crate) fn check_unfinished_create(
         if actual != configured {
             problems.error(
                 &[attribute],
-                format!(
-                    "An unfinished creation of cluster {} used other settings",
-                    desired.name
-                ),
+                &summary,
                 format!(
                     "The member on {label} was started with {attribute} {actual}, but the \
                      configuration has {configured}. Nothing was changed.\nHint: To finish creating \
@@ -81,7 +98,10 @@ pub(crate) fn identified(desired: &Desired, observed: &Observed, id: String) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_cluster::fixture::{bare, desired, host_mut, key, observed};
+    use crate::etcd_cluster::{
+        fixture::{bare, desired, host_mut, key, observed},
+        spec::restore::{Restore, Restored},
+    };
 
     fn places(change: impl Fn(&mut Desired, &mut Observed)) -> Vec<String> {
         let mut configured = desired(3);
@@ -116,6 +136,20 @@ mod tests {
         // Leftovers of another creation are ignored.
         let other = "fedcba9876543210";
         assert_eq!(scope(&facts, other).as_deref(), Some(other));
+    }
+
+    #[test]
+    fn refuses_a_new_restore_once_a_member_has_started() {
+        let add_restore = |desired: &mut Desired| desired.restore = Some(Restore::default());
+        assert_eq!(places(|desired, _| add_restore(desired)), ["restore"]);
+        let resumed = |desired: &mut Desired, observed: &mut Observed| {
+            add_restore(desired);
+            let mut manifest = observed.manifest(&key("2")).expect("a manifest");
+            manifest.restored = Some(Restored::begin(None, "backup".to_owned(), 0));
+            let owner = host_mut(observed, "2").owner.as_mut().expect("an owner");
+            owner.manifest = manifest.to_json();
+        };
+        assert_eq!(places(resumed), [""; 0]);
     }
 
     #[test]
