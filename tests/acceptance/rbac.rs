@@ -3,7 +3,7 @@
 use std::{error::Error, fs};
 
 use lab::{HostSpec, Release};
-use tests::{Outcome, Run, Site, cluster::while_writing};
+use tests::{Outcome, Run, Site, cluster::while_writing, frozen};
 
 use crate::backups::Age;
 
@@ -367,6 +367,7 @@ fn authentication_separates_clients_and_never_locks_out_the_provider() -> Outcom
     let main = fs::read_to_string(site.directory().join("main.tf"))?;
     let scene = Scene { site, main };
     scene.enables_under_a_writer()?;
+    frozen::keep_resource(scene.site.directory(), "etcd_rbac")?;
     scene.enforces_permissions()?;
     scene.repairs_drift()?;
     scene.changes_passwords()?;

@@ -4,7 +4,7 @@ use std::{error::Error, fs};
 
 use lab::{Host, HostSpec, Release};
 use serde_json::Value as Json;
-use tests::{Outcome, Site, page::code};
+use tests::{Outcome, Site, frozen, page::code};
 
 const GUIDE: &str = "docs/guides/signed-certificates.md";
 const CERTIFICATE: &str = "etcd_signed_certificate.app";
@@ -38,6 +38,7 @@ fn signs_only_the_key_of_a_request_and_reissues_in_time() -> Outcome {
     site.write("app.tf", &resource)?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;
+    frozen::keep_resource(site.directory(), "etcd_signed_certificate")?;
 
     let first = deliver(&site, host)?;
     let shown = shell(host, "openssl x509 -in app.crt -noout -text")?;

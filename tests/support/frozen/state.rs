@@ -64,7 +64,7 @@ pub async fn load(plugin: &Plugin, fixture: &Json) -> Result<Lifecycle, Failure>
     lifecycle.stored.state = lifecycle
         .upgrade_from(version, &fixture["attributes"])
         .await?;
-    // Snapshots and backup keys have no private state.
+    // Some resources have no private state.
     lifecycle.stored.private = STANDARD.decode(fixture["private"].as_str().unwrap_or_default())?;
     let upgraded = lifecycle.state_file();
     let attributes = fixture["attributes"].as_object();
@@ -86,6 +86,8 @@ pub async fn check_update(lifecycle: &mut Lifecycle) -> Outcome {
         "etcd_backup_schedule" => ("schedule", Value::string("30m")),
         "etcd_client_certificate" => ("key_mode", Value::string("0440")),
         "etcd_cluster" => ("snapshot_count", Value::integer(20_000)),
+        "etcd_rbac" => ("enabled", Value::Bool(false)),
+        "etcd_signed_certificate" => ("renew_trigger", Value::string("next")),
         "etcd_snapshot" => ("triggers", Value::object([("run", Value::string("next"))])),
         "etcd_step_ca" => ("max_lifetime", Value::string("30000h")),
         "talos_artifact" => ("kernel_args", Value::strings(["a=b".to_owned()])),
@@ -98,6 +100,7 @@ pub async fn check_update(lifecycle: &mut Lifecycle) -> Outcome {
     let prior = &lifecycle.stored.state;
     let is_update = match name.as_str() {
         "etcd_backup_key" => planned != *prior && planned.get("arn") == prior.get("arn"),
+        "etcd_signed_certificate" => planned.get("certificate").is_unknown(),
         "etcd_snapshot" => planned.get("path").is_unknown(),
         _ => {
             let steps = planned.get("change_plan");
