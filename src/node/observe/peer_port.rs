@@ -1,4 +1,4 @@
-//! Whether a member that is starting has begun to serve its peers.
+//! Whether a member that is starting serves its peers yet.
 //!
 //! etcd listens, and completes TLS handshakes, while it still loads its database. Only an HTTP response shows that it
 //! serves. Unlike the client port, the peer port responds without quorum.

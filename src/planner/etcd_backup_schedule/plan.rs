@@ -19,11 +19,11 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
 
 /// The announced steps of a creation, before any host has been observed.
 pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
-    let label: Vec<String> = desired.nodes.keys().map(|key| desired.label(key)).collect();
+    let labels: Vec<String> = desired.nodes.keys().map(|key| desired.label(key)).collect();
     let timers = format!(
         "install timers that back up {} on {}, with the schedule {}",
         desired.cluster.label(),
-        label.join(", "),
+        labels.join(", "),
         desired.calendar
     );
     let mut steps = vec![timers];

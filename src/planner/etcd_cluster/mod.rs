@@ -65,8 +65,7 @@ pub use render::restoration::{
     revision_bump, shutdown,
 };
 pub use render::revocation::{revocation_list, revocation_timer};
-pub use render::running::as_it_runs;
-pub use render::running::halfway_moved;
+pub use render::running::{as_it_runs, halfway_moved};
 pub use render::token_key::{TokenKeyAction, token_key_action};
 pub use resource::Answers;
 pub use spec::adoption::Adoption;

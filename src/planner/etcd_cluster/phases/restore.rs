@@ -20,12 +20,9 @@ use crate::{
 
 /// Restores the backup on the nodes of a new cluster that have no data yet.
 pub(crate) fn at_creation(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    let is_restored = |key| {
-        let manifest = state.observed.manifest(key);
-        manifest.is_some_and(|manifest| manifest.restored.is_some())
-    };
     // A cluster that has formed without a backup is restored in place, on all members.
-    if state.observed.members().is_some() && !state.nodes().any(is_restored) {
+    if state.observed.members().is_some() && state.observed.restore_marks(state.desired).is_empty()
+    {
         return;
     }
     let nodes: Vec<NodeKey> = state
@@ -73,10 +70,7 @@ pub(crate) fn is_pending(state: &ClusterState<'_>) -> bool {
 
 fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
     let desired = state.desired;
-    let marks: Vec<Restored> = state
-        .nodes()
-        .filter_map(|key| state.observed.manifest(key)?.restored)
-        .collect();
+    let marks = state.observed.restore_marks(desired);
     let unfinished = marks.iter().find(|mark| is_unfinished(state, &marks, mark));
     let restore = desired
         .restore

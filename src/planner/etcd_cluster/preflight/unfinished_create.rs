@@ -26,11 +26,7 @@ pub(crate) fn check_unfinished_create(
         "An unfinished creation of cluster {} used other settings",
         desired.name
     );
-    let is_restored = |key| {
-        let manifest = observed.manifest(key);
-        manifest.is_some_and(|manifest| manifest.restored.is_some())
-    };
-    let lacks_backup = manifest.origin.is_none() && !desired.nodes.keys().any(is_restored);
+    let lacks_backup = manifest.origin.is_none() && observed.restore_marks(desired).is_empty();
     if desired.restore.is_some() && lacks_backup {
         problems.error(
             &["restore"],

@@ -124,10 +124,7 @@ pub fn revision_bump(
 
 fn restore_in_progress(desired: &Desired, observed: &Observed) -> Option<Restored> {
     let trigger = desired.restore.as_ref()?.trigger.clone();
-    let restored = desired
-        .nodes
-        .keys()
-        .filter_map(|key| observed.manifest(key)?.restored);
+    let restored = observed.restore_marks(desired).into_iter();
     // A recovery from quorum loss has no backup to resume from.
     let mut of_trigger =
         restored.filter(|restored| restored.trigger == trigger && !restored.is_forced_cluster());

@@ -6,6 +6,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
+        spec::restore::Restored,
         state::{
             manifest::{Manifest, disks_on},
             origin::Origin,
@@ -108,6 +109,13 @@ impl Observed {
             self.manifest(key)
                 .is_some_and(|manifest| manifest.bootstrapped)
         })
+    }
+
+    /// The records of a restore on the hosts of the configured nodes.
+    pub(crate) fn restore_marks(&self, desired: &Desired) -> Vec<Restored> {
+        let keys = desired.nodes.keys();
+        keys.filter_map(|key| self.manifest(key)?.restored)
+            .collect()
     }
 
     /// The member list, from a member with quorum. An empty list means that the request failed, and is ignored.

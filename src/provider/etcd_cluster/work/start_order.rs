@@ -72,8 +72,7 @@ impl ClusterWork<'_> {
         started
     }
 
-    /// Waits while a member loads its database. Failures are left to the wait for its health, because a retry of the
-    /// step could stop members that have just regained quorum.
+    /// Waits while a member loads its database. Failures are left to the wait for its health.
     async fn await_peer_port(&self, key: &NodeKey) -> PeerPortState {
         let since = Instant::now();
         loop {
