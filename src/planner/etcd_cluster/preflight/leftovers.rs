@@ -218,15 +218,12 @@ fn manual_removal(
     let name = &desired.name;
     let started = own_members(desired, left, probes).filter(|(.., has_run)| *has_run);
     let commands = started.map(|(key, manifest, _)| {
-        let directories = manifest.disks.paths(name, &manifest.node).directories();
-        let moves = directories
-            .iter()
-            .map(|path| format!("mv {path} {path}.before"));
+        let paths = manifest.disks.paths(name, &manifest.node);
         format!(
             "  {}: systemctl stop {} && {}",
             desired.label(key),
             names::unit(name, &manifest.node),
-            moves.collect::<Vec<_>>().join(" && ")
+            paths.move_aside_command()
         )
     });
     let commands: Vec<String> = commands.collect();

@@ -130,6 +130,13 @@ impl Paths {
             .collect()
     }
 
+    /// The shell command with which an operator moves the directories of a stopped member aside.
+    pub fn move_aside_command(&self) -> String {
+        let directories = self.directories().into_iter();
+        let moves = directories.map(|path| format!("mv {path} {path}.before"));
+        moves.collect::<Vec<_>>().join(" && ")
+    }
+
     /// The member's `wal-dir`, if the write-ahead log is separate.
     pub fn separate_wal(&self) -> Option<String> {
         self.wal_parent

@@ -218,13 +218,8 @@ impl ClusterWork<'_> {
         }
         if !held(&self.notes).is_bootstrapped() {
             // etcd creates its WAL before it has parsed all options, and writes the member list to it later.
-            let moves = self
-                .current_configuration(key)
-                .paths(key)
-                .directories()
-                .into_iter()
-                .map(|path| format!("mv {path} {path}.before"));
-            let moves = moves.collect::<Vec<_>>().join(" && ");
+            let paths = self.current_configuration(key).paths(key);
+            let moves = paths.move_aside_command();
             hint = format!(
                 "{hint} If an earlier start of this new cluster failed, its data has no member list. On each \
                  host, stop the unit and move the data aside (on this host: `systemctl stop {unit} && \
