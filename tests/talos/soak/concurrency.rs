@@ -39,12 +39,22 @@ impl Apply {
 
 #[test]
 fn two_machines_that_build_at_once_have_one_image() -> Outcome {
-    let shop = Workshop::new("turns")?;
+    build_concurrently("turns", false)
+}
+
+#[test]
+fn overwrite_tag_keeps_the_installer_of_a_concurrent_build() -> Outcome {
+    build_concurrently("overwrite", true)
+}
+
+fn build_concurrently(name: &str, overwrite_tag: bool) -> Outcome {
+    let shop = Workshop::new(name)?;
     let workdirs = [shop.workdir()?, shop.workdir()?];
+    let installer = format!("installer {{\n    overwrite_tag = {overwrite_tag}");
     let lines = format!(
         "  extension_images = [\"oci:{GATE}\"]\n{}{}",
         on_shared(),
-        shop.in_registry()
+        shop.in_registry().replace("installer {", &installer)
     );
     build_host::hold(shop.host(), true)?;
     let mut applies = Vec::new();

@@ -69,9 +69,9 @@ impl ArtifactWork<'_> {
         let notes = publish::annotations(&content);
         let image = Image::open(&path).await?.with_annotations(notes);
         let progress = listener(Progress::new(format!("pushing {place}")));
-        let overwrite = replaces || self.overwrites_tag();
         let to = reference(&place.to_string())?;
-        let pushed = registries.push(&image, &to, overwrite, &progress).await;
+        // Even with `overwrite_tag`, a tag that has appeared since the last observation may hold a concurrent build.
+        let pushed = registries.push(&image, &to, replaces, &progress).await;
         self.after_push(&to, pushed).await
     }
 
