@@ -28,12 +28,12 @@ pub(crate) enum Action {
         #[arg(long)]
         destroy: bool,
     },
-    /// Benchmarks the provider against this machine's baseline, and writes docs/performance.md.
+    /// Benchmarks the provider against this machine's baseline, and prints the figures for docs/performance.md.
     Bench {
         /// Number of runs of each benchmark.
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
         runs: u8,
-        /// Benchmarks to run. The page is written only if none is named.
+        /// Benchmarks to run. Default: all except `sizes`.
         #[arg(value_enum)]
         parts: Vec<Part>,
     },

@@ -23,7 +23,7 @@ use lab::stage::{self, Stage};
 use lab::suite::Selection;
 use lab::{
     Home, Host, Lab, Spec, archive, bench, demo, lab as labs, prerequisite, progress, release,
-    repository, upstream,
+    upstream,
 };
 
 /// Prints a line, and tolerates a reader that has closed the pipe.
@@ -65,17 +65,8 @@ fn run(action: Action) -> Outcome {
         Action::Bench { runs, parts } => {
             let mut all = bench::Part::value_variants().to_vec();
             all.retain(|part| *part != bench::Part::Sizes);
-            let is_whole = parts.is_empty();
-            let parts = if is_whole { &all } else { &parts };
-            let text = bench::run(&home, runs.into(), parts)?.markdown();
-            say!("{text}");
-            if is_whole {
-                let page = repository::root().join("docs/performance.md");
-                // The sections below the table are written by hand.
-                let before = std::fs::read_to_string(&page)?;
-                let below = before.find("\n## ").map_or("", |start| &before[start..]);
-                std::fs::write(page, text + below)?;
-            }
+            let parts = if parts.is_empty() { &all } else { &parts };
+            say!("{}", bench::run(&home, runs.into(), parts)?.markdown());
             Ok(ExitCode::SUCCESS)
         }
         Action::Provider => {

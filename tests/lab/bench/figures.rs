@@ -84,9 +84,9 @@ impl Figures {
         let cores = std::thread::available_parallelism().map_or(0, std::num::NonZero::get);
         let runs = self.0.iter().map(|row| row.figure.values.len()).max();
         let head = format!(
-            "# Performance\n\nWritten by `cargo lab bench`: medians of {} runs on {cores} cores, Debian 12 hosts, OpenTofu, \
+            "Medians of {} runs on {cores} cores, Debian 12 hosts, OpenTofu, \
              the release build of the provider.\nThe baseline is the same work, or a part of it, done with standard tools on the same machine.\n\n\
-             | What | Measured | Goal | Baseline | The baseline is |\n|---|---|---|---|---|\n",
+             | What | Measured | Goal | Baseline | Baseline method |\n|---|---|---|---|---|\n",
             runs.unwrap_or_default()
         );
         head + &self.0.iter().map(line).collect::<String>()
@@ -118,7 +118,7 @@ mod tests {
         figures.add(("Memory", "MiB", 4.0), "", None);
         figures.add(("Memory", "MiB", 1.0), "", None);
         let text = figures.markdown();
-        let lines: Vec<&str> = text.lines().skip(7).collect();
+        let lines: Vec<&str> = text.lines().skip(5).collect();
         assert_eq!(
             lines,
             [
