@@ -42,10 +42,19 @@ pub fn isolate_from_aws(command: &mut Command) -> &mut Command {
     command.envs([NO_AWS_METADATA])
 }
 
-/// The same command with the lowest scheduling priority. Its environment and directory are not carried over.
+/// The same command with the lowest scheduling priority.
 pub(crate) fn with_lowest_priority(original: &Command) -> Command {
     let mut nice = command(&["nice", "-n", "19"]);
     nice.arg(original.get_program()).args(original.get_args());
+    for (name, value) in original.get_envs() {
+        match value {
+            Some(value) => nice.env(name, value),
+            None => nice.env_remove(name),
+        };
+    }
+    if let Some(directory) = original.get_current_dir() {
+        nice.current_dir(directory);
+    }
     nice
 }
 

@@ -137,6 +137,11 @@ impl Stage {
         }
     }
 
+    /// Whether it runs beside the later stages at the lowest priority, in the processor time that they leave idle.
+    fn runs_in_background(self) -> bool {
+        matches!(self, Self::Lint | Self::Seeds)
+    }
+
     /// Splits command line arguments into stages of `all` and filters for test names. If no stage is named, all run; with
     /// filters, only those that have tests.
     pub fn choose(all: &[Self], arguments: &[String]) -> (Vec<Self>, Vec<String>) {
@@ -160,7 +165,7 @@ impl Stage {
 #[derive(Debug)]
 pub struct Report {
     pub stage: Stage,
-    /// Its duration. `lint` runs beside other stages.
+    /// Its duration. `lint` and `seeds` run beside other stages.
     pub time: Duration,
     /// The tests that ran.
     pub tests: Vec<Finished>,
@@ -207,10 +212,10 @@ pub fn run(home: &Home, stages: &[Stage], selection: &Selection) -> Vec<Report> 
             scope.spawn(|| run.install_peers());
         }
         let mut reports: Vec<Report> = Vec::new();
-        let mut lint = None;
+        let mut background = Vec::new();
         for &stage in stages {
-            if stage == Stage::Lint {
-                lint = Some(scope.spawn(move || report(stage)));
+            if stage.runs_in_background() {
+                background.push(scope.spawn(move || report(stage)));
                 continue;
             }
             reports.push(report(stage));
@@ -218,7 +223,9 @@ pub fn run(home: &Home, stages: &[Stage], selection: &Selection) -> Vec<Report> 
                 break;
             }
         }
-        reports.extend(lint.map(|lint| lint.join().expect("the lint stage does not panic")));
+        for stage in background {
+            reports.push(stage.join().expect("a stage does not panic"));
+        }
         reports.sort_by_key(|report| report.stage);
         reports
     })
@@ -254,7 +261,7 @@ impl Run<'_> {
                 prerequisite::for_builds(self.home)?;
                 for program in workspace::optimised_tests(SIMULATION)? {
                     finished.extend(suite::run_together(&program, self.selection, &|command| {
-                        command
+                        command::with_lowest_priority(&command)
                     })?);
                 }
                 Ok(())
@@ -297,7 +304,6 @@ impl Run<'_> {
         Ok(self.programs.get_or_init(|| built))
     }
 
-    /// Runs at the lowest priority, in the processor time that the tests leave idle.
     fn lint(&self) -> Result<(), Error> {
         // `--all-targets` leaves out test targets with `test = false`.
         for targets in [&["--all-targets"][..], &["--test", "*"]] {
