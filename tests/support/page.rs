@@ -2,7 +2,7 @@
 
 use std::{error::Error, fs, path::Path};
 
-/// The section of a page of the repository with this heading, to the next heading of the same level.
+/// The section of a page of the repository with this heading, to the next heading of the same or a higher level.
 pub fn section(page: &str, heading: &str) -> Result<String, Box<dyn Error>> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page);
     let text = fs::read_to_string(path)?;
@@ -10,9 +10,11 @@ pub fn section(page: &str, heading: &str) -> Result<String, Box<dyn Error>> {
     let (_, rest) = text
         .split_once(&start)
         .ok_or_else(|| format!("{page} has no heading {heading:?}"))?;
-    let level = heading.split(' ').next().unwrap_or_default();
-    let end = rest.find(&format!("\n{level} ")).unwrap_or(rest.len());
-    Ok(rest[..end].to_owned())
+    let level = heading.find(' ').unwrap_or_default();
+    // A page has one title, so any other line with a single `#` is a comment in a block of code.
+    let ends =
+        (level.min(2)..=level).filter_map(|level| rest.find(&format!("\n{} ", "#".repeat(level))));
+    Ok(rest[..ends.min().unwrap_or(rest.len())].to_owned())
 }
 
 /// The blocks of code in this language in a section of a page, without the indentation that they have in a list.
