@@ -46,6 +46,8 @@ impl Tree {
         };
         let own = tree.directory.path().display().to_string();
         tree.set("HOME", &own);
+        // The examples default to the public factory.
+        tree.set("TALOS_FACTORY_URL", "https://factory.test");
         tree.set("PROXMOX_VE_ENDPOINT", "https://pve01.test:8006");
         tree.set(
             "PROXMOX_VE_API_TOKEN",
