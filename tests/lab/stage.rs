@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::num::NonZero;
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -137,7 +137,7 @@ impl Stage {
         }
     }
 
-    /// Whether it runs beside the later stages at the lowest priority, in the processor time that they leave idle.
+    /// Whether it runs beside the later stages. Its checks have the lowest priority, and use the processor time that they leave idle.
     fn runs_in_background(self) -> bool {
         matches!(self, Self::Lint | Self::Seeds)
     }
@@ -191,6 +191,7 @@ pub fn run(home: &Home, stages: &[Stage], selection: &Selection) -> Vec<Report> 
         selection,
         root: OnceLock::new(),
         programs: OnceLock::new(),
+        building: Mutex::new(()),
     };
     let report = |stage: Stage| {
         progress::log(&format!("stage {}", stage.name()));
@@ -237,6 +238,8 @@ struct Run<'a> {
     selection: &'a Selection,
     root: OnceLock<Pristine>,
     programs: OnceLock<workspace::Built>,
+    /// Held while `programs` is built, because concurrent stages need them.
+    building: Mutex<()>,
 }
 
 impl Run<'_> {
@@ -297,6 +300,7 @@ impl Run<'_> {
     }
 
     fn built(&self) -> Result<&workspace::Built, Error> {
+        let _building = self.building.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(built) = self.programs.get() {
             return Ok(built);
         }
