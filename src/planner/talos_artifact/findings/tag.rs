@@ -167,22 +167,18 @@ fn tag(
             };
         }
     };
+    let exists = |digest: &str| {
+        let manifest = format!("{}@{digest}", place.repository);
+        observed.existing_manifests.contains(&manifest)
+    };
     let restore = |digest: &str| {
-        let is_kept = observed
-            .existing_manifests
-            .contains(&format!("{}@{digest}", place.repository));
-        if is_kept {
-            return Finding::step(Step::RestoreTag {
-                place: place.clone(),
-                digest: digest.to_owned(),
-            });
+        if !exists(digest) {
+            return write(actual.is_some());
         }
-        match actual {
-            // The recorded manifest was deleted and another run has rebuilt the image, so reuse
-            // that build.
-            Some(actual) if actual.content.as_deref() == Some(content) => adopt(place, actual),
-            actual => write(actual.is_some()),
-        }
+        Finding::step(Step::RestoreTag {
+            place: place.clone(),
+            digest: digest.to_owned(),
+        })
     };
     match (actual, same) {
         (Some(actual), Some(same)) if actual.digest == same.digest => None,
@@ -191,12 +187,16 @@ fn tag(
                 "tag {place} points to a different image ({} instead of {})",
                 actual.digest, same.digest
             );
-            // An adopted tag is moved only if the configuration allows it.
-            Some(if same.is_owned || overwrites {
-                restore(&same.digest).with_drift(sentence)
+            let finding = if !exists(&same.digest) && actual.content.as_deref() == Some(content) {
+                // The recorded manifest was deleted and another run has rebuilt the image, so reuse that build.
+                adopt(place, actual)
+            } else if same.is_owned || overwrites {
+                restore(&same.digest)
             } else {
-                refuse(&actual.digest).with_drift(sentence)
-            })
+                // An adopted tag is moved only if the configuration allows it.
+                refuse(&actual.digest)
+            };
+            Some(finding.with_drift(sentence))
         }
         (None, Some(same)) => {
             Some(restore(&same.digest).with_drift(format!("tag {place} is missing")))

@@ -19,7 +19,7 @@ use crate::{
     },
 };
 
-/// How long another run that also found the tag missing may take to write it.
+/// How long another run that has also decided to write the tag may take to do so.
 const CONCURRENT_WRITE: Duration = Duration::from_secs(2);
 
 impl ArtifactWork<'_> {
@@ -141,7 +141,7 @@ impl ArtifactWork<'_> {
             pushed => pushed?,
         };
         // Only the imager gives different bytes for the same inputs.
-        if pushed.outcome == Outcome::Created && matches!(self.desired.source, Source::Imager(_)) {
+        if pushed.outcome != Outcome::Adopted && matches!(self.desired.source, Source::Imager(_)) {
             sleep(CONCURRENT_WRITE).await;
             let registries = self.context.services.registries();
             let found = observe::digest(registries, &to.to_string()).await;

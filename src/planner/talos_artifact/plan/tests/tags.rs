@@ -35,6 +35,25 @@ fn restores_a_moved_or_deleted_tag() {
 }
 
 #[test]
+fn an_adopted_installer_that_was_deleted_and_rebuilt_is_adopted_again() {
+    let (desired, mut world) = applied(&installer(imager_config()), &["resources"]);
+    for tag in &mut world.recorded.tags {
+        tag.is_owned = false;
+    }
+    let place = &desired.installer.as_ref().expect("an installer").place;
+    let tag = world.tags.get_mut(&place.to_string()).expect("its tag");
+    tag.digest = "sha256:rebuilt".to_owned();
+    world.manifests.clear();
+    world.run(&desired);
+    let digest = world.recorded.installer_digest(&desired);
+    assert_eq!(
+        digest.as_deref(),
+        Some("ghcr.io/x/installer@sha256:rebuilt")
+    );
+    assert_eq!(world.describe(&desired), "status: ready");
+}
+
+#[test]
 fn moving_a_tag_of_a_different_image_requires_overwrite_tag() {
     let mut configured = installer(imager_config());
     let mut world = World::new(&[]);
