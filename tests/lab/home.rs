@@ -100,6 +100,11 @@ impl Home {
         self.root.join("times.tsv")
     }
 
+    /// The latest output of each test that runs in its own process.
+    pub(crate) fn test_logs(&self) -> PathBuf {
+        self.root.join("test-logs")
+    }
+
     /// The working directory of the demo. It is inside the lab's directory, so the state is removed
     /// with the hosts.
     pub fn demo(&self) -> PathBuf {

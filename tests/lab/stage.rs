@@ -387,9 +387,12 @@ impl Run<'_> {
         progress::log(&format!("{} tests, with {}", tests.len(), tofu.display()));
         let cores = thread::available_parallelism().unwrap_or(NonZero::<usize>::MIN);
         let workers = cores.saturating_mul(WORKERS_PER_CORE);
+        let logs = home.test_logs();
+        home::make_directory(&logs)?;
         finished.extend(suite::run_each(
             &tests,
             workers,
+            &logs,
             &|mut command: Command| {
                 let is_arm64 = command
                     .get_args()

@@ -10,6 +10,7 @@ mod selection;
 use std::fs;
 use std::io;
 use std::num::NonZero;
+use std::path::Path;
 use std::process::{Command, ExitStatus};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
@@ -27,7 +28,7 @@ pub enum Error {
     /// The binary did not start, or could not list its tests.
     #[error(transparent)]
     Command(#[from] command::Error),
-    /// The file for a test's notes, or the output of a command.
+    /// The file for a test's notes or log, or the output of a command.
     #[error("failed to run `{argv}`")]
     Run { argv: String, source: io::Error },
     /// The command failed and printed the cause.
@@ -71,8 +72,14 @@ impl Test<'_> {
         format!("{}::{}", self.program.suite, self.path)
     }
 
-    /// Runs the test once, and returns whether it booted hosts. With `streams`, its output is shown as it is written.
-    fn attempt(&self, prepare: Prepare<'_>, streams: bool) -> Result<(Finished, bool), Error> {
+    /// Runs the test once, and returns whether it booted hosts. Its output is saved in `logs`, or with `streams`, shown
+    /// as it is written.
+    fn attempt(
+        &self,
+        prepare: Prepare<'_>,
+        logs: &Path,
+        streams: bool,
+    ) -> Result<(Finished, bool), Error> {
         // An ignored test would exit with code 0 and count as passed.
         let arguments = ["--exact", &self.path, "--include-ignored", "--nocapture"];
         let mut command = prepare(start(self.program, &arguments));
@@ -97,6 +104,7 @@ impl Test<'_> {
             Verdict::Failed
         };
         let name = self.name();
+        fs::write(logs.join(name.replace('/', "-")), &text).map_err(failed)?;
         let label = match verdict {
             Verdict::Passed | Verdict::Flaky => "ok",
             Verdict::Skipped(_) => "SKIPPED",
@@ -187,6 +195,7 @@ pub(crate) fn run_together(
 pub(crate) fn run_each(
     tests: &[Test<'_>],
     workers: NonZero<usize>,
+    logs: &Path,
     prepare: Prepare<'_>,
 ) -> Result<Vec<Finished>, Error> {
     let is_single = tests.len() == 1;
@@ -200,7 +209,7 @@ pub(crate) fn run_each(
                     let Some(test) = lock(&queue).next() else {
                         return;
                     };
-                    let attempt = test.attempt(prepare, is_single);
+                    let attempt = test.attempt(prepare, logs, is_single);
                     lock(&attempts).push((test, attempt));
                 }
             });
@@ -211,7 +220,7 @@ pub(crate) fn run_each(
         let (mut finished, booted_hosts) = attempt?;
         if finished.verdict == Verdict::Failed && booted_hosts && !is_single {
             progress::log(&format!("retrying {} alone", finished.name));
-            finished = test.attempt(prepare, false)?.0;
+            finished = test.attempt(prepare, logs, false)?.0;
             if finished.verdict != Verdict::Failed {
                 finished.verdict = Verdict::Flaky;
             }
@@ -236,8 +245,6 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use super::*;
 
     /// A test binary whose tests write the notes in `<test>.notes`, and fail once for each line of `<test>.failures`.
@@ -245,6 +252,7 @@ mod tests {
 case "$1" in
   --list) printf '%s: test\n' first second soak::long ;;
   --exact)
+    echo "running $2"
     [ ! -f "$2.notes" ] || cat "$2.notes" >>"$ETCD_LAB_TEST_NOTES"
     [ ! -s "$2.failures" ] || { sed -i 1d "$2.failures"; exit 101; } ;;
   *) echo "test first ... ok <0.5s>"; kill -ABRT $$ ;;
@@ -273,7 +281,15 @@ esac
         let directory = tempfile::tempdir().expect("a directory");
         let program = program(directory.path(), files);
         let tests = list(&program, &Selection::short(Vec::new())).expect("a list");
-        let finished = run_each(&tests, NonZero::<usize>::MIN, &|command| command).expect("a run");
+        let finished = run_each(
+            &tests,
+            NonZero::<usize>::MIN,
+            directory.path(),
+            &|command| command,
+        )
+        .expect("a run");
+        let log = fs::read_to_string(directory.path().join("suite::first")).expect("a log");
+        assert_eq!(log, "running first\n");
         finished.into_iter().map(|test| test.verdict).collect()
     }
 
