@@ -3,9 +3,13 @@
 use std::{error::Error, fs};
 
 use lab::{HostSpec, Release};
-use tests::{Outcome, Run, Site, cluster::while_writing, frozen};
+use tests::{
+    Outcome, Run, Site,
+    cluster::{until, while_writing},
+    frozen,
+};
 
-use crate::backups::Age;
+use crate::{backups::Age, nodes::on};
 
 const RESOURCE: &str = "etcd_rbac.demo";
 const ADMINISTRATOR: &str = "admin_user = \"root\"\ndefragmentation_hour = 3";
@@ -401,5 +405,41 @@ fn admin_user_regains_a_cluster_whose_authentication_was_enabled_by_hand() -> Ou
             .trim(),
         "root"
     );
+    site.down()
+}
+
+/// A follower cannot forward the identity of a certificate with a promotion.
+#[test]
+fn the_host_of_the_leader_is_replaced_while_authentication_is_enabled() -> Outcome {
+    let site = Site::prepared("rbac-leader", vec![HostSpec::new(Release::Bookworm); 4])?;
+    site.write("main.tf", &site.with("admin_user = \"root\"")?)?;
+    let rbac = "resource \"etcd_rbac\" \"demo\" {\n  cluster = etcd_cluster.demo.cluster\n}\n";
+    site.write("rbac.tf", rbac)?;
+    on(&site, &[1, 2, 3])?;
+    site.apply()?.expect_ok();
+    let enabled = site.member(1).etcdctl(&["auth", "status"])?;
+    assert!(enabled.contains("Status: true"), "{enabled}");
+    let status = || {
+        site.member(2)
+            .etcdctl(&["endpoint", "status", "--write-out=json"])
+    };
+    let before: serde_json::Value = serde_json::from_str(&status()?)?;
+    let id = before[0]["Status"]["header"]["member_id"]
+        .as_u64()
+        .ok_or("an ID")?;
+    until("node 2 is the leader", || {
+        // Only the leader accepts this.
+        let transfer = |number| {
+            site.member(number)
+                .etcdctl(&["move-leader", &format!("{id:x}")])
+        };
+        (1..=3).any(|number| transfer(number).is_ok())
+    })?;
+    let after = status()?;
+    assert!(after.contains(&format!("\"leader\":{id}")), "{after}");
+
+    on(&site, &[1, 4, 3])?;
+    site.apply()?.expect_ok();
+    site.expect_no_change()?;
     site.down()
 }

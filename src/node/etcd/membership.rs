@@ -1,7 +1,7 @@
-//! Membership changes, sent to the local member. Members are matched by ID or exact peer URLs,
+//! Membership changes, sent to the member that the request names. Members are matched by ID or exact peer URLs,
 //! never by name.
 
-use etcd_client::MemberAddOptions;
+use etcd_client::{Member, MemberAddOptions};
 
 use crate::{
     failure::Failed,
@@ -64,7 +64,7 @@ pub(crate) async fn add_learner(
         .member_add(request.peer_urls.clone(), Some(options))
         .await
         .map_err(&failed)?;
-    let member_id = added.member().map(etcd_client::Member::id).ok_or_else(|| {
+    let member_id = added.member().map(Member::id).ok_or_else(|| {
         Failed::new(
             Kind::Etcd,
             "member add",
@@ -99,11 +99,42 @@ pub(crate) async fn promote(root: &Root, request: &MemberRequest) -> Result<Outc
     if is_voter {
         return Ok(Outcome::NotNeeded);
     }
+    // A follower forwards a promotion without the identity of the client's certificate, so it times out if authentication
+    // is enabled. The leader may be a departing member, or have changed since the provider observed it.
+    let local = request.etcd.clone().unwrap_or_default();
+    let leader = connect_to_other_leader(root, &local, &mut client, list.members()).await;
+    let (mut client, query) = leader.unwrap_or((client, local));
     client
         .member_promote(request.member_id)
         .await
-        .map_err(&failed)?;
+        .map_err(|error| etcd_failed(&query, &error))?;
     Ok(Outcome::Updated)
+}
+
+/// Connects to the leader with the credentials of `local`. `None` if the member behind `client` is the leader, or the leader
+/// does not respond at its first client URL.
+async fn connect_to_other_leader(
+    root: &Root,
+    local: &EtcdQuery,
+    client: &mut etcd_client::Client,
+    members: &[Member],
+) -> Option<(etcd_client::Client, EtcdQuery)> {
+    let status = client.status().await.ok()?;
+    if status.header()?.member_id() == status.leader() {
+        return None;
+    }
+    let leader = members
+        .iter()
+        .find(|member| member.id() == status.leader())?;
+    let query = EtcdQuery {
+        endpoint: leader.client_urls().first()?.clone(),
+        configuration_path: String::new(),
+        former_endpoint: String::new(),
+        ..local.clone()
+    };
+    let mut client = Client::connect(root, &query).await.ok()?.0;
+    let status = client.status().await.ok()?;
+    (status.header()?.member_id() == leader.id()).then_some((client, query))
 }
 
 /// Removes a member. Does nothing if it is already removed.

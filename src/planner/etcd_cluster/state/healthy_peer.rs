@@ -6,8 +6,8 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// A healthy node other than `key`, preferably the leader. Followers forward promotions to the leader, which fails with
-/// authentication enabled before etcd 3.5.28 and 3.6.6.
+/// A healthy node other than `key`, preferably the leader, which is the only member that can promote a learner if clients
+/// authenticate with certificates.
 pub fn healthy_peer<'a>(
     desired: &'a Desired,
     observed: &Observed,
