@@ -2,6 +2,7 @@
 //! never by name.
 
 use etcd_client::{Member, MemberAddOptions};
+use tokio::time::timeout;
 
 use crate::{
     failure::Failed,
@@ -13,7 +14,7 @@ use crate::{
     },
     remove,
     state::ledger::{ItemKind, Ledger},
-    system::unit,
+    system::{latency::SLOW_TIMEOUT, unit},
 };
 
 /// Returns a client, and a function that converts its errors.
@@ -102,7 +103,13 @@ pub(crate) async fn promote(root: &Root, request: &MemberRequest) -> Result<Outc
     // A follower forwards a promotion without the identity of the client's certificate, so it times out if authentication
     // is enabled. The leader may be a departing member, or have changed since the provider observed it.
     let local = request.etcd.clone().unwrap_or_default();
-    let leader = connect_to_other_leader(root, &local, &mut client, list.members()).await;
+    let connection = Box::pin(connect_to_other_leader(
+        root,
+        &local,
+        &mut client,
+        list.members(),
+    ));
+    let leader = timeout(SLOW_TIMEOUT, connection).await.ok().flatten();
     let (mut client, query) = leader.unwrap_or((client, local));
     client
         .member_promote(request.member_id)
