@@ -214,8 +214,9 @@ mod soak {
             shown.extend(certificates(host)?);
             host.root_text(&["sh", "-ec", AT_ONCE])?;
         }
-        let renew =
-            "systemctl start step-renew-demo-peer step-renew-demo-server step-renew-demo-client";
+        // Without the reset, systemd refuses a sixth start within ten seconds.
+        let renew = "units='step-renew-demo-peer step-renew-demo-server step-renew-demo-client'
+            systemctl reset-failed $units; systemctl start $units";
         let requests = under_load(&members, || {
             for host in site.hosts().iter().cycle().take(20 * 3) {
                 host.root_text(&["sh", "-ec", renew])?;
