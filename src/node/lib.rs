@@ -9,6 +9,7 @@
 //! private key anywhere.
 
 mod backup;
+mod client;
 mod clock;
 pub mod delta;
 mod disk_space;

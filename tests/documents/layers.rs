@@ -13,6 +13,7 @@ const LAYERED: &[(&str, &str)] = &[
     ("src/formats", ""),
     ("src/node", ""),
     ("src/node", "backup"),
+    ("src/node", "client"),
     ("src/node", "delta"),
     ("src/node", "ensure"),
     ("src/node", "etcd"),

@@ -11,11 +11,11 @@ use store::{Bucket, Error};
 
 use super::{destination::store_failure, source::Source};
 use crate::{
+    client::{self, etcd_failed},
     clock,
     delta::{CaptureError, Position},
     failure::Failed,
     files::root::Root,
-    observe::{Client, etcd_failed},
     proto::{EtcdQuery, failure::Kind},
 };
 
@@ -122,7 +122,7 @@ impl Head {
         {
             recent = entries(bucket, job, "").await?;
         }
-        let mut client = Client::connect(root, &source.query).await?.0;
+        let mut client = client::connect(root, &source.query).await?;
         let position = Position::read(&mut client).await;
         let position = position.map_err(|error| capture_failure(&source.query, &error))?;
         if with_settings(job, &position.membership) != observed {

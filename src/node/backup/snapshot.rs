@@ -6,9 +6,9 @@ use tokio::sync::mpsc;
 
 use super::source::Source;
 use crate::{
+    client::{self, etcd_failed},
     failure::Failed,
     files::root::Root,
-    observe::{Client, etcd_failed},
     proto::failure::Kind,
 };
 
@@ -26,7 +26,7 @@ pub(crate) async fn read<T>(
     wrap: impl Fn(Vec<u8>) -> T,
 ) -> Result<(), Failed> {
     let query = &source.query;
-    let mut client = Client::connect(root, query).await?.0;
+    let mut client = client::connect(root, query).await?;
     let failed = |error: &etcd_client::Error| etcd_failed(query, error);
     let mut stream = client.snapshot().await.map_err(|error| failed(&error))?;
     loop {

@@ -5,6 +5,7 @@ use futures::future::join_all;
 
 use super::limits;
 use crate::{
+    client,
     failure::Failed,
     files::root::Root,
     observe,
@@ -62,7 +63,7 @@ pub(super) fn request(job: &Job) -> ReadSnapshotRequest {
 /// Counts the keys at `revision`. Returns `None` if the revision is compacted or etcd's RBAC denies
 /// the request.
 pub(super) async fn count_keys(root: &Root, query: &EtcdQuery, revision: i64) -> Option<i64> {
-    let mut client = observe::Client::connect(root, query).await.ok()?.0;
+    let mut client = client::connect(root, query).await.ok()?;
     let all = etcd_client::GetOptions::new()
         .with_all_keys()
         .with_count_only()

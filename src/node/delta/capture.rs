@@ -12,7 +12,7 @@ use futures::future::try_join_all;
 use tokio::{sync::mpsc, time::timeout};
 
 use super::line::{FORMAT, Key, Line};
-use crate::observe::PROBE_KEY;
+use crate::client::PROBE_KEY;
 
 /// For every 1,000 revisions that it sends, a member reads all remaining ones while it blocks writes
 /// (`syncWatchers` in `watchable_store.go`). Beyond this backlog, a snapshot is cheaper.

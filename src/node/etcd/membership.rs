@@ -5,9 +5,10 @@ use etcd_client::{Member, MemberAddOptions};
 use tokio::time::timeout;
 
 use crate::{
+    client::{self, etcd_failed},
     failure::Failed,
     files::root::Root,
-    observe::{Client, etcd_failed, etcd_member},
+    observe::etcd_member,
     proto::{
         AddLearnerRequest, AddLearnerResponse, EtcdQuery, MemberRequest, Outcome,
         SetDataAsideRequest, failure::Kind,
@@ -30,7 +31,7 @@ pub(crate) async fn connect<'a>(
 > {
     let query = query
         .ok_or_else(|| Failed::invalid("etcd", "the request does not specify an etcd endpoint"))?;
-    let client = Client::connect(root, query).await?.0;
+    let client = client::connect(root, query).await?;
     Ok((client, |error: etcd_client::Error| {
         etcd_failed(query, &error)
     }))
@@ -139,7 +140,7 @@ async fn connect_to_other_leader(
         former_endpoint: String::new(),
         ..local.clone()
     };
-    let mut client = Client::connect(root, &query).await.ok()?.0;
+    let mut client = client::connect(root, &query).await.ok()?;
     let status = client.status().await.ok()?;
     (status.header()?.member_id() == leader.id()).then_some((client, query))
 }

@@ -5,11 +5,10 @@ use etcd_client::{
 };
 use formats::role::ROOT_USER;
 
-use super::membership::connect;
 use crate::{
+    client::{Connection, authenticates_as_root, etcd_failed, has_token_key},
     failure::Failed,
     files::root::Root,
-    observe::{authenticates_as_root, has_authentication, has_token_key},
     proto::{
         ChangeRbacRequest, EtcdPermission, EtcdQuery, EtcdRole, EtcdUser, ReadRbacRequest,
         ReadRbacResponse, change_rbac_request::Action, etcd_permission::Access,
@@ -27,24 +26,26 @@ pub(crate) async fn read(
     request: &ReadRbacRequest,
 ) -> Result<ReadRbacResponse, Failed> {
     let query = request.etcd.clone().unwrap_or_default();
-    let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
+    let connection = Connection::open(root, &query).await?;
+    let mut client = connection.client().await?;
+    let failed = |error| etcd_failed(&query, &error);
     let mut response = ReadRbacResponse {
-        is_enabled: has_authentication(root, &query).await?,
+        is_enabled: connection.has_authentication().await?,
         ..ReadRbacResponse::default()
     };
-    let users = client.user_list().await.map_err(&failed)?;
+    let users = client.user_list().await.map_err(failed)?;
     for name in users.users() {
-        let user = client.user_get(name).await.map_err(&failed)?;
+        let user = client.user_get(name).await.map_err(failed)?;
         response.users.push(EtcdUser {
             name: name.clone(),
             roles: user.roles().to_vec(),
         });
     }
-    let roles = client.role_list().await.map_err(&failed)?;
+    let roles = client.role_list().await.map_err(failed)?;
     for name in roles.roles() {
         response.roles.push(EtcdRole {
             name: name.clone(),
-            permissions: permissions(&mut client, name).await.map_err(&failed)?,
+            permissions: permissions(&mut client, name).await.map_err(failed)?,
         });
     }
     Ok(response)
@@ -60,10 +61,12 @@ pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(
     }
     let query = request.etcd.clone().unwrap_or_default();
     let permission = request.permission.clone().unwrap_or_default();
-    let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
+    let connection = Connection::open(root, &query).await?;
+    let mut client = connection.client().await?;
+    let failed = |error| etcd_failed(&query, &error);
     let client = &mut client;
     let result = match request.action() {
-        Action::Enable if has_authentication(root, &query).await? => Ok(()),
+        Action::Enable if connection.has_authentication().await? => Ok(()),
         Action::Enable => {
             check_root(root, &query)?;
             enable(client).await
@@ -89,7 +92,7 @@ pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(
             .await
             .map(drop),
         Action::SetPassword => {
-            let can_log_in = has_authentication(root, &query).await?;
+            let can_log_in = connection.has_authentication().await?;
             set_password(client, user, &request.password, can_log_in).await
         }
     };

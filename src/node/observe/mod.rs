@@ -1,7 +1,6 @@
 //! Collects facts about the host, without changing anything.
 
 mod alarms;
-mod auth_status;
 mod ca;
 mod conflict;
 mod dial;
@@ -16,9 +15,7 @@ mod properties;
 mod resolve;
 mod served_certificate;
 mod space;
-mod token;
 mod unresponsive;
-mod version;
 
 use std::sync::Arc;
 
@@ -37,11 +34,7 @@ use crate::{
     system::{account, port, unit},
 };
 
-pub(crate) use etcd::{
-    Client, PROBE_KEY, authenticates_as_root, fact as member, failed as etcd_failed,
-    has_authentication, member as etcd_member,
-};
-pub(crate) use token::has_token_key;
+pub(crate) use etcd::{fact as member, member as etcd_member};
 
 /// Collects all requested facts concurrently.
 pub(crate) async fn observe(

@@ -4,7 +4,7 @@ use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::{ServerConfig, ServerConnection, Stream};
 
 use super::*;
-use crate::{observe, proto::EtcdQuery, test_host::TestHost};
+use crate::{proto::EtcdQuery, test_host::TestHost};
 
 /// Creates a root, and starts a server with a certificate for `names` under it.
 fn serve(names: &[&str]) -> (String, SocketAddr) {
@@ -93,16 +93,16 @@ async fn a_member_of_another_cluster_is_rejected() {
             server_name: name.to_owned(),
             ..EtcdQuery::default()
         };
-        match observe::Client::connect(host.root(), &query).await {
-            Ok(mut client) => format!("{:?}", client.0.status().await),
+        match crate::client::connect(host.root(), &query).await {
+            Ok(mut client) => format!("{:?}", client.status().await),
             Err(failed) => failed.to_string(),
         }
     };
     let refused = request("demo.server.etcd.internal").await;
-    assert!(refused.contains("NotValidForName"), "{refused}");
+    assert!(refused.contains("not valid for name"), "{refused}");
     // The server does not speak gRPC, but the TLS handshake succeeds.
     let accepted = request("neighbour.server.etcd.internal").await;
-    assert!(!accepted.contains("NotValidForName"), "{accepted}");
+    assert!(accepted.contains("cannot be parsed"), "{accepted}");
 }
 
 #[tokio::test]

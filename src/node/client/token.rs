@@ -10,14 +10,14 @@ use aws_lc_rs::{
     signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair},
 };
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use etcd_client::Channel;
 use formats::{member::token_key_beside, role::ROOT_USER};
 use tonic::{
     Status,
     body::Body,
     codegen::http::{HeaderValue, Request, Response},
-    transport::Channel,
 };
-use tower::{BoxError, Service as _, util::BoxCloneSyncService};
+use tower::{BoxError, Service as _};
 
 use super::auth_status;
 use crate::{
@@ -59,11 +59,6 @@ impl Signer {
         Some(Self(Arc::new(key.ok()?)))
     }
 
-    /// A token for the calls that do not read keys.
-    pub(super) fn token(&self) -> Result<String, Status> {
-        self.sign(ANY_REVISION)
-    }
-
     /// The claims are those of `tokenJWT.assign`.
     fn sign(&self, revision: u64) -> Result<String, Status> {
         let claims = serde_json::json!({
@@ -80,20 +75,13 @@ impl Signer {
         Ok(format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature)))
     }
 
-    /// Wraps a channel so that every request has a token.
-    pub(super) fn wrap(self, channel: Channel) -> etcd_client::Channel {
-        let service = tower::service_fn(move |request: Request<Body>| {
-            self.clone().send(channel.clone(), request)
-        });
-        etcd_client::Channel::Custom(BoxCloneSyncService::new(service))
-    }
-
-    async fn send(
+    /// Sends a request with a token.
+    pub(super) async fn send(
         self,
         mut channel: Channel,
         mut request: Request<Body>,
     ) -> Result<Response<Body>, BoxError> {
-        let mut token = self.token()?;
+        let mut token = self.sign(ANY_REVISION)?;
         let is_read = READS.contains(&request.uri().path());
         if is_read {
             let status = auth_status::read(channel.clone(), Some(token)).await?;
@@ -103,7 +91,7 @@ impl Signer {
         token.set_sensitive(true);
         request.headers_mut().insert(auth_status::TOKEN, token);
         poll_fn(|context| channel.poll_ready(context)).await?;
-        Ok(channel.call(request).await?)
+        channel.call(request).await
     }
 }
 

@@ -17,13 +17,13 @@ use tower::ServiceExt as _;
 const MAX_BYTES: usize = 4096;
 
 #[derive(Deserialize)]
-pub(super) struct Version {
-    pub(super) etcdserver: String,
+pub(crate) struct Version {
+    pub(crate) etcdserver: String,
     #[serde(default)]
-    pub(super) etcdcluster: String,
+    pub(crate) etcdcluster: String,
     /// Since 3.6.
     #[serde(default)]
-    pub(super) storage: String,
+    pub(crate) storage: String,
 }
 
 /// `None` if the request fails, or the response is not a version.

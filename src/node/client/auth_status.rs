@@ -1,8 +1,9 @@
 //! etcd's `AuthStatus` call, which `etcd-client` lacks.
 
+use etcd_client::Channel;
 use tonic::{
     Request, Response, Status, client::Grpc, codegen::http::uri::PathAndQuery,
-    metadata::AsciiMetadataValue, transport::Channel,
+    metadata::AsciiMetadataValue,
 };
 use tonic_prost::ProstCodec;
 

@@ -1,0 +1,125 @@
+//! A connection to one member.
+
+use etcd_client::{Client, GetOptions};
+use tonic::{
+    body::Body,
+    codegen::http::{Request, Response},
+    transport::Channel,
+};
+use tower::{BoxError, ServiceExt as _, util::BoxCloneSyncService};
+
+use super::{
+    auth_status,
+    endpoint::{limit, with_current_endpoint},
+    error::{NO_USER, failed, text},
+    token::Signer,
+    transport,
+    version::{self, Version},
+};
+use crate::{
+    failure::Failed,
+    files::root::Root,
+    proto::{EtcdQuery, failure::Kind},
+};
+
+/// A key that is never written. A linearizable read of it still requires quorum.
+pub(crate) const PROBE_KEY: &str = "etcd-node/health";
+
+/// A client with the identity of the query's certificate, or with tokens if the member ignores certificates.
+pub(crate) async fn connect(root: &Root, query: &EtcdQuery) -> Result<Client, Failed> {
+    Connection::open(root, query).await?.client().await
+}
+
+pub(crate) struct Connection {
+    pub(crate) version: Version,
+    query: EtcdQuery,
+    channel: etcd_client::Channel,
+}
+
+impl Connection {
+    pub(crate) async fn open(root: &Root, query: &EtcdQuery) -> Result<Self, Failed> {
+        let query = with_current_endpoint(root, query).await;
+        let (version, channel) = Box::pin(contact(root, &query)).await?;
+        let signer = Signer::load(root, &query);
+        let mut connection = Self {
+            channel: service(move |request| send(channel.clone(), request)),
+            version,
+            query,
+        };
+        if let Some(signer) = signer
+            && Box::pin(connection.needs_token()).await?
+        {
+            let inner = connection.channel;
+            connection.channel =
+                service(move |request| signer.clone().send(inner.clone(), request));
+        }
+        Ok(connection)
+    }
+
+    pub(crate) async fn client(&self) -> Result<Client, Failed> {
+        let client = Box::pin(Client::from_channel(self.channel.clone(), None)).await;
+        client.map_err(|error| failed(&self.query, &error))
+    }
+
+    /// Whether authentication is enabled. The answer needs quorum.
+    pub(crate) async fn has_authentication(&self) -> Result<bool, Failed> {
+        let status = Box::pin(auth_status::read(self.channel.clone(), None)).await;
+        Ok(status
+            .map_err(|status| failed(&self.query, &status.into()))?
+            .enabled)
+    }
+
+    /// Whether the member requires a user and ignores the certificate. Members differ during a rolling change, and one that
+    /// uses certificates rejects the helper's tokens. Learners and members without quorum also answer this request.
+    async fn needs_token(&self) -> Result<bool, Failed> {
+        let options = GetOptions::new().with_serializable().with_count_only();
+        let Err(error) = self.client().await?.get(PROBE_KEY, Some(options)).await else {
+            return Ok(false);
+        };
+        let failure = failed(&self.query, &error);
+        if failure.0.kind() == Kind::NotYet {
+            return Err(failure);
+        }
+        Ok(text(&error).contains(NO_USER))
+    }
+}
+
+fn service<F>(
+    call: impl Fn(Request<Body>) -> F + Clone + Send + Sync + 'static,
+) -> etcd_client::Channel
+where
+    F: Future<Output = Result<Response<Body>, BoxError>> + Send + 'static,
+{
+    etcd_client::Channel::Custom(BoxCloneSyncService::new(tower::service_fn(call)))
+}
+
+async fn send(channel: Channel, request: Request<Body>) -> Result<Response<Body>, BoxError> {
+    Ok(channel.oneshot(request).await?)
+}
+
+/// Connects, and reads the member's version.
+async fn contact(root: &Root, query: &EtcdQuery) -> Result<(Version, Channel), Failed> {
+    let unanswered = |why: String| Failed::new(Kind::NotYet, &query.endpoint, why);
+    let attempts = async {
+        // Without TLS, etcd takes every HTTP/2 connection for gRPC.
+        if !query.ca_path.is_empty()
+            && let Ok(channel) = transport::open(root, query).await
+            && let Some(version) = version::read(channel.clone()).await
+        {
+            return Ok((version, channel));
+        }
+        // Unlike gRPC, HTTP/1 names the cause if the member rejects the certificate.
+        let text = transport::get(root, query, "version").await?;
+        let version = serde_json::from_str(&text).map_err(|error| {
+            unanswered(format!("the /version response cannot be parsed: {error}"))
+        })?;
+        Ok((version, transport::open(root, query).await?))
+    };
+    let result = tokio::time::timeout(limit(query), attempts).await;
+    result.map_err(|_| {
+        unanswered(format!(
+            "the request for {}/version timed out",
+            query.endpoint
+        ))
+    })?
+}

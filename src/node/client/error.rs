@@ -1,0 +1,67 @@
+//! Classifies the errors of etcd's API.
+
+use crate::{
+    failure::{Failed, chain},
+    proto::{EtcdQuery, failure::Kind},
+};
+
+/// Part of etcd's message for a request that has neither a token nor a certificate.
+pub(super) const NO_USER: &str = "user name is empty";
+
+/// Converts a client error, and classifies it as transient or permanent.
+pub(crate) fn failed(query: &EtcdQuery, error: &etcd_client::Error) -> Failed {
+    // Messages from `api/v3rpc/rpctypes/error.go`. The gRPC codes alone do not identify these
+    // errors.
+    const TRANSIENT: [&str; 8] = [
+        "unhealthy cluster",
+        "not ready",
+        "no leader",
+        "leader changed",
+        "in sync with leader",
+        "timed out",
+        "too many learner",
+        "server stopped",
+    ];
+    let text = text(error);
+    let is_unanswered = matches!(error, etcd_client::Error::TransportError(_))
+        || matches!(error, etcd_client::Error::GRpcStatus(status)
+            if matches!(status.code(), tonic::Code::Unavailable | tonic::Code::DeadlineExceeded | tonic::Code::Cancelled));
+    let is_transient = is_unanswered || TRANSIENT.iter().any(|part| text.contains(part));
+    let kind = if is_transient {
+        Kind::NotYet
+    } else {
+        Kind::Etcd
+    };
+    Failed::new(
+        kind,
+        &query.endpoint,
+        format!(
+            "the request to the member at {} failed: {text}",
+            query.endpoint
+        ),
+    )
+    .output(&text)
+}
+
+/// etcd's own message if it responded, or else the transport error.
+pub(crate) fn text(error: &etcd_client::Error) -> String {
+    match error {
+        etcd_client::Error::GRpcStatus(status) => status.message().to_owned(),
+        other => chain(other),
+    }
+}
+
+/// Whether etcd's RBAC denied the request. A read is denied only after consensus
+/// (`EtcdServer.Range`), so a denial still proves quorum.
+pub(crate) fn is_denied(error: &etcd_client::Error) -> bool {
+    let text = text(error);
+    [
+        "permission denied",
+        NO_USER,
+        "invalid auth token",
+        "user name not found",
+        "user not found",
+    ]
+    .iter()
+    .any(|part| text.contains(part))
+}

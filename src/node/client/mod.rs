@@ -1,0 +1,17 @@
+//! The client of etcd's API. Every request of the provider, the CLI and the timers goes through a [`Connection`].
+
+mod auth_status;
+mod connection;
+mod endpoint;
+mod error;
+mod tls;
+mod token;
+mod transport;
+mod version;
+
+pub(crate) use connection::{Connection, PROBE_KEY, connect};
+pub(crate) use endpoint::{limit, with_current_endpoint};
+pub(crate) use error::{failed as etcd_failed, is_denied, text};
+pub(crate) use tls::{authenticates_as_root, common_name};
+pub(crate) use token::has_token_key;
+pub(crate) use transport::get;
