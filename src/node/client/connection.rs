@@ -1,7 +1,9 @@
 //! A connection to one member.
 
 use etcd_client::{Client, GetOptions};
+use formats::etcd_request::{self, AUTH_STATUS, Minor};
 use tonic::{
+    Code, Status,
     body::Body,
     codegen::http::{Request, Response},
     transport::Channel,
@@ -32,6 +34,7 @@ pub(crate) async fn connect(root: &Root, query: &EtcdQuery) -> Result<Client, Fa
 
 pub(crate) struct Connection {
     pub(crate) version: Version,
+    oldest: Minor,
     query: EtcdQuery,
     channel: etcd_client::Channel,
 }
@@ -41,8 +44,16 @@ impl Connection {
         let query = with_current_endpoint(root, query).await;
         let (version, channel) = Box::pin(contact(root, &query)).await?;
         let signer = Signer::load(root, &query);
+        let oldest = version.oldest(signer.is_some());
+        // Callers retry a request to a member that is unavailable.
+        let refusal = if version.is_undecided() {
+            Code::Unavailable
+        } else {
+            Code::FailedPrecondition
+        };
         let mut connection = Self {
-            channel: service(move |request| send(channel.clone(), request)),
+            oldest,
+            channel: service(move |request| send(channel.clone(), request, oldest, refusal)),
             version,
             query,
         };
@@ -63,10 +74,26 @@ impl Connection {
 
     /// Whether authentication is enabled. The answer needs quorum.
     pub(crate) async fn has_authentication(&self) -> Result<bool, Failed> {
+        if etcd_request::check(AUTH_STATUS, self.oldest).is_err() {
+            return Box::pin(self.rejects_login()).await;
+        }
         let status = Box::pin(auth_status::read(self.channel.clone(), None)).await;
         Ok(status
             .map_err(|status| failed(&self.query, &status.into()))?
             .enabled)
+    }
+
+    /// No user has an empty name, so this login fails before it reaches the raft log, and its error shows whether
+    /// authentication is enabled (`CheckPassword`). If it is, the member logs a warning.
+    async fn rejects_login(&self) -> Result<bool, Failed> {
+        let mut client = self.client().await?.auth_client();
+        match client.authenticate(String::new(), String::new()).await {
+            Err(error) if text(&error).contains("authentication is not enabled") => Ok(false),
+            Err(error) if !text(&error).contains("authentication failed") => {
+                Err(failed(&self.query, &error))
+            }
+            _ => Ok(true),
+        }
     }
 
     /// Whether the member requires a user and ignores the certificate. Members differ during a rolling change, and one that
@@ -93,7 +120,16 @@ where
     etcd_client::Channel::Custom(BoxCloneSyncService::new(tower::service_fn(call)))
 }
 
-async fn send(channel: Channel, request: Request<Body>) -> Result<Response<Body>, BoxError> {
+/// Sends a request only if every member can apply it.
+async fn send(
+    channel: Channel,
+    request: Request<Body>,
+    oldest: Minor,
+    refusal: Code,
+) -> Result<Response<Body>, BoxError> {
+    let name = request.uri().path().trim_start_matches("/etcdserverpb.");
+    etcd_request::check(name, oldest)
+        .map_err(|why| Status::new(refusal, format!("{name} was not sent: {why}")))?;
     Ok(channel.oneshot(request).await?)
 }
 
@@ -122,4 +158,37 @@ async fn contact(root: &Root, query: &EtcdQuery) -> Result<(Version, Channel), F
             query.endpoint
         ))
     })?
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::ErrorKind;
+
+    use tonic::transport::Endpoint;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_request_that_an_old_member_cannot_apply_never_leaves_the_helper() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+        listener.set_nonblocking(true).expect("a socket");
+        let url = format!("http://{}", listener.local_addr().expect("an address"));
+        let endpoint = Endpoint::from_shared(url).expect("a URL");
+        let channel = endpoint
+            .timeout(limit(&EtcdQuery::default()))
+            .connect_lazy();
+        let channel =
+            service(move |request| send(channel.clone(), request, Minor(4), Code::Aborted));
+        let status = auth_status::read(channel, None)
+            .await
+            .expect_err("a refusal");
+        assert_eq!(
+            status.message(),
+            "Auth/AuthStatus was not sent: all members must run etcd 3.5 or later to apply it, but a member may run 3.4"
+        );
+        assert_eq!(
+            listener.accept().expect_err("no connection").kind(),
+            ErrorKind::WouldBlock
+        );
+    }
 }
