@@ -825,7 +825,7 @@ pub struct EtcdFact {
     /// Whether a compaction would discard earlier revisions. Only set during a NOSPACE alarm.
     #[prost(bool, tag = "26")]
     pub has_history: bool,
-    /// Whether etcd confirmed that authentication is disabled. Only asked with a certificate for the user root.
+    /// Whether etcd confirmed that authentication is disabled. Only asked of etcd 3.4, or as the user root.
     #[prost(bool, tag = "50")]
     pub is_authentication_off: bool,
     /// The common name of the certificate that was presented. Only set if `denied` is.

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use etcd_client::GetOptions;
+use formats::etcd_request::Minor;
 
 use super::{alarms::status_and_alarms, unresponsive};
 use crate::{
@@ -135,7 +136,9 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     if fact.linearizable && fact.alarms.iter().any(|alarm| alarm.kind == "CORRUPT") {
         fact.data_hash = data_hash(root, query).await.unwrap_or_default();
     }
-    if fact.linearizable && authenticates_as_root(root, query) {
+    // A join of 3.4 depends on the answer, which such a member gives to any client.
+    let is_oldest = Minor::parse(&fact.version) == Some(Minor::OLDEST_JOINED);
+    if fact.linearizable && (is_oldest || authenticates_as_root(root, query)) {
         let is_enabled = connection.has_authentication().await.ok();
         fact.is_authentication_off = is_enabled == Some(false);
         fact.is_authentication_on = is_enabled == Some(true);

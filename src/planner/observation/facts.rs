@@ -438,7 +438,7 @@ pub struct EtcdFact {
     /// The common name of the certificate that the helper presented. Only observed if access is denied.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub presented_name: String,
-    /// Whether etcd confirmed that authentication is disabled. It is asked only with `admin_user`.
+    /// Whether etcd confirmed that authentication is disabled. It is asked only with `admin_user`, or of etcd 3.4.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_authentication_off: bool,
     /// Whether etcd confirmed that authentication is enabled.

@@ -4,7 +4,9 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        state::old_cluster::{attribute_in_home, has_joined, join_obstacle, may_have_old_members},
+        state::old_cluster::{
+            attribute_in_home, has_joined, join_obstacle, may_have_old_members, may_mix_versions,
+        },
     },
     observation::observed::Observed,
     problem::Problems,
@@ -61,6 +63,20 @@ pub(crate) fn check_creation(desired: &Desired, observed: &Observed, problems: &
             desired.endpoints_for_old_clients().join(",")
         ),
     );
+    warn_of_mixed_versions(desired, observed, problems);
+}
+
+/// The helper withholds these requests, but cannot stop other clients from sending them.
+fn warn_of_mixed_versions(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    if may_mix_versions(desired, observed) {
+        problems.warning(
+            &["join_endpoints"],
+            format!("Cluster {}: some requests harm old members that run etcd 3.4", desired.name),
+            "Sent to a new member, `etcdctl auth status` crashes every member older than 3.4.31, and the cluster loses \
+             quorum. A password that is set through a new member is empty on all 3.4 members.\nHint: While an old member \
+             runs 3.4, do not use `etcdctl auth` or `etcdctl user`, or clients that send those requests.",
+        );
+    }
 }
 
 /// Refuses to store data where cleaning up an old member would delete it.
@@ -245,6 +261,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         };
         let summary = format!("{what}: the migration {stage}");
         problems.warning(&["join_endpoints"], summary, detail);
+        warn_of_mixed_versions(desired, observed, problems);
     } else if migration.is_plaintext() {
         problems.warning(
             &["join_endpoints"],

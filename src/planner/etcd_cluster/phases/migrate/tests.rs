@@ -191,6 +191,57 @@ fn an_unsuitable_cluster_is_not_joined() {
 }
 
 #[test]
+fn versions_and_authentication_decide_whether_a_cluster_is_joined() {
+    type Edit = fn(&mut EtcdFact);
+    let cases: [(&str, Edit); 7] = [
+        ("3.4.23", |etcd| etcd.is_authentication_off = true),
+        ("3.4.45", |etcd| etcd.is_authentication_on = true),
+        ("3.4.23", |etcd| {
+            etcd.denied = "permission denied".to_owned()
+        }),
+        ("3.4.23", |_| {}),
+        ("3.5.21", |etcd| {
+            (etcd.denied, etcd.presented_name) =
+                ("user name is empty".to_owned(), "root".to_owned())
+        }),
+        ("3.6.16", |_| {}),
+        ("3.6.16", |etcd| etcd.downgrade_target = "3.5.0".to_owned()),
+    ];
+    let lines = cases.map(|(version, edit)| {
+        let mut observed = prepared(false);
+        for id in OLD {
+            edit_old(&mut observed, id, |etcd| {
+                version.clone_into(&mut etcd.version)
+            });
+            edit_old(&mut observed, id, edit);
+        }
+        planned(&joining(), &observed)
+    });
+    expect![[r#""#]].assert_eq(&lines.concat());
+}
+
+#[test]
+fn plans_warn_of_auth_status_until_no_old_member_can_run_3_4() {
+    let warns = |check: fn(&Desired, &Observed, &mut Problems), observed: &Observed| {
+        let mut problems = Problems::default();
+        check(&joining(), observed, &mut problems);
+        problems
+            .0
+            .iter()
+            .any(|problem| problem.detail.contains("`etcdctl auth status`"))
+    };
+    assert!(warns(check_creation, &Observed::default()));
+    let mut observed = joined();
+    assert!(!warns(warn, &observed));
+    edit_old(&mut observed, OLD[0], |etcd| {
+        etcd.version = "3.4.23".to_owned()
+    });
+    assert!(warns(warn, &observed));
+    unlist(&mut observed, |id| OLD.contains(&id));
+    assert!(!warns(warn, &observed));
+}
+
+#[test]
 fn data_is_not_moved_aside_to_join_a_cluster_that_lists_no_node() {
     let (desired, mut observed) = (joining(), joined());
     unlist(&mut observed, |id| !OLD.contains(&id));

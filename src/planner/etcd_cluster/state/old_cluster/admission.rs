@@ -1,0 +1,242 @@
+//! The checks of the old cluster that precede each join.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use formats::{etcd_request::Minor, role::ROOT_USER};
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        refusal::BY_SNAPSHOT,
+        state::{
+            membership::{is_of_node, label, old_members},
+            quota::{is_nearly_full, mebibytes},
+        },
+    },
+    observation::{
+        facts::{EtcdFact, MemberFact},
+        observed::Observed,
+    },
+};
+
+/// Why no node may join the old cluster now.
+pub(crate) fn join_obstacle(desired: &Desired, observed: &Observed) -> Option<String> {
+    if !desired.migration.joins() || desired.migration.are_clients_moved {
+        return None;
+    }
+    let mut responses = Vec::new();
+    for endpoint in &desired.migration.endpoints {
+        match response(desired, observed, endpoint) {
+            Ok(etcd) => responses.push((endpoint.as_str(), etcd)),
+            Err(why) => return Some(why),
+        }
+    }
+    let mut each = responses.iter();
+    unsupported_versions(desired, &responses)
+        .or_else(|| each.find_map(|(endpoint, etcd)| unsuitable(desired, endpoint, etcd)))
+        .or_else(|| other_cluster(desired, observed, &responses))
+        .or_else(|| mismatch(desired, observed, &responses))
+}
+
+/// The response of a healthy voter at `endpoint`, or why there is none.
+fn response<'a>(
+    desired: &Desired,
+    observed: &'a Observed,
+    endpoint: &str,
+) -> Result<&'a EtcdFact, String> {
+    let all = || {
+        let all = observed.old_responses();
+        all.filter(|(_, url, _)| *url == endpoint)
+    };
+    // Once a new member has joined, finishing the migration is the shortest way out of that mix.
+    let has_started = observed
+        .members()
+        .into_iter()
+        .flatten()
+        .any(|member| is_of_node(desired, member));
+    if !has_started
+        && let Some(why) = all().find_map(|(_, _, etcd)| unsupported_authentication(endpoint, etcd))
+    {
+        return Err(why);
+    }
+    if let Some((_, _, etcd)) = all().find(|(_, _, etcd)| !etcd.denied.is_empty()) {
+        let hint = if desired.migration.is_plaintext() {
+            "Without TLS the provider cannot authenticate, so disable authentication for the migration"
+        } else if etcd.presented_name == ROOT_USER {
+            // etcd guarantees that root has the role root, so the member did not read the name (`AuthInfoFromCtx`).
+            "It ignores the certificate of root, because it runs without client-cert-auth. Set that option on the old \
+             members and restart them one at a time, or run `etcdctl auth disable` for the migration"
+        } else {
+            "Set admin_user = \"root\""
+        };
+        return Err(format!(
+            "the member at {endpoint} denies membership changes ({}). {hint}",
+            etcd.denied
+        ));
+    }
+    let is_healthy = |etcd: &&EtcdFact| {
+        etcd.linearizable && !etcd.is_learner && etcd.leader_id != 0 && etcd.error.is_empty()
+    };
+    if let Some(etcd) = all().map(|(_, _, etcd)| etcd).find(is_healthy) {
+        return Ok(etcd);
+    }
+    Err(match all().next() {
+        None => format!("no host queried {endpoint}"),
+        Some((_, _, etcd)) if etcd.reachable => {
+            format!("the member at {endpoint} is not a healthy voter. Repair or remove it first")
+        }
+        Some((key, _, etcd)) => format!(
+            "{} cannot query {endpoint}: {}. Check the URL and the firewall{}",
+            desired.label(key),
+            etcd.error,
+            if desired.migration.is_plaintext() {
+                ""
+            } else {
+                ", and that issuer signs with the CA of the old members"
+            }
+        ),
+    })
+}
+
+/// etcd's upgrade guide for 3.5 excludes clusters with authentication, whose log entries have another format.
+fn unsupported_authentication(endpoint: &str, etcd: &EtcdFact) -> Option<String> {
+    if !etcd.linearizable || Minor::parse(&etcd.version) != Some(Minor::OLDEST_JOINED) {
+        return None;
+    }
+    let runs = format!("the member at {endpoint} runs etcd {}", etcd.version);
+    if etcd.is_authentication_on || !etcd.denied.is_empty() {
+        return Some(format!(
+            "{runs} with authentication, which etcd does not support beside 3.5 members. Run `etcdctl auth disable`, which \
+             keeps all users and roles but gives every client full access, and enable it again once the old members are \
+             removed. To keep it enabled, {BY_SNAPSHOT} instead"
+        ));
+    }
+    (!etcd.is_authentication_off).then(|| {
+        format!("{runs}, and did not report whether authentication is enabled. Apply again")
+    })
+}
+
+/// New members must have the minor version of the old ones. No release of 3.4 is supported, but 3.5 can run beside it.
+fn unsupported_versions(desired: &Desired, responses: &[(&str, &EtcdFact)]) -> Option<String> {
+    let mut needed = BTreeMap::new();
+    for (endpoint, etcd) in responses {
+        let runs = format!("the member at {endpoint} runs etcd {}", etcd.version);
+        let Some(minor) =
+            Minor::parse(&etcd.version).filter(|minor| *minor >= Minor::OLDEST_JOINED)
+        else {
+            return Some(format!(
+                "{runs}, but learners need at least 3.4. Upgrade the old members first, or {BY_SNAPSHOT}"
+            ));
+        };
+        if !etcd.downgrade_target.is_empty() {
+            return Some(format!(
+                "{runs}, and a downgrade to {} is in progress. Finish it, or run `etcdctl downgrade cancel`",
+                etcd.downgrade_target
+            ));
+        }
+        needed
+            .entry(minor.0.max(Minor::OLDEST_JOINED.0 + 1))
+            .or_insert(runs);
+    }
+    let (minor, runs) = needed.pop_first()?;
+    if let Some((_, other)) = needed.pop_last() {
+        return Some(format!(
+            "{runs}, but {other}. Bring the old members to one minor version first"
+        ));
+    }
+    (minor != desired.version.minor).then(|| {
+        format!("{runs}. Set version to a 3.{minor} release, and change it after the migration")
+    })
+}
+
+fn unsuitable(desired: &Desired, endpoint: &str, etcd: &EtcdFact) -> Option<String> {
+    if let Some((_, kind)) = etcd.alarms.first() {
+        return Some(format!(
+            "the member at {endpoint} reports the alarm {kind}. Resolve it first"
+        ));
+    }
+    // A new member that exceeds its quota would raise the alarm for the whole cluster.
+    is_nearly_full(desired, etcd.database_size_bytes).then(|| {
+        format!(
+            "the database at {endpoint} has {}, which is too close to the quota of {} or above it. \
+             Raise quota_backend_bytes",
+            mebibytes(etcd.database_size_bytes),
+            mebibytes(desired.quota_bytes())
+        )
+    })
+}
+
+fn other_cluster(
+    desired: &Desired,
+    observed: &Observed,
+    responses: &[(&str, &EtcdFact)],
+) -> Option<String> {
+    let (first, cluster) = responses.first()?;
+    let is_other = |etcd: &EtcdFact| etcd.cluster_id != cluster.cluster_id;
+    if let Some((other, _)) = responses.iter().find(|(_, etcd)| is_other(etcd)) {
+        return Some(format!(
+            "{first} and {other} belong to different clusters. Correct join_endpoints"
+        ));
+    }
+    let keys = || desired.nodes.keys();
+    if let Some(key) = keys().find(|key| observed.member(key).is_some_and(is_other)) {
+        return Some(format!(
+            "{first} and {} belong to different clusters. Correct join_endpoints",
+            desired.label(key)
+        ));
+    }
+    let mut listed = observed.members().into_iter().flatten();
+    match listed.find(|member| is_of_node(desired, member)) {
+        Some(member) if !observed.bootstrapped() => Some(format!(
+            "{} has the peer URL of a node. Choose another peer_port",
+            label(member)
+        )),
+        Some(_) => None,
+        // If the old cluster was recreated, that data may be the only copy.
+        None => keys().find(|key| observed.has_data(desired, key)).map(|key| {
+            format!(
+                "{} has data, but the cluster at {first} lists none of the nodes. If a destroy was \
+                 interrupted, run it again",
+                desired.label(key)
+            )
+        }),
+    }
+}
+
+/// Checks that the endpoints and the old entries of the member list correspond one to one.
+fn mismatch(
+    desired: &Desired,
+    observed: &Observed,
+    responses: &[(&str, &EtcdFact)],
+) -> Option<String> {
+    let old = old_members(desired, observed);
+    let mut ids = BTreeSet::new();
+    for (endpoint, etcd) in responses {
+        if !ids.insert(etcd.member_id) || old.iter().all(|member| member.id != etcd.member_id) {
+            return Some(format!(
+                "{endpoint} does not lead to a further old member. List exactly one URL for each in \
+                 join_endpoints, and no load balancer"
+            ));
+        }
+    }
+    if let Some(member) = old.iter().find(|member| !ids.contains(&member.id)) {
+        return Some(format!(
+            "{} is in the member list, but at none of join_endpoints. Add its client URL, or remove \
+             it with `etcdctl member remove {:x}`",
+            label(member),
+            member.id
+        ));
+    }
+    let is_plaintext = desired.migration.is_plaintext();
+    let differs = |member: &&&MemberFact| {
+        let mut urls = member.peer_urls.iter();
+        urls.any(|url| url.starts_with("http://") != is_plaintext)
+    };
+    old.iter().find(differs).map(|member| {
+        format!(
+            "the peer URL of {} has another scheme than join_endpoints. The old members must use TLS \
+             for both peers and clients, or for neither",
+            label(member)
+        )
+    })
+}
