@@ -51,6 +51,7 @@ enum Route {
 use Route::{Local, Raft};
 
 pub const AUTH_STATUS: &str = "Auth/AuthStatus";
+pub const USER_ADD: &str = "Auth/UserAdd";
 
 /// By gRPC service and method. Versions before 3.3 are not distinguished.
 const REQUESTS: &[(&str, Route)] = &[
@@ -78,7 +79,7 @@ const REQUESTS: &[(&str, Route)] = &[
     ("Auth/AuthEnable", Raft(3)),
     ("Auth/AuthDisable", Raft(3)),
     // 3.5 replicates the password as a hash. 3.4 ignores that field, and sets an empty password.
-    ("Auth/UserAdd", Raft(5)),
+    (USER_ADD, Raft(5)),
     ("Auth/UserChangePassword", Raft(5)),
     ("Auth/UserGet", Raft(3)),
     ("Auth/UserList", Raft(3)),

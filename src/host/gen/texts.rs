@@ -380,6 +380,7 @@ impl Sent for proto::ReadRbacResponse {
     fn make_printable(&mut self) {
         self.users.make_printable();
         self.roles.make_printable();
+        self.cluster_version.make_printable();
     }
 }
 impl Sent for proto::EtcdUser {

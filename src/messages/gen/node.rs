@@ -1955,6 +1955,8 @@ pub struct ReadRbacResponse {
     pub users: ::prost::alloc::vec::Vec<EtcdUser>,
     #[prost(message, repeated, tag = "3")]
     pub roles: ::prost::alloc::vec::Vec<EtcdRole>,
+    #[prost(string, tag = "4")]
+    pub cluster_version: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -34,7 +34,7 @@ pub(crate) async fn connect(root: &Root, query: &EtcdQuery) -> Result<Client, Fa
 
 pub(crate) struct Connection {
     pub(crate) version: Version,
-    oldest: Minor,
+    gate: Gate,
     query: EtcdQuery,
     channel: etcd_client::Channel,
 }
@@ -44,16 +44,13 @@ impl Connection {
         let query = with_current_endpoint(root, query).await;
         let (version, channel) = Box::pin(contact(root, &query)).await?;
         let signer = Signer::load(root, &query);
-        let oldest = version.oldest(signer.is_some());
-        // Callers retry a request to a member that is unavailable.
-        let refusal = if version.is_undecided() {
-            Code::Unavailable
-        } else {
-            Code::FailedPrecondition
+        let gate = Gate {
+            oldest: version.oldest(signer.is_some()),
+            is_undecided: version.is_undecided(),
         };
         let mut connection = Self {
-            oldest,
-            channel: service(move |request| send(channel.clone(), request, oldest, refusal)),
+            gate,
+            channel: service(move |request| gate.send(channel.clone(), request)),
             version,
             query,
         };
@@ -72,9 +69,16 @@ impl Connection {
         client.map_err(|error| failed(&self.query, &error))
     }
 
+    /// Fails if this request would be refused.
+    pub(crate) fn check(&self, request: &str) -> Result<(), Failed> {
+        self.gate
+            .check(request)
+            .map_err(|status| failed(&self.query, &status.into()))
+    }
+
     /// Whether authentication is enabled. The answer needs quorum.
     pub(crate) async fn has_authentication(&self) -> Result<bool, Failed> {
-        if etcd_request::check(AUTH_STATUS, self.oldest).is_err() {
+        if self.check(AUTH_STATUS).is_err() {
             return Box::pin(self.rejects_login()).await;
         }
         let status = Box::pin(auth_status::read(self.channel.clone(), None)).await;
@@ -120,17 +124,33 @@ where
     etcd_client::Channel::Custom(BoxCloneSyncService::new(tower::service_fn(call)))
 }
 
-/// Sends a request only if every member can apply it.
-async fn send(
-    channel: Channel,
-    request: Request<Body>,
+/// Lets a request through only if every member can apply it.
+#[derive(Clone, Copy)]
+struct Gate {
     oldest: Minor,
-    refusal: Code,
-) -> Result<Response<Body>, BoxError> {
-    let name = request.uri().path().trim_start_matches("/etcdserverpb.");
-    etcd_request::check(name, oldest)
-        .map_err(|why| Status::new(refusal, format!("{name} was not sent: {why}")))?;
-    Ok(channel.oneshot(request).await?)
+    is_undecided: bool,
+}
+
+impl Gate {
+    fn check(self, request: &str) -> Result<(), Status> {
+        // Callers retry a request to a member that is unavailable.
+        let code = if self.is_undecided {
+            Code::Unavailable
+        } else {
+            Code::FailedPrecondition
+        };
+        etcd_request::check(request, self.oldest)
+            .map_err(|why| Status::new(code, format!("{request} was not sent: {why}")))
+    }
+
+    async fn send(
+        self,
+        channel: Channel,
+        request: Request<Body>,
+    ) -> Result<Response<Body>, BoxError> {
+        self.check(request.uri().path().trim_start_matches("/etcdserverpb."))?;
+        Ok(channel.oneshot(request).await?)
+    }
 }
 
 /// Connects, and reads the member's version.
@@ -177,8 +197,11 @@ mod tests {
         let channel = endpoint
             .timeout(limit(&EtcdQuery::default()))
             .connect_lazy();
-        let channel =
-            service(move |request| send(channel.clone(), request, Minor(4), Code::Aborted));
+        let gate = Gate {
+            oldest: Minor(4),
+            is_undecided: false,
+        };
+        let channel = service(move |request| gate.send(channel.clone(), request));
         let status = auth_status::read(channel, None)
             .await
             .expect_err("a refusal");

@@ -3,7 +3,7 @@
 use etcd_client::{
     Client, Error, Permission, PermissionType, RoleRevokePermissionOptions, UserAddOptions,
 };
-use formats::role::ROOT_USER;
+use formats::{etcd_request::USER_ADD, role::ROOT_USER};
 
 use crate::{
     client::{Connection, authenticates_as_root, etcd_failed, has_token_key},
@@ -31,6 +31,7 @@ pub(crate) async fn read(
     let failed = |error| etcd_failed(&query, &error);
     let mut response = ReadRbacResponse {
         is_enabled: connection.has_authentication().await?,
+        cluster_version: connection.version.etcdcluster.clone(),
         ..ReadRbacResponse::default()
     };
     let users = client.user_list().await.map_err(failed)?;
@@ -65,6 +66,10 @@ pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(
     let mut client = connection.client().await?;
     let failed = |error| etcd_failed(&query, &error);
     let client = &mut client;
+    // These delete a user before they add it again, and must not be refused in between.
+    if matches!(request.action(), Action::Enable | Action::SetPassword) {
+        connection.check(USER_ADD)?;
+    }
     let result = match request.action() {
         Action::Enable if connection.has_authentication().await? => Ok(()),
         Action::Enable => {

@@ -1,6 +1,6 @@
 //! The checks that keep a change from locking out the provider, or removing access that the plan did not mention.
 
-use formats::{member, role::ROOT_USER};
+use formats::{etcd_request::Minor, member, role::ROOT_USER};
 
 use super::{
     desired::{Desired, is_default_user},
@@ -48,6 +48,26 @@ pub fn check_password_only(what: &str, desired: &Desired, is_new: bool, problems
                  them a password, or remove them.",
                 lines.join("\n")
             ),
+        );
+    }
+}
+
+/// Refuses all steps while an old member would apply some of them differently.
+pub fn check_cluster_version(
+    what: &str,
+    steps: &[Step],
+    cluster_version: &str,
+    problems: &mut Problems,
+) {
+    let oldest =
+        Minor::of_cluster(cluster_version).filter(|oldest| !oldest.applies_auth_requests());
+    if let Some(oldest) = oldest.filter(|_| !steps.is_empty()) {
+        problems.error(
+            &["cluster"],
+            format!("{what}: users and roles cannot change while a member runs etcd {oldest}"),
+            "etcd does not support authentication in this mix of versions, and that member would store every new password \
+             as an empty one. No user or role was changed.\nHint: Make this change in or after the apply that sets \
+             clients_moved = true in the etcd_cluster.",
         );
     }
 }
@@ -225,5 +245,21 @@ mod tests {
         assert!(!passes(&observed));
         cluster::lose(&mut observed, "1");
         assert!(!passes(&observed));
+    }
+
+    #[test]
+    fn nothing_changes_while_a_member_runs_3_4() {
+        let is_refused = |steps: &[Step], version| {
+            let mut problems = Problems::default();
+            check_cluster_version("", steps, version, &mut problems);
+            problems.has_errors()
+        };
+        assert!(is_refused(&[Step::Enable], "3.4.0"));
+        assert!(!is_refused(&[], "3.4.0"));
+        assert!(!is_refused(&[Step::Enable], "3.5.0"));
+        assert!(
+            !is_refused(&[Step::Enable], "3.0.0"),
+            "the helper waits for the version of a new cluster"
+        );
     }
 }

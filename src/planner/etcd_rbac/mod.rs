@@ -10,7 +10,8 @@ mod rules;
 mod step;
 
 pub use checks::{
-    check_administrator, check_announced, check_member, check_password_only, needs_all_members,
+    check_administrator, check_announced, check_cluster_version, check_member, check_password_only,
+    needs_all_members,
 };
 pub use desired::{Config, Desired, PermissionConfig, UserConfig, Versions};
 pub use losses::warn;

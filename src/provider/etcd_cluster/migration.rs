@@ -15,7 +15,7 @@ use tf_plugin::{Diagnostics, Value};
 use super::{observe, work};
 use crate::{
     config::timeouts,
-    context::Context,
+    context::{Context, When},
     lifecycle::diagnostics::{self, ToDiagnostic},
     on_hosts::{Job, Target},
     remote::{facts, hosts::Hosts, session},
@@ -82,6 +82,25 @@ pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut Vie
         let observed = &mut view.observed;
         add_old_members(&target.hosts, &target.desired, observed, PLAN_TIMEOUT).await;
     }
+}
+
+/// Records for the other resources of this run that it removes the old members.
+pub(super) fn note_cutover(context: &Context, desired: &Desired) {
+    if desired.change.is_cutover {
+        context
+            .names
+            .take(When::Planned, &cutover(&desired.id), [""]);
+    }
+}
+
+/// Whether this run removes the old members of the cluster in another resource's `cluster` argument.
+pub(crate) fn is_cutover_planned(context: &Context, cluster: &Value) -> bool {
+    let id = cluster.get("id").as_str();
+    id.is_some_and(|id| context.names.has(When::Planned, &cutover(id)))
+}
+
+fn cutover(id: &str) -> String {
+    format!("cutover of cluster {id}")
 }
 
 /// The configuration that withdraws the members, the current facts, and the steps.

@@ -6,7 +6,7 @@ mod ca_firewalls;
 mod certify;
 mod config;
 mod final_snapshot;
-mod migration;
+pub(crate) mod migration;
 mod observe;
 mod questions;
 mod restore;
@@ -136,6 +136,7 @@ impl Kind for EtcdCluster {
         questions::query(target, stage, view, diagnostics).await;
         takeover::query(target, stage, view).await;
         migration::query(target, stage, view).await;
+        migration::note_cutover(target.hosts.context(), &view.desired);
         questions::query_backup(stage, view, config, diagnostics).await;
     }
 

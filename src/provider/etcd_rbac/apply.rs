@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use planner::{
-    etcd_rbac::{Desired, Rules, Step, check_announced, needs_all_members, plan},
+    etcd_rbac::{
+        Desired, Rules, Step, check_announced, check_cluster_version, needs_all_members, plan,
+    },
     problem::Problems,
 };
 use tf_plugin::{Diagnostic, Diagnostics, Value};
@@ -13,9 +15,12 @@ use super::{
     baseline::{Baseline, what},
     members::Members,
 };
-use crate::lifecycle::{
-    diagnostics::{self, HostError, ToDiagnostic as _},
-    executor::Retry,
+use crate::{
+    etcd_cluster::migration::is_cutover_planned,
+    lifecycle::{
+        diagnostics::{self, HostError, ToDiagnostic as _},
+        executor::Retry,
+    },
 };
 
 /// One round is enough, unless something else changes users or roles at the same time.
@@ -75,9 +80,9 @@ impl Run<'_> {
             let read = self.members.read().await;
             let (key, observed) =
                 read.map_err(|error| Failure::Host("read users and roles".to_owned(), error))?;
-            let steps = plan(self.desired, &observed, applied);
+            let steps = plan(self.desired, &observed.rules, applied);
             let Some(first) = steps.first() else {
-                return Ok(observed);
+                return Ok(observed.rules);
             };
             if rounds == MAX_ROUNDS {
                 let summary = format!("{}: the changes do not persist", what(self.config));
@@ -86,6 +91,21 @@ impl Run<'_> {
                      nothing else manages the users and roles of this cluster."
                 );
                 return Err(Failure::Refused(Diagnostic::error(summary, detail).into()));
+            }
+            let mut problems = Problems::default();
+            check_cluster_version(
+                &what(self.config),
+                &steps,
+                &observed.cluster_version,
+                &mut problems,
+            );
+            if problems.has_errors() {
+                if !is_cutover_planned(self.members.hosts.context(), self.config.get("cluster")) {
+                    return Err(Failure::Refused(diagnostics::problems(problems)));
+                }
+                // The cluster version rises a few seconds after the last old member has left.
+                sleep(RETRY_INTERVAL).await;
+                continue;
             }
             self.check(&steps).await.map_err(Failure::Refused)?;
             for step in &steps {

@@ -27,6 +27,12 @@ use crate::{
 const REQUEST_TIMEOUT_MS: u32 = 10_000;
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// What a member reported.
+pub(super) struct Observed {
+    pub(super) rules: Rules,
+    pub(super) cluster_version: String,
+}
+
 /// A cluster and its hosts.
 pub(super) struct Members {
     pub(super) hosts: Hosts,
@@ -69,7 +75,7 @@ impl Members {
     }
 
     /// Reads the rules from the first member that answers, and returns them with its node.
-    pub(super) async fn read(&self) -> Result<(&NodeKey, Rules), HostError> {
+    pub(super) async fn read(&self) -> Result<(&NodeKey, Observed), HostError> {
         let mut failure = HostError::Refused {
             why: "nodes has none of the cluster's node keys".to_owned(),
             hint: "use the cluster's node keys, or remove nodes.".to_owned(),
@@ -83,7 +89,7 @@ impl Members {
                 client.read_rbac(request).await
             });
             match call.await {
-                Ok(response) => return Ok((key, rules(response))),
+                Ok(response) => return Ok((key, observed(response))),
                 Err(error) => failure = error,
             }
         }
@@ -143,7 +149,7 @@ impl Members {
     }
 }
 
-fn rules(response: ReadRbacResponse) -> Rules {
+fn observed(response: ReadRbacResponse) -> Observed {
     let permission = |permission: EtcdPermission| Permission {
         access: match permission.access() {
             etcd_permission::Access::Read => Access::Read,
@@ -173,7 +179,10 @@ fn rules(response: ReadRbacResponse) -> Rules {
             })
             .collect(),
     };
-    rules.without_root()
+    Observed {
+        rules: rules.without_root(),
+        cluster_version: response.cluster_version,
+    }
 }
 
 /// The request for a step, without its member and password.

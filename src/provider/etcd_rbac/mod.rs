@@ -11,8 +11,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use planner::{
     etcd_rbac::{
-        Desired, Rules, check_administrator, check_announced, check_password_only, drift, plan,
-        warn,
+        Desired, check_administrator, check_announced, check_cluster_version, check_password_only,
+        drift, plan, warn,
     },
     problem::Problems,
 };
@@ -25,7 +25,7 @@ use tokio::time::timeout;
 use self::{
     apply::Run,
     baseline::{Baseline, store, what},
-    members::Members,
+    members::{Members, Observed},
 };
 use crate::{
     config::{
@@ -33,7 +33,7 @@ use crate::{
         nodes, timeouts,
     },
     context::{Setup, ready},
-    etcd_cluster::{EtcdCluster, unused},
+    etcd_cluster::{EtcdCluster, migration::is_cutover_planned, unused},
     lifecycle::{
         computed::set_sentences,
         diagnostics,
@@ -74,7 +74,7 @@ impl Resource for EtcdRbac {
         }
         let mut diagnostics = Diagnostics::new();
         match self.observe(&current.state).await {
-            Ok(rules) => {
+            Ok(Observed { rules, .. }) => {
                 let desired =
                     config::read(&current.state, &mut Problems::default()).unwrap_or_default();
                 set_sentences(&mut current.state, &drift(&desired, &rules), READY);
@@ -126,7 +126,7 @@ impl Resource for EtcdRbac {
             Some(_) if problems.has_errors() => {}
             Some(desired) => {
                 steps.extend(baseline.steps(desired).iter().map(ToString::to_string));
-                self.check(&change.config, &baseline, desired, &mut problems).await;
+                self.check(&change, &baseline, desired, &mut problems).await;
             }
             None if self.has_no_clients(&change.config) => {}
             None => problems.warning(
@@ -187,7 +187,7 @@ impl Resource for EtcdRbac {
 
 impl EtcdRbac {
     /// Reads the rules for a refresh, plan or import. The error is a sentence.
-    async fn observe(&self, values: &Value) -> Result<Rules, String> {
+    async fn observe(&self, values: &Value) -> Result<Observed, String> {
         let members = ready(&self.0.get()).and_then(|context| Members::of(&context, values));
         let members = members.map(Members::hurried).map_err(|diagnostics| {
             let details = diagnostics
@@ -197,7 +197,7 @@ impl EtcdRbac {
         })?;
         let limit = timeouts::limit(values, "read");
         match timeout(limit, members.read()).await {
-            Ok(Ok((_, rules))) => Ok(rules),
+            Ok(Ok((_, observed))) => Ok(observed),
             Ok(Err(error)) => Err(diagnostics::sentence(&error.line())),
             Err(_) => Err(format!("No member answered within {} s.", limit.as_secs())),
         }
@@ -207,33 +207,41 @@ impl EtcdRbac {
         ready(&self.0.get()).is_ok_and(|context| unused::is_unused(&context, values.get("cluster")))
     }
 
-    /// Reports which clients lose access. No refresh precedes a creation, so an existing cluster is asked here.
+    /// Reports which clients lose access. The cluster is asked for its version, and before a creation, which no refresh
+    /// precedes, for its rules.
     async fn check(
         &self,
-        values: &Value,
+        change: &Change,
         baseline: &Baseline,
         desired: &Desired,
         problems: &mut Problems,
     ) {
+        let (values, announced) = (&change.config, baseline.steps(desired));
         let is_known = ["cluster", "nodes"]
             .iter()
             .all(|name| values.get(name).is_wholly_known());
         let mut observed = None;
-        if baseline.is_creation && is_known {
+        // Core plans an update before a destroy, which may roll a migration back, so drift alone fails only the apply.
+        let is_edited = change.planned != change.prior && !announced.is_empty();
+        if is_known && (baseline.is_creation || is_edited) {
             // The apply reports a cluster that is unreachable.
             observed = self.observe(values).await.ok();
         }
-        let (observed, what) = (observed.as_ref().unwrap_or(&baseline.rules), what(values));
-        let steps = plan(desired, observed, &baseline.applied);
-        check_announced(
-            &what,
-            &steps,
-            &baseline.steps(desired),
-            baseline.is_creation,
-            problems,
+        let created = observed.as_ref().filter(|_| baseline.is_creation);
+        let (rules, what) = (
+            created.map_or(&baseline.rules, |observed| &observed.rules),
+            what(values),
         );
+        let steps = plan(desired, rules, &baseline.applied);
+        if let Some(observed) = &observed
+            && !ready(&self.0.get())
+                .is_ok_and(|context| is_cutover_planned(&context, values.get("cluster")))
+        {
+            check_cluster_version(&what, &steps, &observed.cluster_version, problems);
+        }
+        check_announced(&what, &steps, &announced, baseline.is_creation, problems);
         if !problems.has_errors() && !self.has_no_clients(values) {
-            warn(&what, observed, &desired.rules, &steps, problems);
+            warn(&what, rules, &desired.rules, &steps, problems);
         }
     }
 
@@ -287,7 +295,7 @@ impl EtcdRbac {
             ("nodes", cluster.get("nodes").clone()),
             (CHANGE_PLAN, Value::List(Vec::new())),
         ]);
-        let rules = self.observe(&state).await.map_err(|why| {
+        let Observed { rules, .. } = self.observe(&state).await.map_err(|why| {
             let hint = "If authentication is enabled, first apply admin_user = \"root\" in the etcd_cluster.";
             Diagnostic::error(format!("Cannot import {}", what(&state)), format!("{why}\nHint: {hint}"))
         })?;
