@@ -26,7 +26,12 @@ pub fn warn(what: &str, before: &Rules, after: &Rules, steps: &[Step], problems:
         problems.warning(
             &[],
             format!("{what}: clients will lose access"),
-            lines.join("\n"),
+            // etcd authorises a watch only when it is created (`recvLoop` in `v3rpc/watch.go`).
+            format!(
+                "{}\nOpen watches continue to receive new values until their clients reconnect.\nHint: To end them, change \
+                 restart_trigger of the etcd_cluster in a later apply, which restarts the members one at a time.",
+                lines.join("\n")
+            ),
         );
     }
 }
@@ -171,5 +176,22 @@ mod tests {
             lost(&["a: read=/a/ write=/a/b"], &["app: a"]),
             r#"user "app" loses write access within prefix "/a/""#
         );
+    }
+
+    #[test]
+    fn a_loss_of_access_says_how_to_end_open_watches() {
+        let after = desired(&["a: read=/a/"], &["app:"]).rules;
+        for before in [
+            Rules::default(),
+            desired(&["a: read=/a/"], &["app: a"]).rules,
+        ] {
+            let mut problems = Problems::default();
+            warn("", &before, &after, &[], &mut problems);
+            let detail = &problems.0[0].detail;
+            assert!(
+                detail.contains("Open watches continue") && detail.contains("restart_trigger"),
+                "{detail}"
+            );
+        }
     }
 }
