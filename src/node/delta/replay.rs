@@ -4,7 +4,7 @@
 //! wrote (`storeTxnWrite` in `kvstore_txn.go`). The same input always gives the same bytes.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io::{self, BufRead, Read},
     path::Path,
 };
@@ -115,6 +115,10 @@ struct Replay {
     database: Database,
     keys: Appender,
     leases: BTreeMap<Vec<u8>, Vec<u8>>,
+    /// The IDs of the leases that the snapshot lacks.
+    granted: BTreeSet<i64>,
+    /// The keys that are attached to one of those.
+    attached: BTreeMap<Vec<u8>, i64>,
     target: i64,
     revision: i64,
     /// The position of the last change within `revision`.
@@ -164,6 +168,8 @@ impl Replay {
         Ok(Self {
             last_put: last_put.map(|(_, record)| record.to_vec()),
             leases: database.read(LEASES)?,
+            granted: BTreeSet::new(),
+            attached: BTreeMap::new(),
             database,
             keys,
             target,
@@ -205,7 +211,7 @@ impl Replay {
                 unconfirmed.take_if(|record| *record == pair.encode_to_vec());
             } else if start < revision && revision <= self.target {
                 self.append(revision, &pair)?;
-                self.keep_lease(pair.lease, ttls.get(&pair.lease).copied());
+                self.attach(pair.key, pair.lease, ttls.get(&pair.lease).copied());
             }
         }
         if unconfirmed.is_some() {
@@ -227,18 +233,34 @@ impl Replay {
         Ok(self.keys.push(&mut self.database, key, record)?)
     }
 
-    /// A key whose lease does not exist would never expire.
-    fn keep_lease(&mut self, id: i64, ttl_s: Option<i64>) {
-        let key = id.to_be_bytes().to_vec();
-        if id != 0 && (ttl_s.is_some() || !self.leases.contains_key(&key)) {
+    /// Records the lease of a changed key, which is 0 for a deletion. A key whose lease does not exist would never expire.
+    fn attach(&mut self, key: Vec<u8>, id: i64, ttl_s: Option<i64>) {
+        let name = id.to_be_bytes().to_vec();
+        if id != 0 && (ttl_s.is_some() || !self.leases.contains_key(&name)) {
             let ttl_s = ttl_s.unwrap_or(UNKNOWN_TTL_S);
-            self.leases.insert(key, Lease { id, ttl_s }.encode_to_vec());
+            if self
+                .leases
+                .insert(name, Lease { id, ttl_s }.encode_to_vec())
+                .is_none()
+            {
+                self.granted.insert(id);
+            }
+        }
+        if self.granted.contains(&id) {
+            self.attached.insert(key, id);
+        } else {
+            self.attached.remove(&key);
         }
     }
 
     fn finish(mut self) -> Result<Replayed, ReplayError> {
         if self.revision < self.target {
             return Err(ReplayError::Missing(self.revision + 1));
+        }
+        // A new leader spreads the expiries of its leases (`Promote` in `lessor.go`), so ended ones would delay the others.
+        let in_use = self.attached.into_values().collect();
+        for id in self.granted.difference(&in_use) {
+            self.leases.remove(id.to_be_bytes().as_slice());
         }
         let mut leases = Appender::empty();
         for (key, lease) in self.leases {

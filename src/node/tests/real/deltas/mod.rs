@@ -4,7 +4,9 @@ mod etcd;
 mod history;
 
 use etcd::{Etcd, entry, releases, replayed};
-use etcd_client::{CompactionOptions, DeleteOptions, PutOptions, Txn, TxnOp};
+use etcd_client::{
+    CompactionOptions, DeleteOptions, LeaseGrantOptions, LeaseStatus, PutOptions, Txn, TxnOp,
+};
 use formats::backup::delta::Kind;
 use node::delta::{CaptureError, Gap, ReplayError};
 
@@ -72,6 +74,40 @@ async fn a_revision_with_very_many_keys_stays_whole() {
                 .expect("a compaction");
         }
     }
+}
+
+#[tokio::test]
+async fn of_the_leases_since_the_snapshot_only_those_with_keys_remain() {
+    let mut etcd = newest().await;
+    let mut snapshot = None;
+    for (id, key) in (1..).zip(["old", "revoked", "moved", "moved", "detached", "held"]) {
+        let with_id = Some(LeaseGrantOptions::new().with_id(id));
+        etcd.client
+            .lease_grant(600, with_id)
+            .await
+            .expect("a lease");
+        let attached = Some(PutOptions::new().with_lease(id));
+        etcd.client.put(key, "", attached).await.expect("a put");
+        if snapshot.is_none() {
+            snapshot = Some(etcd.snapshot().await);
+        }
+    }
+    etcd.client.lease_revoke(2).await.expect("a revocation");
+    for key in ["old", "detached"] {
+        etcd.client.put(key, "", None).await.expect("a put");
+    }
+    let target = etcd.revision().await;
+    etcd.client.lease_revoke(6).await.expect("a revocation");
+    let delta = etcd
+        .delta(&entry(Kind::Delta, 0, 2, target + 1))
+        .await
+        .expect("a delta");
+    let result = replayed(&snapshot.expect("a snapshot"), &delta, target).expect("a replay");
+    let mut restored = Etcd::start(&etcd.binaries, Some((&result, &[]))).await;
+    let listed = restored.client.leases().await.expect("the leases");
+    let mut ids: Vec<i64> = listed.leases().iter().map(LeaseStatus::id).collect();
+    ids.sort_unstable();
+    assert_eq!(ids, [1, 4, 6]);
 }
 
 #[tokio::test]
