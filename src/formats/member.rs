@@ -36,6 +36,23 @@ pub fn parse(text: &str) -> BTreeMap<String, String> {
     options
 }
 
+/// A member's data directory. While another tool runs the member, only the cluster's manifest in the ledger names it.
+pub fn data_directory(manifest: &str, configuration: &str) -> Option<String> {
+    let manifest: serde_json::Value = serde_json::from_str(manifest).unwrap_or_default();
+    let configured = || {
+        Some(
+            parse(configuration)
+                .get("data-dir")?
+                .trim_matches('"')
+                .to_owned(),
+        )
+    };
+    manifest["origin"]["data"]
+        .as_str()
+        .map(str::to_owned)
+        .or_else(configured)
+}
+
 /// The end of the path of a member's token key, which is beside its client key.
 pub const TOKEN_KEY_SUFFIX: &str = "-token.pem";
 

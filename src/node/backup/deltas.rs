@@ -21,6 +21,7 @@ use tokio::{
 };
 
 use super::{
+    backlog,
     chain::{self, Head},
     destination::{open, store_failure},
     job, report,
@@ -205,9 +206,7 @@ enum Saved {
 async fn save(root: &Root, job: &Job, secrets: &Secrets, bucket: &Bucket) -> Result<Saved, Failed> {
     let source = source::find(root, &source::request(job)).await?;
     let head = Head::read(root, job, bucket, &source).await?;
-    let mut gap =
-        "no snapshot belongs to the cluster's current history, members and backup settings"
-            .to_owned();
+    let mut gap = None;
     let folder = chain::folder(job);
     for from in starts(&head.entries, &head.timeline) {
         let entry = Entry {
@@ -219,6 +218,10 @@ async fn save(root: &Root, job: &Job, secrets: &Secrets, bucket: &Bucket) -> Res
         };
         if head.entries.contains(&entry) {
             return Ok(Saved::Delta(entry));
+        }
+        if let Some(found) = backlog::gap(root, job, &source, &entry).await? {
+            gap = Some((from, found));
+            continue;
         }
         let delta = NewDelta {
             bucket,
@@ -237,10 +240,23 @@ async fn save(root: &Root, job: &Job, secrets: &Secrets, bucket: &Bucket) -> Res
         let producer = Box::pin(capture(&head.client, &entry, sender));
         let written = Box::pin(delta.write(content, producer)).await;
         match written.map_err(store_failure)? {
-            Ok(()) => return Ok(Saved::Delta(entry)),
-            Err(CaptureError::Gap(found)) => gap = found.to_string(),
+            Ok(()) => {
+                if let Some((end, why)) = gap {
+                    let text = format!(
+                        "the recovery window has a gap between revisions {end} and {from}, because {why}"
+                    );
+                    report::notice(root, &job.name, &text);
+                }
+                return Ok(Saved::Delta(entry));
+            }
+            Err(CaptureError::Gap(found)) => gap = Some((from, found)),
             Err(error) => return Err(chain::capture_failure(&source.query, &error)),
         }
     }
-    Ok(Saved::Gap(gap))
+    let unrelated =
+        "no snapshot belongs to the cluster's current history, members and backup settings";
+    Ok(Saved::Gap(gap.map_or_else(
+        || unrelated.to_owned(),
+        |(_, gap)| gap.to_string(),
+    )))
 }

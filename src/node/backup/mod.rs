@@ -1,6 +1,7 @@
 //! Scheduled backups. One host of the cluster takes each backup, and the store confirms it.
 
 mod attempt;
+mod backlog;
 mod ca;
 mod chain;
 mod claim;

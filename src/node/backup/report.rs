@@ -48,6 +48,12 @@ pub(super) fn log(root: &Root, name: &Name, text: &str) {
         .and_then(|mut file| file.write_all(line.as_bytes()));
 }
 
+/// Like [`log`], and also shows the line in the terminal or the unit's journal.
+pub(super) fn notice(root: &Root, name: &Name, text: &str) {
+    log(root, name, text);
+    let _ = writeln!(std::io::stderr(), "{text}");
+}
+
 /// Records the result of a backup for the provider.
 pub(super) fn record(root: &Root, job: &Job, result: Result<&Done, &str>) {
     let before = job::load_record(root, &job.name);

@@ -37,6 +37,14 @@ pub enum Gap {
     /// The backlog is too long.
     #[error("{0} revisions are too many for one delta")]
     TooMany(i64),
+    /// The backlog would take too much of the member's memory.
+    #[error("the changes since revision {from} exceed {limit_mib} MiB, the limit of one delta")]
+    TooManyBytes {
+        /// Where the delta would start.
+        from: i64,
+        /// The limit.
+        limit_mib: u64,
+    },
     /// etcd needs quadratic time to fragment a response with very many small events.
     #[error("the changes after revision {0} are too large for a watch")]
     TooLarge(i64),

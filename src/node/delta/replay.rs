@@ -15,11 +15,8 @@ use prost::Message;
 use super::{
     bolt::{Appender, Database},
     line::{FORMAT, Line},
+    mvcc::{KEYS, LEASES, compacted_revision, record_key, revision_of},
 };
-
-const KEYS: &[u8] = b"key";
-const LEASES: &[u8] = b"lease";
-const META: &[u8] = b"meta";
 
 /// The TTL of a lease that ended before its delta was saved.
 const UNKNOWN_TTL_S: i64 = 60;
@@ -127,35 +124,13 @@ struct Replay {
     last_put: Option<Vec<u8>>,
 }
 
-/// The key of a record: revision, `_`, position, and `t` for a deletion (`revision.go`).
-fn record_key(revision: i64, index: i64, is_deletion: bool) -> Vec<u8> {
-    let mark: &[u8] = if is_deletion { b"t" } else { b"" };
-    [
-        &revision.to_be_bytes()[..],
-        &b"_"[..],
-        &index.to_be_bytes()[..],
-        mark,
-    ]
-    .concat()
-}
-
-fn revision_of(key: &[u8]) -> i64 {
-    key.first_chunk()
-        .map_or(0, |bytes| i64::from_be_bytes(*bytes))
-}
-
 impl Replay {
     fn open(path: &Path, target: i64) -> Result<Self, ReplayError> {
         let database = Database::open(path)?;
-        let (keys, meta) = (database.appender(KEYS)?, database.read(META)?);
+        let keys = database.appender(KEYS)?;
         // Compaction can remove the newest records (`restore` in `kvstore.go`).
-        let compacted = [&b"finishedCompactRev"[..], &b"scheduledCompactRev"[..]];
-        let known = compacted
-            .iter()
-            .filter_map(|name| meta.get(*name))
-            .map(Vec::as_slice);
-        let known = known.chain(keys.last().map(|(key, _)| key));
-        let revision = known.map(revision_of).fold(1, i64::max);
+        let newest = keys.last().map_or(0, |(key, _)| revision_of(key));
+        let revision = newest.max(compacted_revision(&database)?);
         if revision > target {
             return Err(ReplayError::PastTarget(revision));
         }

@@ -20,16 +20,21 @@ pub(crate) struct Content {
 
 /// Reads a regular file. Fails for symbolic links, special files and files over the limit.
 pub(crate) fn read(path: &Path) -> io::Result<Content> {
+    content(open(path)?)
+}
+
+/// Opens a file of any size for reading. Fails for symbolic links.
+pub(crate) fn open(path: &Path) -> io::Result<File> {
     // Without `NONBLOCK`, opening a pipe that has no writer would block.
     let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
     let opened = OpenOptions::new().read(true).custom_flags(flags).open(path);
-    content(opened.map_err(|error| {
+    opened.map_err(|error| {
         if error.raw_os_error() == Some(rustix::io::Errno::LOOP.raw_os_error()) {
             io::Error::other("it is a symbolic link, which is not followed")
         } else {
             error
         }
-    })?)
+    })
 }
 
 /// Like [`read`], as lossy UTF-8, because cron and systemd accept comments in other encodings.

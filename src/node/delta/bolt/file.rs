@@ -1,10 +1,9 @@
 //! The pages of a snapshot file, and its meta pages (`internal/common/meta.go` in bbolt).
 
 use std::{
-    fs::{File, OpenOptions},
+    fs::File,
     io::{self, Read},
     os::unix::fs::FileExt,
-    path::Path,
 };
 
 use aws_lc_rs::digest::{Context, SHA256};
@@ -59,8 +58,7 @@ pub(super) struct Pages {
 }
 
 impl Pages {
-    pub(super) fn open(path: &Path) -> io::Result<Self> {
-        let file = OpenOptions::new().read(true).write(true).open(path)?;
+    pub(super) fn new(file: File) -> io::Result<Self> {
         let first = read_meta(&file, 0)?;
         let page_bytes = length(&first, PAGE_SIZE_AT, 4)?;
         let second = read_meta(&file, page_bytes)?;
@@ -96,8 +94,15 @@ impl Pages {
             self.file.read_exact_at(&mut bytes, self.offset(id))?;
             Ok(bytes)
         };
-        let overflow = length(&read(1)?, 12, 4)?;
-        Node::decode(&read(1 + overflow)?)
+        let first = read(1)?;
+        // A running member may have reused the page for a part of a value, which has no header.
+        if number(&first, 0, 8)? != id {
+            return Err(corrupt("a page has another ID"));
+        }
+        match length(&first, 12, 4)? {
+            0 => Node::decode(&first),
+            overflow => Node::decode(&read(1 + overflow)?),
+        }
     }
 
     /// Returns the ID of the new page.

@@ -1,6 +1,6 @@
 //! Reads buckets, and extends their B+ trees at the right edge.
 
-use std::{collections::BTreeMap, io, path::Path};
+use std::{collections::BTreeMap, fs::File, io, ops::ControlFlow, path::Path};
 
 use super::{
     file::Pages,
@@ -13,15 +13,20 @@ const BUCKET_HEADER_BYTES: usize = 16;
 /// Stops at a cycle. No real tree is nearly as deep.
 const MAX_DEPTH: usize = 32;
 
-/// A snapshot that is open for appending.
+/// A snapshot, or the database of a member.
 pub(crate) struct Database {
     pages: Pages,
     buckets: Vec<Element>,
 }
 
 impl Database {
+    /// Opens a snapshot for appending.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
-        let (pages, mut buckets) = (Pages::open(path)?, Vec::new());
+        Self::new(File::options().read(true).write(true).open(path)?)
+    }
+
+    pub(crate) fn new(file: File) -> io::Result<Self> {
+        let (pages, mut buckets) = (Pages::new(file)?, Vec::new());
         collect(&pages, pages.read(pages.root()?)?, 0, &mut buckets)?;
         Ok(Self { pages, buckets })
     }
@@ -50,6 +55,30 @@ impl Database {
             .into_iter()
             .map(|element| (element.key, element.value))
             .collect())
+    }
+
+    /// Visits the keys and values of a bucket in descending order. Holds one page per level.
+    pub(crate) fn visit_backwards(
+        &self,
+        bucket: &[u8],
+        mut visit: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
+    ) -> io::Result<()> {
+        let mut levels = vec![self.root(bucket)?];
+        while let Some(node) = levels.last_mut() {
+            match (node.elements.pop(), node.is_leaf) {
+                (None, _) => drop(levels.pop()),
+                (Some(element), true) => {
+                    if visit(&element.key, &element.value).is_break() {
+                        break;
+                    }
+                }
+                (Some(_), false) if levels.len() == MAX_DEPTH => {
+                    return Err(corrupt("a branch leads to no leaf"));
+                }
+                (Some(child), false) => levels.push(self.pages.read(child.tag)?),
+            }
+        }
+        Ok(())
     }
 
     /// Continues a bucket after its last key.

@@ -10,7 +10,7 @@ use std::{
 use etcd_client::{Client, GetOptions};
 use formats::backup::delta::{Entry, Kind, Timeline};
 use lab::{Home, program::Program};
-use node::delta::{CaptureError, Position, capture};
+use node::delta::{Backlog, CaptureError, Position, capture};
 use tempfile::TempDir;
 use tokio::{
     process::{Child, Command},
@@ -154,6 +154,18 @@ impl Etcd {
             .arg(&path))
         .await;
         fs::read(path).expect("the snapshot")
+    }
+
+    pub(super) fn measure(&self, from: i64, to: i64) -> Backlog {
+        Backlog::measure(&self.directory.path().join("data"), from, to).unwrap_or(Backlog::Unknown)
+    }
+
+    /// Waits until the member has written `to` to its file.
+    pub(super) async fn backlog(&self, from: i64, to: i64) -> Backlog {
+        until("the backlog is known", async || {
+            Some(self.measure(from, to)).filter(|backlog| *backlog != Backlog::Unknown)
+        })
+        .await
     }
 
     pub(super) async fn delta(&self, entry: &Entry) -> Result<Vec<u8>, CaptureError> {

@@ -8,7 +8,7 @@ use etcd_client::{
     CompactionOptions, DeleteOptions, LeaseGrantOptions, LeaseStatus, PutOptions, Txn, TxnOp,
 };
 use formats::backup::delta::Kind;
-use node::delta::{CaptureError, Gap, ReplayError};
+use node::delta::{Backlog, CaptureError, Gap, ReplayError};
 
 async fn newest() -> Etcd {
     Etcd::start(&releases().pop().expect("a version"), None).await
@@ -108,6 +108,37 @@ async fn of_the_leases_since_the_snapshot_only_those_with_keys_remain() {
     let mut ids: Vec<i64> = listed.leases().iter().map(LeaseStatus::id).collect();
     ids.sort_unstable();
     assert_eq!(ids, [1, 4, 6]);
+}
+
+#[tokio::test]
+async fn a_backlog_is_measured_in_bytes_while_the_member_runs() {
+    for binaries in releases() {
+        let mut etcd = Etcd::start(&binaries, None).await;
+        for size in [1 << 20; 50].into_iter().chain([10; 300]) {
+            etcd.client
+                .put("key", vec![0; size], None)
+                .await
+                .expect("a put");
+        }
+        let to = etcd.revision().await;
+        assert_eq!(
+            etcd.backlog(1, to).await,
+            Backlog::Gap(Gap::TooManyBytes {
+                from: 1,
+                limit_mib: 48
+            })
+        );
+        assert_eq!(etcd.backlog(10, to).await, Backlog::Small);
+        assert_eq!(etcd.measure(10, to + 1), Backlog::Unknown);
+
+        let physical = Some(CompactionOptions::new().with_physical());
+        etcd.client
+            .compact(20, physical)
+            .await
+            .expect("a compaction");
+        assert_eq!(etcd.backlog(10, to).await, Backlog::Gap(Gap::Compacted(20)));
+        assert_eq!(etcd.backlog(20, to).await, Backlog::Small);
+    }
 }
 
 #[tokio::test]

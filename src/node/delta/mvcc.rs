@@ -1,0 +1,34 @@
+//! How etcd stores its history in a database.
+
+use std::io;
+
+use super::bolt::Database;
+
+pub(super) const KEYS: &[u8] = b"key";
+pub(super) const LEASES: &[u8] = b"lease";
+const META: &[u8] = b"meta";
+
+/// The key of a record: revision, `_`, position, and `t` for a deletion (`revision.go`).
+pub(super) fn record_key(revision: i64, index: i64, is_deletion: bool) -> Vec<u8> {
+    let mark: &[u8] = if is_deletion { b"t" } else { b"" };
+    [
+        &revision.to_be_bytes()[..],
+        &b"_"[..],
+        &index.to_be_bytes()[..],
+        mark,
+    ]
+    .concat()
+}
+
+pub(super) fn revision_of(key: &[u8]) -> i64 {
+    key.first_chunk()
+        .map_or(0, |bytes| i64::from_be_bytes(*bytes))
+}
+
+/// The revision up to which records may have been removed. It is at least 1, the revision of an empty database.
+pub(super) fn compacted_revision(database: &Database) -> io::Result<i64> {
+    let meta = database.read(META)?;
+    let names = [&b"finishedCompactRev"[..], &b"scheduledCompactRev"[..]];
+    let known = names.iter().filter_map(|name| meta.get(*name));
+    Ok(known.map(|key| revision_of(key)).fold(1, i64::max))
+}
