@@ -15,6 +15,7 @@ pub mod etcd_request;
 pub mod issuer;
 pub mod member;
 pub mod name;
+pub mod pin;
 pub mod problem;
 #[cfg(test)]
 mod properties;

@@ -26,4 +26,4 @@ mod properties;
 pub mod release;
 pub mod talos_artifact;
 
-pub use formats::{backup, name, problem, quorum, revocation, system_user, text, timestamp};
+pub use formats::{backup, name, pin, problem, quorum, revocation, system_user, text, timestamp};

@@ -302,6 +302,9 @@ pub struct EtcdQuery {
     /// request is a raft entry, which every member writes to disk, so it also tests their disks.
     #[prost(bool, tag = "10")]
     pub lazy_alarms: bool,
+    /// The member's own certificate, which is accepted whatever its issuer and names. May be empty.
+    #[prost(string, tag = "11")]
+    pub member_certificate_path: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

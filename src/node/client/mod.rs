@@ -7,6 +7,7 @@ mod error;
 mod tls;
 mod token;
 mod transport;
+mod verifier;
 mod version;
 
 pub(crate) use connection::{Connection, PROBE_KEY, connect};

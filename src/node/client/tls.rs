@@ -1,14 +1,30 @@
 //! The TLS settings of a query.
 
-use etcd_client::{Certificate, Identity, TlsOptions};
-use formats::role::ROOT_USER;
+use std::{fmt::Display, sync::Arc};
 
+use formats::{pin::Pin, role::ROOT_USER};
+use rustls::{
+    ClientConfig, RootCertStore,
+    crypto::{CryptoProvider, aws_lc_rs},
+    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _},
+    sign::{CertifiedKey, SingleCertAndKey},
+};
+
+use super::verifier::Verifier;
 use crate::{
     failure::Failed,
-    files::{bounded, root::Root},
+    files::{bounded, digest, root::Root},
     pki::x509,
     proto::{CertificateFact, EtcdQuery},
+    secret::Secret,
 };
+
+/// Part of the message for a certificate or key that the helper cannot load.
+pub(super) const UNUSABLE: &str = "cannot be used for TLS";
+
+fn unusable(subject: &str, why: impl Display) -> Failed {
+    Failed::invalid(subject, format!("{subject} {UNUSABLE}: {why}"))
+}
 
 fn read(root: &Root, path: &str) -> Result<Vec<u8>, Failed> {
     let place = root.checked_path(path)?;
@@ -16,17 +32,67 @@ fn read(root: &Root, path: &str) -> Result<Vec<u8>, Failed> {
     Ok(file.bytes)
 }
 
-pub(super) fn options(root: &Root, query: &EtcdQuery) -> Result<TlsOptions, Failed> {
-    let ca = Certificate::from_pem(read(root, &query.ca_path)?);
-    let identity = Identity::from_pem(
-        read(root, &query.certificate_path)?,
-        read(root, &query.key_path)?,
+/// `None` for a member without TLS.
+pub(super) fn config(root: &Root, query: &EtcdQuery) -> Result<Option<ClientConfig>, Failed> {
+    if query.ca_path.is_empty() {
+        return Ok(None);
+    }
+    let provider = Arc::new(aws_lc_rs::default_provider());
+    let (verifier, identity) = (
+        verifier(root, query, &provider)?,
+        identity(root, query, &provider)?,
     );
-    let tls = TlsOptions::new().ca_certificate(ca).identity(identity);
-    Ok(match server_name(query) {
-        Some(name) => tls.domain_name(name),
-        None => tls,
+    let config = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .map_err(|error| Failed::internal("TLS", error))?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(verifier))
+        .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
+    Ok(Some(config))
+}
+
+fn verifier(root: &Root, query: &EtcdQuery, provider: &CryptoProvider) -> Result<Verifier, Failed> {
+    let (bundle, mut roots) = (read(root, &query.ca_path)?, RootCertStore::empty());
+    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&bundle).flatten());
+    let bundle = String::from_utf8_lossy(&bundle);
+    let pins = Pin::in_bundle(&bundle).chain([Pin::File(query.member_certificate_path.clone())]);
+    let fingerprint = |pin| match pin {
+        Pin::Fingerprint(fingerprint) => Some(fingerprint),
+        Pin::File(path) => Some(digest::bytes(
+            &CertificateDer::from_pem_slice(&read(root, &path).ok()?).ok()?,
+        )),
+    };
+    Ok(Verifier {
+        fingerprints: pins.filter_map(fingerprint).collect(),
+        roots,
+        name: server_name(query)?,
+        algorithms: provider.signature_verification_algorithms,
     })
+}
+
+/// Only the member judges the certificate. rustls would reject some that etcd accepts, such as those of X.509 version 1.
+fn identity(
+    root: &Root,
+    query: &EtcdQuery,
+    provider: &CryptoProvider,
+) -> Result<CertifiedKey, Failed> {
+    let chain: Vec<_> = CertificateDer::pem_slice_iter(&read(root, &query.certificate_path)?)
+        .flatten()
+        .collect();
+    if chain.is_empty() {
+        return Err(unusable(
+            &query.certificate_path,
+            "it contains no certificate",
+        ));
+    }
+    let key = Secret::new(read(root, &query.key_path)?);
+    let key = PrivateKeyDer::from_pem_slice(key.expose()).ok();
+    let key = key.and_then(|key| provider.key_provider.load_private_key(key).ok());
+    let why = "it is not an unencrypted ECDSA or Ed25519 key, or an RSA key of 2048 to 8192 bits";
+    Ok(CertifiedKey::new(
+        chain,
+        key.ok_or_else(|| unusable(&query.key_path, why))?,
+    ))
 }
 
 /// Whether the query's certificate has the common name of etcd's user root.
@@ -43,6 +109,8 @@ pub(crate) fn common_name(root: &Root, query: &EtcdQuery) -> String {
 
 /// The name that only this cluster's members have. Another cluster's member on this host, under the
 /// same CA, has the same addresses in its certificate and could answer while the port is free.
-pub(super) fn server_name(query: &EtcdQuery) -> Option<&str> {
-    (!query.server_name.is_empty()).then_some(query.server_name.as_str())
+pub(super) fn server_name(query: &EtcdQuery) -> Result<Option<ServerName<'static>>, Failed> {
+    let name = &query.server_name;
+    let parsed = (!name.is_empty()).then(|| ServerName::try_from(name.clone()));
+    parsed.transpose().map_err(|error| unusable(name, error))
 }

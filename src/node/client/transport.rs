@@ -1,52 +1,73 @@
 //! The gRPC and HTTP connections to a member.
 
-use std::io;
+use std::sync::Arc;
 
-use tonic::transport::{Channel, Endpoint};
+use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
+use rustls::pki_types::ServerName;
+use tokio::net::TcpStream;
+use tokio_rustls::{TlsConnector, client::TlsStream};
+use tonic::transport::{Channel, Endpoint, Uri};
+use tower::{BoxError, ServiceExt as _};
 
-use super::{
-    endpoint::limit,
-    error::failed,
-    tls::{self, server_name},
-};
+use super::{endpoint::limit, error::failed, tls};
 use crate::{
     failure::{Failed, chain},
-    files::{bounded, root::Root},
+    files::root::Root,
     pki::ca,
     proto::{EtcdQuery, failure::Kind},
 };
 
 pub(super) async fn open(root: &Root, query: &EtcdQuery) -> Result<Channel, Failed> {
     let unconnected = |error: tonic::transport::Error| failed(query, &error.into());
-    let mut endpoint = Endpoint::from_shared(query.endpoint.clone()).map_err(unconnected)?;
-    if !query.ca_path.is_empty() {
-        endpoint = endpoint
-            .tls_config(tls::options(root, query)?)
-            .map_err(unconnected)?;
-    }
-    let endpoint = endpoint.connect_timeout(limit(query)).timeout(limit(query));
-    Box::pin(endpoint.connect()).await.map_err(unconnected)
+    let endpoint = |url: String| {
+        let endpoint = Endpoint::from_shared(url).map_err(unconnected)?;
+        Ok::<_, Failed>(endpoint.connect_timeout(limit(query)).timeout(limit(query)))
+    };
+    let direct = endpoint(query.endpoint.clone())?;
+    let Some(mut config) = tls::config(root, query)? else {
+        return Box::pin(direct.connect()).await.map_err(unconnected);
+    };
+    config.alpn_protocols = vec![b"h2".to_vec()];
+    let (connector, name) = (
+        TlsConnector::from(Arc::new(config)),
+        tls::server_name(query)?,
+    );
+    let uri = direct.uri().clone();
+    // tonic takes no TLS configuration of rustls, and would add its own to an https URL.
+    let plain = endpoint(query.endpoint.replacen("https:", "http:", 1))?.origin(uri.clone());
+    let connector =
+        tower::service_fn(move |_| handshake(connector.clone(), name.clone(), uri.clone()));
+    Box::pin(plain.connect_with_connector(connector))
+        .await
+        .map_err(unconnected)
 }
 
-/// Sends an HTTP GET request to the member.
+async fn handshake(
+    connector: TlsConnector,
+    name: Option<ServerName<'static>>,
+    uri: Uri,
+) -> Result<TokioIo<TlsStream<TcpStream>>, BoxError> {
+    let host = uri
+        .host()
+        .unwrap_or_default()
+        .trim_matches(['[', ']'])
+        .to_owned();
+    let mut tcp = HttpConnector::new();
+    tcp.enforce_http(false);
+    tcp.set_nodelay(true);
+    let stream = tcp.oneshot(uri).await?.into_inner();
+    let name = name.map_or_else(|| host.try_into(), Ok)?;
+    Ok(TokioIo::new(connector.connect(name, stream).await?))
+}
+
+/// Sends an HTTP GET request to the member, and returns the body of the response.
 pub(crate) async fn get(root: &Root, query: &EtcdQuery, path: &str) -> Result<String, Failed> {
-    let read = |path: &str| {
-        let place = root.checked_path(path)?;
-        let read = bounded::read(&place);
-        read.and_then(|file| String::from_utf8(file.bytes).map_err(io::Error::other))
-            .map_err(|error| Failed::io("reading", &place, &error))
-    };
-    let client = || {
-        if query.ca_path.is_empty() {
-            return ca::client("", None, None);
-        }
-        let (certificate, key) = (read(&query.certificate_path)?, read(&query.key_path)?);
-        let identity = Some((certificate.as_str(), key.as_str()));
-        ca::client(&read(&query.ca_path)?, identity, server_name(query))
-    };
+    let client =
+        tls::config(root, query)?.map_or_else(|| ca::client("", None, None), ca::with_tls)?;
     let unanswered = |error| Failed::new(Kind::NotYet, &query.endpoint, chain(&error));
-    let response = client()?
-        .get(format!("{}/{path}", query.endpoint.trim_end_matches('/')))
+    let url = format!("{}/{path}", query.endpoint.trim_end_matches('/'));
+    let response = client
+        .get(url)
         .timeout(limit(query))
         .send()
         .await

@@ -216,11 +216,7 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
         ca_path: desired.verification_path(),
         certificate_path: format!("{stem}.crt"),
         key_path: format!("{stem}.key"),
-        preferred_stem: String::new(),
-        timeout_ms: 0,
         server_name: admitted(desired, Role::Server),
-        disk: false,
-        lazy_alarms: false,
         configuration_path: names::configuration(&desired.name, key),
         former_endpoint: desired
             .change
@@ -228,6 +224,7 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
             .get(key)
             .map(|former| former.endpoint.clone())
             .unwrap_or_default(),
+        ..EtcdQuery::default()
     }
 }
 

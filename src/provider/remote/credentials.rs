@@ -18,7 +18,11 @@ pub(crate) async fn query<E, F>(
 where
     F: Future<Output = Result<ObserveResponse, E>>,
 {
-    let Credentials { mut roots, pairs } = credentials;
+    let Credentials {
+        server,
+        mut roots,
+        pairs,
+    } = credentials;
     let file = |path: &String| FileQuery {
         path: path.clone(),
         content: false,
@@ -38,6 +42,7 @@ where
         attempts.extend(roots.iter().map(|root| EtcdQuery {
             endpoint: endpoint.to_owned(),
             ca_path: root.clone(),
+            member_certificate_path: server.clone(),
             certificate_path: pair.certificate.clone(),
             key_path: pair.key.clone(),
             ..EtcdQuery::default()

@@ -122,13 +122,7 @@ pub(super) fn unverified() -> Result<reqwest::Client, Failed> {
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(AnyServer(provider)))
         .with_no_client_auth();
-    dns::client_builder()
-        .tls_backend_preconfigured(config)
-        .no_proxy()
-        .connect_timeout(CONNECT_TIMEOUT)
-        .timeout(REQUEST_TIMEOUT)
-        .build()
-        .map_err(|error| failed(&error))
+    with_tls(config)
 }
 
 /// A client that trusts only `root_pem`, with an optional client certificate and key. The server
@@ -178,13 +172,20 @@ pub(crate) fn client(
                 .map_err(|error| failed("the current certificate", &error))?
         }
     };
+    with_tls(config)
+}
+
+/// A client with these TLS settings, which uses no proxy.
+pub(crate) fn with_tls(config: ClientConfig) -> Result<reqwest::Client, Failed> {
     dns::client_builder()
         .tls_backend_preconfigured(config)
         .no_proxy()
         .connect_timeout(CONNECT_TIMEOUT)
         .timeout(REQUEST_TIMEOUT)
         .build()
-        .map_err(|error| failed("the HTTP client", &error))
+        .map_err(|error| {
+            Failed::internal("TLS", format!("setting up TLS failed: {}", chain(&error)))
+        })
 }
 
 /// Certificates and error responses have only a few kilobytes.

@@ -20,7 +20,7 @@ mod signing_key;
 mod token;
 mod transfer;
 
-pub(crate) use client::{client, loopback, text};
+pub(crate) use client::{client, loopback, text, with_tls};
 pub(crate) use configuration::Configuration;
 pub(crate) use consumers::{Register, forget, reregister};
 pub(crate) use external::root as external_root;

@@ -5,7 +5,12 @@
 //! client trusts the cluster's CA. In the meantime, certificates from that CA are issued and
 //! renewed, but only clients use them.
 
-use formats::role::{self, Role};
+use std::collections::BTreeSet;
+
+use formats::{
+    pin::Pin,
+    role::{self, Role},
+};
 
 use crate::{
     etcd_cluster::names,
@@ -51,7 +56,12 @@ pub fn server_name(client_name: &str, ca_file: &str) -> String {
 
 /// Builds the bundle from the previous tool's roots and the root of the cluster's CA. Everything
 /// but certificates is dropped, because the previous member's user controls which files are read.
-pub fn roots(cluster: &Name, previous: &[String], root: &str) -> RenderedFile {
+pub fn roots(
+    cluster: &Name,
+    previous: &[String],
+    root: &str,
+    pins: &BTreeSet<Pin>,
+) -> RenderedFile {
     let mut all: Vec<&str> = Vec::new();
     let texts = previous.iter().map(String::as_str).chain([root]);
     for certificate in texts.flat_map(certificates) {
@@ -59,7 +69,8 @@ pub fn roots(cluster: &Name, previous: &[String], root: &str) -> RenderedFile {
             all.push(certificate);
         }
     }
-    RenderedFile::public(roots_path(cluster), all.join("\n") + "\n")
+    let pins: String = pins.iter().map(Pin::to_string).collect();
+    RenderedFile::public(roots_path(cluster), pins + &all.join("\n") + "\n")
 }
 
 /// The certificates in a PEM text.
@@ -91,7 +102,12 @@ mod tests {
             "root:x:0:0".to_owned(),
         ];
         let cluster = Name::parse("k8s").expect("a name");
-        let file = roots(&cluster, &previous, &pem("CERTIFICATE", "b"));
+        let file = roots(
+            &cluster,
+            &previous,
+            &pem("CERTIFICATE", "b"),
+            &BTreeSet::new(),
+        );
         assert_eq!(
             file.content,
             pem("CERTIFICATE", "a") + &pem("CERTIFICATE", "b")

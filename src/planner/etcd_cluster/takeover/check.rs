@@ -483,7 +483,7 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
             }
             ClientNames::Any => {
                 "After this apply, members accept only certificates from that CA. If it took over the previous \
-                 tool's CA, clients need no change.\nHint: Check that server_sans has every additional name that \
+                 tool's CA, and that CA also signed the server certificates, clients need no change.\nHint: Check that server_sans has every additional name that \
                  clients connect to."
             }
         },

@@ -29,7 +29,9 @@ const NEIGHBOURS: [[&str; 2]; 4] = [
 /// The files with which a member may be queried, each list in order of preference. Only a connection shows which ones work.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Credentials {
-    /// The roots that may have signed the server certificate.
+    /// The member's own certificate.
+    pub server: String,
+    /// The roots that may have signed it, in case the member presents another one.
     pub roots: Vec<String>,
     /// The certificates that the member may accept.
     pub pairs: Vec<Pair>,
@@ -60,7 +62,11 @@ impl Credentials {
         let mut roots: Vec<String> = roots.filter_map(path).collect();
         pairs.dedup();
         roots.dedup();
-        Self { roots, pairs }
+        Self {
+            server,
+            roots,
+            pairs,
+        }
     }
 
     /// The files for a member that is being adopted. A certificate that was named or chosen before is the only candidate.
@@ -77,7 +83,11 @@ impl Credentials {
             .clone()
             .map_or_else(candidates, |pair| vec![pair]);
         let roots = origin.roots.iter().rev().cloned().collect();
-        Self { roots, pairs }
+        Self {
+            server: origin.server.certificate.clone(),
+            roots,
+            pairs,
+        }
     }
 
     /// Whether the member accepted the certificate of a query. Its RBAC may still deny requests.

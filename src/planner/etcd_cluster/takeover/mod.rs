@@ -27,7 +27,7 @@ pub(crate) use options::read_options;
 pub(crate) use report::report;
 pub(crate) use retirement::warn_of_last_backup;
 pub(crate) use upkeep::{check_originals, stale_copies, upkeep};
-pub use upkeep::{needs_copies, original_certificates};
+pub use upkeep::{needs_copies, original_certificates, server_certificates};
 
 #[cfg(test)]
 #[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]

@@ -125,6 +125,11 @@ fn member(desired: &Desired, key: &NodeKey, origin: &Origin, process: Option<&Pr
                 .then(|| "and it is enabled to start at boot (currently disabled)".to_owned()),
         );
     }
+    if let [peers, clients] = &origin.roots[..] {
+        parts.push(format!(
+            "both of its ports then trust {peers} and {clients}"
+        ));
+    }
     format!("{}: {}.", desired.label(key), parts.join(", "))
 }
 

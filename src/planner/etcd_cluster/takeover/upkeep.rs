@@ -217,6 +217,17 @@ pub fn original_certificates(desired: &Desired, observed: &Observed, key: &NodeK
     pairs.collect()
 }
 
+/// The paths of a member's server certificate: the copy, and the original while the previous tool runs the member.
+pub fn server_certificates(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<String> {
+    let running = || Origin::find(desired, key, observed.host(key)?).ok();
+    let origin = Origin::of_copies(desired, observed, key).or_else(running);
+    let original = origin
+        .filter(|origin| origin.is_untouched)
+        .map(|origin| origin.server.certificate);
+    let copy = format!("{}.crt", trust::stem(&desired.name, key, Role::Server));
+    original.into_iter().chain([copy]).collect()
+}
+
 /// The path of each copy without its extension, and its original.
 fn copies<'a>(desired: &Desired, key: &NodeKey, origin: &'a Origin) -> Vec<(String, &'a Pair)> {
     let kept = |role| trust::stem(&desired.name, key, role);

@@ -1,11 +1,18 @@
 //! Adopts members that another tool runs.
 
-use host::proto::{CopiedFile, RetireJobRequest, TakeOverRequest, control_unit_request::Verb};
+use std::collections::BTreeSet;
+
+use futures::future::join_all;
+use host::proto::{
+    CertificateQuery, CopiedFile, ObserveRequest, RetireJobRequest, TakeOverRequest,
+    control_unit_request::Verb,
+};
 use planner::{
     etcd_cluster::{self as cluster, Credentials, InitialState, Note, Origin, Pair, names},
     host::item::Item,
     name::NodeKey,
     observation::facts::HostFacts,
+    pin::Pin,
 };
 
 use super::{ClusterWork, held};
@@ -37,7 +44,9 @@ impl ClusterWork<'_> {
         for path in &origin.roots {
             older.push(read_roots(self.hosts, key, path.clone()).await?.1);
         }
-        let roots = cluster::kept_roots(&self.desired.name, &older, root);
+        let mut pins = self.server_fingerprints().await;
+        pins.insert(Pin::File(origin.server.certificate.clone()));
+        let roots = cluster::kept_roots(&self.desired.name, &older, root, &pins);
         let request = self.request(vec![Item::File(roots)]);
         let note = if origin.is_untouched {
             Note::Found(origin)
@@ -46,6 +55,40 @@ impl ClusterWork<'_> {
         };
         self.write_with_note(key, note, request).await?;
         Ok(Ensure::Updated)
+    }
+
+    /// The certificates that the members present to clients, before and after they converge. An unreachable host is left
+    /// out, because a lost bundle must be restored without it.
+    async fn server_fingerprints(&self) -> BTreeSet<Pin> {
+        let observed = held(&self.last).clone();
+        let keys = self
+            .desired
+            .nodes
+            .keys()
+            .filter(|key| observed.host(key).is_some());
+        let queries = keys.map(|key| {
+            let paths = cluster::server_certificates(self.desired, &observed, key).into_iter();
+            let certificates = paths.map(|path| CertificateQuery {
+                path,
+                ..CertificateQuery::default()
+            });
+            self.hosts.observe(
+                key,
+                ObserveRequest {
+                    certificates: certificates.collect(),
+                    ..ObserveRequest::default()
+                },
+            )
+        });
+        let responses = join_all(queries.collect::<Vec<_>>())
+            .await
+            .into_iter()
+            .flatten();
+        responses
+            .flat_map(|response| response.certificates)
+            .filter(|certificate| !certificate.fingerprint.is_empty())
+            .map(|certificate| Pin::Fingerprint(certificate.fingerprint))
+            .collect()
     }
 
     /// The certificate that the member accepts from the provider. `None` stands for its server certificate.
