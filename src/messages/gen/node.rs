@@ -305,6 +305,9 @@ pub struct EtcdQuery {
     /// The member's own certificate, which is accepted whatever its issuer and names. May be empty.
     #[prost(string, tag = "11")]
     pub member_certificate_path: ::prost::alloc::string::String,
+    /// The endpoint is a peer URL, which reports only the IDs, the version and the member list.
+    #[prost(bool, tag = "12")]
+    pub is_peer_url: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -841,6 +844,8 @@ pub struct EtcdFact {
     /// that it has no leader.
     #[prost(bool, tag = "40")]
     pub timed_out: bool,
+    #[prost(enumeration = "TlsFault", tag = "27")]
+    pub tls_fault: i32,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2710,6 +2715,43 @@ impl PeerPortState {
             "PEER_PORT_STATE_UNKNOWN" => Some(Self::Unknown),
             "PEER_PORT_STATE_STARTING" => Some(Self::Starting),
             "PEER_PORT_STATE_SERVING" => Some(Self::Serving),
+            _ => None,
+        }
+    }
+}
+/// Why a TLS connection to a member failed.
+#[allow(clippy::all)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum TlsFault {
+    None = 0,
+    ClientRejected = 1,
+    UnknownIssuer = 2,
+    InvalidServer = 3,
+    UnusableFile = 4,
+}
+impl TlsFault {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::None => "TLS_FAULT_NONE",
+            Self::ClientRejected => "TLS_FAULT_CLIENT_REJECTED",
+            Self::UnknownIssuer => "TLS_FAULT_UNKNOWN_ISSUER",
+            Self::InvalidServer => "TLS_FAULT_INVALID_SERVER",
+            Self::UnusableFile => "TLS_FAULT_UNUSABLE_FILE",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "TLS_FAULT_NONE" => Some(Self::None),
+            "TLS_FAULT_CLIENT_REJECTED" => Some(Self::ClientRejected),
+            "TLS_FAULT_UNKNOWN_ISSUER" => Some(Self::UnknownIssuer),
+            "TLS_FAULT_INVALID_SERVER" => Some(Self::InvalidServer),
+            "TLS_FAULT_UNUSABLE_FILE" => Some(Self::UnusableFile),
             _ => None,
         }
     }

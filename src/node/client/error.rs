@@ -1,8 +1,9 @@
 //! Classifies the errors of etcd's API.
 
+use super::tls::UNUSABLE;
 use crate::{
     failure::{Failed, chain},
-    proto::{EtcdQuery, failure::Kind},
+    proto::{EtcdQuery, TlsFault, failure::Kind},
 };
 
 /// Part of etcd's message for a request that has neither a token nor a certificate.
@@ -64,4 +65,54 @@ pub(crate) fn is_denied(error: &etcd_client::Error) -> bool {
     ]
     .iter()
     .any(|part| text.contains(part))
+}
+
+/// Which side of a failed connection is at fault. The HTTP clients pass on only the text of an error of rustls.
+pub(crate) fn tls_fault(error: &str) -> TlsFault {
+    let alert = error
+        .split_once("received fatal alert: ")
+        .map_or("", |(_, alert)| alert);
+    if alert.contains("Certificate") || alert.contains("UnknownCA") {
+        TlsFault::ClientRejected
+    } else if error.contains("invalid peer certificate: UnknownIssuer") {
+        TlsFault::UnknownIssuer
+    } else if error.contains("invalid peer certificate") {
+        TlsFault::InvalidServer
+    } else if error.contains(UNUSABLE) {
+        TlsFault::UnusableFile
+    } else {
+        TlsFault::None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rustls::{AlertDescription, CertificateError, Error};
+
+    use super::*;
+
+    #[test]
+    fn recognizes_the_errors_of_rustls() {
+        for (error, fault) in [
+            (
+                Error::AlertReceived(AlertDescription::BadCertificate),
+                TlsFault::ClientRejected,
+            ),
+            (
+                Error::AlertReceived(AlertDescription::UnknownCA),
+                TlsFault::ClientRejected,
+            ),
+            (
+                Error::AlertReceived(AlertDescription::ProtocolVersion),
+                TlsFault::None,
+            ),
+            (
+                CertificateError::UnknownIssuer.into(),
+                TlsFault::UnknownIssuer,
+            ),
+            (CertificateError::Expired.into(), TlsFault::InvalidServer),
+        ] {
+            assert_eq!(tls_fault(&error.to_string()), fault, "{error}");
+        }
+    }
 }

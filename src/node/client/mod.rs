@@ -4,6 +4,7 @@ mod auth_status;
 mod connection;
 mod endpoint;
 mod error;
+pub(crate) mod peer_url;
 mod tls;
 mod token;
 mod transport;
@@ -12,7 +13,7 @@ mod version;
 
 pub(crate) use connection::{Connection, PROBE_KEY, connect};
 pub(crate) use endpoint::{limit, with_current_endpoint};
-pub(crate) use error::{failed as etcd_failed, is_denied, text};
+pub(crate) use error::{failed as etcd_failed, is_denied, text, tls_fault};
 pub(crate) use tls::{authenticates_as_root, common_name};
 pub(crate) use token::has_token_key;
 pub(crate) use transport::get;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
+use reqwest::header::HeaderMap;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, client::TlsStream};
@@ -62,6 +63,14 @@ async fn handshake(
 
 /// Sends an HTTP GET request to the member, and returns the body of the response.
 pub(crate) async fn get(root: &Root, query: &EtcdQuery, path: &str) -> Result<String, Failed> {
+    Ok(get_with_headers(root, query, path).await?.1)
+}
+
+pub(super) async fn get_with_headers(
+    root: &Root,
+    query: &EtcdQuery,
+    path: &str,
+) -> Result<(HeaderMap, String), Failed> {
     let client =
         tls::config(root, query)?.map_or_else(|| ca::client("", None, None), ca::with_tls)?;
     let unanswered = |error| Failed::new(Kind::NotYet, &query.endpoint, chain(&error));
@@ -72,5 +81,8 @@ pub(crate) async fn get(root: &Root, query: &EtcdQuery, path: &str) -> Result<St
         .send()
         .await
         .map_err(unanswered)?;
-    ca::text(response).await.map_err(unanswered)
+    Ok((
+        response.headers().clone(),
+        ca::text(response).await.map_err(unanswered)?,
+    ))
 }

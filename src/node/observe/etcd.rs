@@ -9,7 +9,7 @@ use super::{alarms::status_and_alarms, unresponsive};
 use crate::{
     client::{
         Connection, PROBE_KEY, authenticates_as_root, common_name, connect, get, is_denied, limit,
-        text, with_current_endpoint,
+        peer_url, text, tls_fault, with_current_endpoint,
     },
     files::root::Root,
     proto::{EtcdFact, EtcdMember, EtcdQuery},
@@ -59,7 +59,13 @@ async fn attempt(root: &Root, query: &EtcdQuery) -> EtcdFact {
         endpoint: query.endpoint.clone(),
         ..EtcdFact::default()
     };
-    if let Err(why) = Box::pin(probe(root, query, &mut fact)).await {
+    let probed = if query.is_peer_url {
+        Box::pin(peer_url::probe(root, query, &mut fact)).await
+    } else {
+        Box::pin(probe(root, query, &mut fact)).await
+    };
+    if let Err(why) = probed {
+        fact.set_tls_fault(tls_fault(&why));
         fact.error = why;
     }
     let has_failed = !fact.error.is_empty() || !(fact.linearizable || fact.is_learner);

@@ -99,4 +99,4 @@ pub(crate) use render::certificate::split_sans;
 pub(crate) use state::membership::{label as member_label, unknown_members};
 pub(crate) use state::status::{Unavailable, alarm_source, raised, unavailable, why_not_healthy};
 pub(crate) use takeover::warn as warn_of_kept_certificates;
-pub(crate) use takeover::{BY_JOINING, access_refusal, read_options};
+pub(crate) use takeover::{access_refusal, other_route, read_options};

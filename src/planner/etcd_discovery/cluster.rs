@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, net::IpAddr};
 use super::member::UnmanagedMember;
 use crate::{
     config::{address, node::NodeConfig},
-    etcd_cluster::{BY_JOINING, Config},
+    etcd_cluster::{Config, other_route},
     name::{Name, NodeKey},
     observation::facts::{EtcdFact, MemberFact},
     options::found::configured,
@@ -23,7 +23,8 @@ pub struct UnmanagedCluster<'a> {
 pub fn clusters(members: &[(String, UnmanagedMember)]) -> Vec<UnmanagedCluster<'_>> {
     let mut clusters: Vec<UnmanagedCluster<'_>> = Vec::new();
     for (host, unmanaged) in members {
-        let Some(status) = unmanaged.status.as_ref().filter(|status| status.reachable) else {
+        let mut answers = unmanaged.status.iter().chain(&unmanaged.peer_status);
+        let Some(status) = answers.find(|status| status.reachable) else {
             continue;
         };
         let member = (host.as_str(), unmanaged, status);
@@ -125,6 +126,7 @@ impl UnmanagedCluster<'_> {
                 "no member responded for {missing}. Start those members, or add their hosts to the list"
             )));
         }
+        let route = other_route(&first.options);
         let versions = self
             .members
             .iter()
@@ -135,14 +137,12 @@ impl UnmanagedCluster<'_> {
         else {
             let (running, known) = (&status.version, version::supported_lines());
             return Err(refusal(&format!(
-                "it runs etcd {running}, but this provider supports {known}. {BY_JOINING}"
+                "it runs etcd {running}, but this provider supports {known}. {route}"
             )));
         };
-        let nodes = self.nodes().ok_or_else(|| {
-            refusal(&format!(
-                "its peer connections do not use TLS. {BY_JOINING}"
-            ))
-        })?;
+        let nodes = self
+            .nodes()
+            .ok_or_else(|| refusal(&format!("its peer connections do not use TLS. {route}")))?;
         let port = |option, default| {
             Some(host_and_port(first.url(option)?)?.1).filter(|port| *port != default)
         };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::tool::Tool;
 use crate::{
     config::shell,
-    etcd_cluster::{BY_JOINING, Credentials, access_refusal, read_options},
+    etcd_cluster::{Credentials, access_refusal, other_route, read_options},
     observation::facts::{EtcdFact, Process},
 };
 
@@ -30,6 +30,8 @@ pub struct UnmanagedMember {
     pub is_stopped: bool,
     /// The status and member list that it reported, if it was queried.
     pub status: Option<EtcdFact>,
+    /// What its peer URL reported, if its client URL could not be queried.
+    pub peer_status: Option<EtcdFact>,
 }
 
 impl UnmanagedMember {
@@ -55,6 +57,7 @@ impl UnmanagedMember {
             unreadable,
             is_stopped: false,
             status: None,
+            peer_status: None,
             options,
         }
     }
@@ -72,6 +75,15 @@ impl UnmanagedMember {
         Credentials::of(&self.options)
     }
 
+    /// Its peer URL, with the certificate and key that it uses there. Peers accept them even if its clients have another CA.
+    pub fn peer_access(&self) -> Option<[&str; 3]> {
+        Some([
+            self.url("initial-advertise-peer-urls")?,
+            self.options.get("peer-cert-file")?,
+            self.options.get("peer-key-file")?,
+        ])
+    }
+
     /// Why the member could not be queried or cannot be adopted yet, and what to do next.
     pub fn access_advice(&self, status: &EtcdFact) -> Vec<String> {
         match access_refusal(&self.options, status) {
@@ -79,10 +91,10 @@ impl UnmanagedMember {
             None if status.reachable => Vec::new(),
             None => vec![
                 format!("Querying it failed: {}", status.error),
-                "If it is healthy, it accepts none of the certificates that were found beside its own. Declare an \
-                 etcd_cluster with all its hosts as nodes and take_over = true, and name a client certificate in \
-                 take_over_credentials."
+                "If it is healthy, it accepts none of the certificates that were found beside its own. Store a \
+                 client certificate from the CA in its trusted-ca-file on every host, and name it in take_over_credentials of the etcd_cluster:"
                     .to_owned(),
+                r#"  take_over_credentials = { certificate_file = "PATH", key_file = "PATH" }"#.to_owned(),
             ],
         }
     }
@@ -139,7 +151,7 @@ impl UnmanagedMember {
             }
             _ => return vec!["Its host did not answer the query. Run discovery again.".to_owned()],
         };
-        let mut lines = vec![obstacle.to_owned(), BY_JOINING.to_owned()];
+        let mut lines = vec![obstacle.to_owned(), other_route(&self.options)];
         // The paths of a container are not those of the host.
         if !matches!(self.tool, Tool::Kubeadm | Tool::Container) {
             lines.extend([
@@ -189,6 +201,7 @@ mod tests {
             executable: "/usr/local/bin/etcd".to_owned(),
             arguments: words(
                 "etcd --advertise-client-urls=https://10.0.1.21:2379 --cert-file=/etc/kubernetes/pki/etcd/server.crt \
+                 --initial-advertise-peer-urls=https://10.0.1.21:2380 \
                  --data-dir=/var/lib/etcd --listen-client-urls=https://127.0.0.1:2379,https://10.0.1.21:2379 --name=cp1",
             ),
             is_contained: true,
@@ -304,5 +317,31 @@ mod tests {
             ..Process::default()
         };
         assert_eq!(UnmanagedMember::new(&debian).tool, Tool::Debian);
+    }
+
+    #[test]
+    fn joining_is_advised_only_where_it_works() {
+        for (clients, peers, flags, can_join) in [
+            ("http", "http", "", true),
+            ("https", "https", "", true),
+            ("https", "http", "", false),
+            ("http", "https", "", false),
+            ("https", "https", "--peer-auto-tls", false),
+        ] {
+            let line = format!(
+                "etcd --advertise-client-urls={clients}://a:1 --initial-advertise-peer-urls={peers}://a:2 {flags}"
+            );
+            let process = Process {
+                arguments: words(&line),
+                ..Process::default()
+            };
+            let advice = UnmanagedMember::new(&process).migration_advice().concat();
+            assert_eq!(advice.contains("join_endpoints"), can_join, "{line}");
+            assert_eq!(
+                advice.contains("Migrate with a snapshot"),
+                !can_join,
+                "{line}"
+            );
+        }
     }
 }

@@ -80,6 +80,7 @@ fn steady(host: &HostFacts) -> HostFacts {
         etcd.database_used_bytes = 0;
         etcd.revision = 0;
         etcd.timed_out = false;
+        etcd.tls_fault = None;
         etcd.cluster_version.clear();
         etcd.storage_version.clear();
     }

@@ -444,6 +444,25 @@ pub struct EtcdFact {
     /// Whether etcd confirmed that authentication is enabled.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_authentication_on: bool,
+    /// Not stored, because a rejected connection may also just close.
+    #[serde(skip)]
+    pub tls_fault: Option<TlsFault>,
+    /// The same for its peer URL. Only asked of an old member, before the first join.
+    #[serde(skip)]
+    pub peer_tls_fault: Option<TlsFault>,
+}
+
+/// Why a TLS connection to a member failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TlsFault {
+    /// The member rejected the helper's certificate.
+    ClientRejected,
+    /// No trusted root has signed the member's certificate.
+    UnknownIssuer,
+    /// The member's certificate has another defect.
+    InvalidServer,
+    /// The helper cannot load its own certificate or key.
+    UnusableFile,
 }
 
 /// One entry of the member list.

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use futures::future::join_all;
 use host::proto::{EtcdQuery, ObserveRequest};
 use planner::{
-    etcd_cluster::{Desired, Observed, Plan, View, may_have_old_members, plan},
+    etcd_cluster::{Desired, Observed, Plan, Role, View, may_have_old_members, names, plan},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
     observation::facts::Fact,
@@ -71,6 +71,51 @@ pub(super) async fn add_old_members(
             let endpoints = desired.migration.endpoints.iter().cloned();
             let responses = response.etcd.into_iter().map(facts::etcd);
             host.old_members = endpoints.zip(responses).collect();
+        }
+    }
+    if !observed.bootstrapped() && !desired.migration.is_plaintext() {
+        add_peer_faults(hosts, desired, observed, limit).await;
+    }
+}
+
+/// Presents a new member's peer certificate to the old members, whose peers may have another CA than their clients.
+async fn add_peer_faults(
+    hosts: &Hosts,
+    desired: &Desired,
+    observed: &mut Observed,
+    limit: Duration,
+) {
+    let Some((key, Fact::Known(host))) = observed.hosts.iter_mut().next() else {
+        return;
+    };
+    let stem = names::certificate_stem(&desired.name, key, Role::Peer.as_str());
+    let (members, etcd): (Vec<_>, Vec<_>) = host
+        .old_members
+        .values_mut()
+        .filter_map(|etcd| {
+            let own = etcd
+                .members
+                .iter()
+                .find(|member| member.id == etcd.member_id)?;
+            let query = EtcdQuery {
+                certificate_path: format!("{stem}.crt"),
+                key_path: format!("{stem}.key"),
+                is_peer_url: true,
+                ..old_member(desired, key, own.peer_urls.first()?.clone())
+            };
+            Some((etcd, query))
+        })
+        .unzip();
+    if members.is_empty() {
+        return;
+    }
+    let request = ObserveRequest {
+        etcd,
+        ..ObserveRequest::default()
+    };
+    if let Ok(Ok(response)) = tokio::time::timeout(limit, hosts.observe(key, request)).await {
+        for (member, peer) in members.into_iter().zip(response.etcd) {
+            member.peer_tls_fault = facts::etcd(peer).tls_fault;
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use futures::future::join_all;
 use host::{
     Target,
-    proto::{ObserveRequest, ObserveResponse},
+    proto::{EtcdQuery, ObserveRequest, ObserveResponse},
 };
 use planner::{
     config::node::NodeConfig,
@@ -177,6 +177,13 @@ impl Inventory {
                 }));
                 queries.push(async move {
                     member.status = query(access, target, &member).await;
+                    if member
+                        .status
+                        .as_ref()
+                        .is_some_and(|status| !status.reachable)
+                    {
+                        member.peer_status = query_peer_url(access, target, &member).await;
+                    }
                     (host.clone(), member)
                 });
             }
@@ -214,4 +221,29 @@ async fn query(access: &HostAccess, target: &Target, member: &UnmanagedMember) -
     let observe = |request| access.observe(target, request);
     let answer = credentials::query(observe, endpoint, member.credentials()).await;
     Some(answer.ok()?.1)
+}
+
+async fn query_peer_url(
+    access: &HostAccess,
+    target: &Target,
+    member: &UnmanagedMember,
+) -> Option<EtcdFact> {
+    let [endpoint, certificate_path, key_path] = member.peer_access()?.map(str::to_owned);
+    let query = EtcdQuery {
+        endpoint,
+        // The member presents the same certificate, so no root is needed.
+        ca_path: certificate_path.clone(),
+        member_certificate_path: certificate_path.clone(),
+        certificate_path,
+        key_path,
+        is_peer_url: true,
+        ..EtcdQuery::default()
+    };
+    let request = ObserveRequest {
+        etcd: vec![query],
+        ..ObserveRequest::default()
+    };
+    Some(facts::etcd(
+        access.observe(target, request).await.ok()?.etcd.pop()?,
+    ))
 }

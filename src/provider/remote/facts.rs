@@ -9,7 +9,8 @@ use std::{
 use host::proto::{self, ObserveResponse, file_fact::Kind, firewall_fact};
 use planner::observation::facts::{
     AccountFact, CaFact, CertificateFact, EtcdFact, FileFact, FileKind, Firewall, HostFacts,
-    JournalFact, MemberFact, OwnerFact, PortConflict, PortFact, Process, SpaceFact, UnitFact,
+    JournalFact, MemberFact, OwnerFact, PortConflict, PortFact, Process, SpaceFact, TlsFault,
+    UnitFact,
 };
 use planner::observation::previous_ca::PreviousCa;
 
@@ -231,6 +232,14 @@ fn certificate(fact: proto::CertificateFact) -> (String, CertificateFact) {
 
 pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
     EtcdFact {
+        tls_fault: match fact.tls_fault() {
+            proto::TlsFault::None => None,
+            proto::TlsFault::ClientRejected => Some(TlsFault::ClientRejected),
+            proto::TlsFault::UnknownIssuer => Some(TlsFault::UnknownIssuer),
+            proto::TlsFault::InvalidServer => Some(TlsFault::InvalidServer),
+            proto::TlsFault::UnusableFile => Some(TlsFault::UnusableFile),
+        },
+        peer_tls_fault: None,
         reachable: fact.reachable,
         timed_out: fact.timed_out,
         error: fact.error,

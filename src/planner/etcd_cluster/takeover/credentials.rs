@@ -3,6 +3,7 @@
 use crate::{
     etcd_cluster::{
         change::Desired,
+        refusal::BY_SNAPSHOT,
         state::{
             origin::{Origin, Pair},
             permission,
@@ -10,7 +11,7 @@ use crate::{
         takeover::options::{Values, is_enabled, options_of},
     },
     observation::{
-        facts::{EtcdFact, HostFacts},
+        facts::{EtcdFact, HostFacts, TlsFault},
         observed::Observed,
     },
     problem::Problems,
@@ -104,8 +105,24 @@ pub(super) fn options_of_origin(origin: &Origin, host: &HostFacts) -> Option<Val
         .map(options_of)
 }
 
-/// Why etcd's authentication prevents a takeover, and a hint.
+/// Why the member's certificates or etcd's authentication prevent a takeover, and a hint.
 pub(crate) fn access_refusal(options: &Values, etcd: &EtcdFact) -> Option<(String, String)> {
+    let defect = match etcd.tls_fault {
+        Some(TlsFault::UnknownIssuer | TlsFault::InvalidServer) => {
+            Some("the member's server certificate cannot be verified")
+        }
+        Some(TlsFault::UnusableFile) => Some("the provider does not support a certificate or key"),
+        Some(TlsFault::ClientRejected) | None => None,
+    };
+    if let Some(defect) = defect {
+        return Some((
+            format!("{defect} ({})", etcd.error),
+            format!(
+                "cert-file must be a regular file with the certificate that the member presents, and RSA keys need at least \
+                 2048 bits. Replace such files and restart the members one at a time, or {BY_SNAPSHOT}."
+            ),
+        ));
+    }
     if etcd.denied.is_empty() {
         return None;
     }

@@ -6,9 +6,9 @@ use crate::{
     config::node::Node,
     etcd_cluster::{
         change::Desired,
-        refusal::Refusal,
+        refusal::{BY_SNAPSHOT, Refusal},
         state::origin::{Origin, Pair},
-        takeover::options::{Values, options_of, read_options, urls},
+        takeover::options::{Values, is_enabled, options_of, read_options, urls},
     },
     name::NodeKey,
     observation::facts::{HostFacts, Process},
@@ -17,6 +17,27 @@ use crate::{
 /// The hint for clusters that cannot be taken over in place.
 pub(crate) const BY_JOINING: &str = "Replace its members without downtime instead: declare an etcd_cluster with join_endpoints and \
      without take_over. See the guide \"Migrate a cluster by joining it\".";
+
+/// The hint for a member whose TLS settings rule out a takeover in place. Some rule out a join too.
+pub(crate) fn other_route(options: &Values) -> String {
+    let has = |option, scheme| urls(options, option).any(|url| url.starts_with(scheme));
+    let clients = "advertise-client-urls";
+    let can_join = if has(PEER_URLS, "https:") {
+        let is_generated = |side| {
+            is_enabled(options, &format!("{side}auto-tls"))
+                && !options.contains_key(&format!("{side}cert-file"))
+        };
+        has(clients, "https:") && !is_generated("") && !is_generated("peer-")
+    } else {
+        has(clients, "http:") || !has(clients, "https:")
+    };
+    if can_join {
+        return BY_JOINING.to_owned();
+    }
+    format!(
+        "It cannot be joined either, which needs one CA for peers and clients, or no TLS at all. Instead, {BY_SNAPSHOT}."
+    )
+}
 
 const PEER_URLS: &str = "initial-advertise-peer-urls";
 
@@ -64,7 +85,10 @@ impl Origin {
             |url: &str| urls(options, "advertise-client-urls").any(|other| other == url);
         if !advertises(&url) {
             if advertises(&url.replace("https:", "http:")) {
-                return refuse("the member serves its clients without TLS", BY_JOINING);
+                return refuse(
+                    "the member serves its clients without TLS",
+                    other_route(options),
+                );
             }
             let others: Vec<&str> = urls(options, "advertise-client-urls").collect();
             return refuse(
@@ -92,8 +116,10 @@ impl Origin {
             return refuse(
                 "the member does not set absolute paths for a certificate, a key and a CA for \
                  both peer and client connections",
-                "Set cert-file, key-file, trusted-ca-file and their peer equivalents, restart the \
-                 member, and plan again.",
+                format!(
+                    "Set cert-file, key-file, trusted-ca-file and their peer equivalents, restart the \
+                 member, and plan again. Otherwise, {BY_SNAPSHOT}."
+                ),
             );
         };
         if options
@@ -147,7 +173,10 @@ fn not_found(url: &str, processes: &[Process]) -> Refusal {
     if others.contains(&plain_url) || (others == [DEFAULT_PEER_URL] && unreadable.is_none()) {
         let why =
             "the member uses peer connections without TLS, which this provider does not support";
-        return refusal(why.to_owned(), BY_JOINING);
+        let all = || processes.iter().map(options_of);
+        let own = all().find(|options| urls(options, PEER_URLS).any(|url| url == plain_url));
+        let options = own.or_else(|| all().next()).unwrap_or_default();
+        return refusal(why.to_owned(), &other_route(&options));
     }
     if let Some((process, why)) = unreadable {
         let hint = if process.is_contained {

@@ -21,7 +21,7 @@ pub(crate) use check::warn;
 pub(crate) use check::{announce, check, check_change, refuse, why_unsuitable};
 pub use credentials::Credentials;
 pub(crate) use credentials::{access_refusal, check_new_credentials};
-pub(crate) use find::BY_JOINING;
+pub(crate) use find::other_route;
 pub use options::options_of;
 pub(crate) use options::read_options;
 pub(crate) use report::report;

@@ -20,7 +20,7 @@ use crate::{
     },
     lifecycle::on_hosts::OnHosts as _,
     observation::{
-        facts::{EtcdFact, Fact, FileFact, MemberFact},
+        facts::{EtcdFact, Fact, FileFact, MemberFact, TlsFault},
         observed::Observed,
     },
     problem::Problems,
@@ -239,6 +239,34 @@ fn plans_warn_of_auth_status_until_no_old_member_can_run_3_4() {
     assert!(warns(warn, &observed));
     unlist(&mut observed, |id| OLD.contains(&id));
     assert!(!warns(warn, &observed));
+}
+
+#[test]
+fn a_tls_fault_names_its_side_and_a_route() {
+    for (fault, of_clients, of_peers) in [
+        (
+            TlsFault::ClientRejected,
+            "root to trusted-ca-file",
+            "Remove peer-cert-allowed-cn",
+        ),
+        (
+            TlsFault::UnknownIssuer,
+            "did not sign the member's server",
+            "did not sign the peer",
+        ),
+        (TlsFault::InvalidServer, "Reissue it", "record on node 1"),
+    ] {
+        let mut observed = prepared(false);
+        edit_old(&mut observed, OLD[1], |etcd| {
+            etcd.peer_tls_fault = Some(fault)
+        });
+        let text = planned(&joining(), &observed);
+        assert!(text.contains(of_peers), "{text}");
+        stop_old(&mut observed, OLD[1]);
+        edit_old(&mut observed, OLD[1], |etcd| etcd.tls_fault = Some(fault));
+        let text = planned(&joining(), &observed);
+        assert!(text.contains(of_clients), "{text}");
+    }
 }
 
 #[test]

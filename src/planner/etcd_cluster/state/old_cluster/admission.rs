@@ -14,10 +14,12 @@ use crate::{
         },
     },
     observation::{
-        facts::{EtcdFact, MemberFact},
+        facts::{EtcdFact, MemberFact, TlsFault},
         observed::Observed,
     },
 };
+
+const RESTART: &str = "Then restart them one at a time";
 
 /// Why no node may join the old cluster now.
 pub(crate) fn join_obstacle(desired: &Desired, observed: &Observed) -> Option<String> {
@@ -34,6 +36,11 @@ pub(crate) fn join_obstacle(desired: &Desired, observed: &Observed) -> Option<St
     let mut each = responses.iter();
     unsupported_versions(desired, &responses)
         .or_else(|| each.find_map(|(endpoint, etcd)| unsuitable(desired, endpoint, etcd)))
+        .or_else(|| {
+            observed
+                .old_responses()
+                .find_map(|(_, endpoint, etcd)| untrusted_peer(endpoint, etcd))
+        })
         .or_else(|| other_cluster(desired, observed, &responses))
         .or_else(|| mismatch(desired, observed, &responses))
 }
@@ -86,16 +93,47 @@ fn response<'a>(
             format!("the member at {endpoint} is not a healthy voter. Repair or remove it first")
         }
         Some((key, _, etcd)) => format!(
-            "{} cannot query {endpoint}: {}. Check the URL and the firewall{}",
+            "{} cannot query {endpoint}: {}. {}",
             desired.label(key),
             etcd.error,
-            if desired.migration.is_plaintext() {
-                ""
-            } else {
-                ", and that issuer signs with the CA of the old members"
-            }
+            connection_hint(desired, etcd)
         ),
     })
+}
+
+fn connection_hint(desired: &Desired, etcd: &EtcdFact) -> String {
+    match etcd.tls_fault {
+        Some(TlsFault::ClientRejected) => format!(
+            "The member does not accept clients of issuer's CA. Append that CA's root to trusted-ca-file of the old members, \
+             and remove client-cert-allowed-hostname. {RESTART}. Clients of another CA need an etcd_client_certificate to move"
+        ),
+        Some(TlsFault::UnknownIssuer) => format!(
+            "The CA of issuer did not sign the member's server certificate. Import the CA that did. If the peers have \
+             another one, use take_over instead, or {BY_SNAPSHOT}"
+        ),
+        Some(TlsFault::InvalidServer) => format!(
+            "The member's server certificate must be current, name that address, not be a CA certificate, and use neither \
+             SHA-1 nor an RSA key below 2048 bits. Reissue it from the CA of issuer, or {BY_SNAPSHOT}"
+        ),
+        _ if desired.migration.is_plaintext() => "Check the URL and the firewall".to_owned(),
+        _ => "Check the URL and the firewall, and that issuer signs with the CA of the old members"
+            .to_owned(),
+    }
+}
+
+/// A learner could not connect to such a member. Other defects of a peer certificate are for etcd to judge.
+fn untrusted_peer(endpoint: &str, etcd: &EtcdFact) -> Option<String> {
+    match etcd.peer_tls_fault? {
+        TlsFault::UnknownIssuer => Some(format!(
+            "the CA of issuer did not sign the peer certificate of the member at {endpoint}, and new members trust one CA for \
+             peers and clients. Use take_over instead, or {BY_SNAPSHOT}"
+        )),
+        TlsFault::ClientRejected => Some(format!(
+            "the member at {endpoint} rejects the peer certificates of the new members. Remove peer-cert-allowed-cn and \
+             peer-cert-allowed-hostname from the old members, and add the root of issuer to peer-trusted-ca-file. {RESTART}"
+        )),
+        TlsFault::InvalidServer | TlsFault::UnusableFile => None,
+    }
 }
 
 /// etcd's upgrade guide for 3.5 excludes clusters with authentication, whose log entries have another format.

@@ -83,12 +83,16 @@ fn refuses_unsupported_members_with_a_hint() {
             Hint: Make it a regular file with the options that the member runs with, and plan again.
         "#]],
     );
-    needs_joining(
+    refused(
         replacing(
             "advertise-client-urls: https",
             "advertise-client-urls: http",
         ),
-        "the member serves its clients without TLS",
+        &expect![[r#"
+            The etcd member on 10.0.1.11 cannot be taken over
+            For node "1", the member serves its clients without TLS. Nothing was changed.
+            Hint: It cannot be joined either, which needs one CA for peers and clients, or no TLS at all. Instead, restore a snapshot into a new cluster (see "Migrate with a snapshot" in the guide "Take over an existing cluster").
+        "#]],
     );
     needs_joining(
         replacing(
