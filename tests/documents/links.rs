@@ -8,7 +8,7 @@ use std::{
 use crate::root;
 
 /// The Markdown files at or below `path`.
-fn pages(path: &Path) -> Vec<PathBuf> {
+pub(crate) fn pages(path: &Path) -> Vec<PathBuf> {
     if path.is_dir() {
         let entries = fs::read_dir(path).expect("a directory");
         return entries

@@ -10,6 +10,7 @@ mod links;
 mod module_pages;
 mod modules;
 mod named;
+mod postconditions;
 mod trees;
 mod troubleshooting;
 

@@ -19,7 +19,7 @@ use crate::{
         spec::{adoption::Adoption, trust::Trust},
         state::{
             membership::{Standing, standing},
-            status::status,
+            status::{Unavailable, status, unavailable},
         },
         steady::is_same,
         takeover,
@@ -178,6 +178,11 @@ impl OnHosts for Desired {
 
     fn status(&self, observed: &Observed) -> String {
         status(self, observed)
+    }
+
+    fn has_lost_quorum(&self, observed: &Observed) -> bool {
+        unavailable(self, observed) == Some(Unavailable::QuorumLost)
+            && observed.serving_old_members().next().is_none()
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {

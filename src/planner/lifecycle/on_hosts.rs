@@ -130,6 +130,11 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     /// `ready`, or what is wrong.
     fn status(&self, observed: &Observed) -> String;
 
+    /// Whether the resource needs a quorum, and was observed without one.
+    fn has_lost_quorum(&self, _observed: &Observed) -> bool {
+        false
+    }
+
     /// Whether the observations differ in nothing that a plan or a user would notice.
     fn is_same(&self, now: &Observed, before: &Observed) -> bool;
 

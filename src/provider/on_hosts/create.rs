@@ -9,7 +9,7 @@ use planner::{
     observation::{facts::Fact, observed::Observed},
 };
 use tf_plugin::{
-    Diagnostics, Severity, Value,
+    Diagnostic, Diagnostics, Value,
     provider::{Change, Outcome},
 };
 
@@ -108,12 +108,8 @@ async fn create_locked<K: Kind>(
         Ok(()) => stored::<K>(change, &desired, ran, Diagnostics::new()),
         // It may already hold data, so it must be stored in the state and not be tainted.
         Err(error) if ran.exists => {
-            let next = format!(
-                "The {} exists. The next apply completes it in place.",
-                K::Desired::WHAT
-            );
-            let mut diagnostic = diagnostics::run(&what, &error, &next);
-            diagnostic.severity = Severity::Warning;
+            let failure = diagnostics::run(&what, &error, "");
+            let diagnostic = incomplete(&desired, &ran.observed, &failure);
             let reason = format!("incomplete: {}", diagnostics::chain(&error));
             let mut outcome = stored::<K>(change, &desired, ran, diagnostic.into());
             outcome.state.set("status", Value::string(reason));
@@ -136,6 +132,29 @@ async fn create_locked<K: Kind>(
     };
     session::record_finished(hosts, &owner, desired.id(), &fingerprint).await;
     Ok(outcome)
+}
+
+/// The warning that replaces the error of a creation (ADR 5). It has no attribute, so the CLI shows it before the others.
+fn incomplete<D: OnHosts>(desired: &D, observed: &Observed, failure: &Diagnostic) -> Diagnostic {
+    let (condition, next) = if desired.has_lost_quorum(observed) {
+        (
+            "is incomplete and has lost quorum",
+            "It accepts no writes. Start the members that are down, and apply again",
+        )
+    } else {
+        ("is incomplete", "Apply again")
+    };
+    Diagnostic::warning(
+        format!("The {} {} {condition}", D::WHAT, desired.name()),
+        format!(
+            "The creation failed, even if the apply reports success. Status: {}.\n\n{}. {}\nThe {} is in the state. {next} to \
+             complete it in place.",
+            desired.status(observed),
+            failure.summary,
+            failure.detail,
+            D::WHAT
+        ),
+    )
 }
 
 /// Removes a failed creation from its hosts, whose locks are held. Returns whether it is gone from all of them.

@@ -179,8 +179,8 @@ fn an_unsuitable_cluster_is_not_joined() {
     text += &planned(&incomplete, &prepared(false));
     expect![[r#"
         blocked: the old cluster cannot be joined: node 1 (10.0.1.11) cannot query https://10.0.2.2:2379: unknown issuer. Check the URL and the firewall, and that issuer signs with the CA of the old members
-        blocked: the old cluster cannot be joined: the member at https://10.0.2.2:2379 runs etcd 3.3.27, but learners need at least 3.4
-        blocked: the old cluster cannot be joined: the member at https://10.0.2.2:2379 runs etcd 3.6.16. Set version to a 3.6 release, and change it after the migration
+        blocked: the old cluster cannot be joined: the member at https://10.0.2.2:2379 runs etcd 3.3.27, but learners need at least 3.4. Upgrade the old members first, or restore a snapshot into a new cluster (see "Migrate with a snapshot" in the guide "Take over an existing cluster")
+        blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.5.35, but the member at https://10.0.2.2:2379 runs etcd 3.6.16. Bring the old members to one minor version first
         blocked: the old cluster cannot be joined: the member at https://10.0.2.2:2379 denies membership changes (permission denied). Set admin_user = "root"
         blocked: the old cluster cannot be joined: the member at https://10.0.2.2:2379 reports the alarm NOSPACE. Resolve it first
         blocked: the old cluster cannot be joined: the database at https://10.0.2.2:2379 has 3072 MiB, which is too close to the quota of 2048 MiB or above it. Raise quota_backend_bytes
@@ -197,12 +197,12 @@ fn versions_and_authentication_decide_whether_a_cluster_is_joined() {
         ("3.4.23", |etcd| etcd.is_authentication_off = true),
         ("3.4.45", |etcd| etcd.is_authentication_on = true),
         ("3.4.23", |etcd| {
-            etcd.denied = "permission denied".to_owned()
+            etcd.denied = "permission denied".to_owned();
         }),
         ("3.4.23", |_| {}),
         ("3.5.21", |etcd| {
             (etcd.denied, etcd.presented_name) =
-                ("user name is empty".to_owned(), "root".to_owned())
+                ("user name is empty".to_owned(), "root".to_owned());
         }),
         ("3.6.16", |_| {}),
         ("3.6.16", |etcd| etcd.downgrade_target = "3.5.0".to_owned()),
@@ -211,13 +211,23 @@ fn versions_and_authentication_decide_whether_a_cluster_is_joined() {
         let mut observed = prepared(false);
         for id in OLD {
             edit_old(&mut observed, id, |etcd| {
-                version.clone_into(&mut etcd.version)
+                version.clone_into(&mut etcd.version);
             });
             edit_old(&mut observed, id, edit);
         }
         planned(&joining(), &observed)
     });
-    expect![[r#""#]].assert_eq(&lines.concat());
+    expect![[r#"
+        record on node 1 that the cluster exists
+        record on node 2 that the cluster exists
+        record on node 3 that the cluster exists
+        blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.4.45 with authentication, which etcd does not support beside 3.5 members. Run `etcdctl auth disable`, which keeps all users and roles but gives every client full access, and enable it again once the old members are removed. To keep it enabled, restore a snapshot into a new cluster (see "Migrate with a snapshot" in the guide "Take over an existing cluster") instead
+        blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.4.23 with authentication, which etcd does not support beside 3.5 members. Run `etcdctl auth disable`, which keeps all users and roles but gives every client full access, and enable it again once the old members are removed. To keep it enabled, restore a snapshot into a new cluster (see "Migrate with a snapshot" in the guide "Take over an existing cluster") instead
+        blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.4.23, and did not report whether authentication is enabled. Apply again
+        blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 denies membership changes (user name is empty). It ignores the certificate of root, because it runs without client-cert-auth. Set that option on the old members and restart them one at a time, or run `etcdctl auth disable` for the migration
+        blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.6.16. Set version to a 3.6 release, and change it after the migration
+        blocked: the old cluster cannot be joined: the member at https://10.0.2.1:2379 runs etcd 3.6.16, and a downgrade to 3.5.0 is in progress. Finish it, or run `etcdctl downgrade cancel`
+    "#]].assert_eq(&lines.concat());
 }
 
 #[test]
@@ -234,7 +244,7 @@ fn plans_warn_of_auth_status_until_no_old_member_can_run_3_4() {
     let mut observed = joined();
     assert!(!warns(warn, &observed));
     edit_old(&mut observed, OLD[0], |etcd| {
-        etcd.version = "3.4.23".to_owned()
+        etcd.version = "3.4.23".to_owned();
     });
     assert!(warns(warn, &observed));
     unlist(&mut observed, |id| OLD.contains(&id));
@@ -258,7 +268,7 @@ fn a_tls_fault_names_its_side_and_a_route() {
     ] {
         let mut observed = prepared(false);
         edit_old(&mut observed, OLD[1], |etcd| {
-            etcd.peer_tls_fault = Some(fault)
+            etcd.peer_tls_fault = Some(fault);
         });
         let text = planned(&joining(), &observed);
         assert!(text.contains(of_peers), "{text}");
@@ -267,6 +277,16 @@ fn a_tls_fault_names_its_side_and_a_route() {
         let text = planned(&joining(), &observed);
         assert!(text.contains(of_clients), "{text}");
     }
+}
+
+#[test]
+fn quorum_is_lost_only_if_neither_side_serves() {
+    let mut observed = prepared(true);
+    assert!(!joining().has_lost_quorum(&observed));
+    for id in OLD {
+        stop_old(&mut observed, id);
+    }
+    assert!(joining().has_lost_quorum(&observed));
 }
 
 #[test]
