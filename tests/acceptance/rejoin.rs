@@ -157,15 +157,22 @@ mod soak {
         let (first, third) = (site.member(1), &site.hosts()[2]);
         first.etcdctl(&["put", "key", "value"])?;
         third.root_text(&["sh", "-ec", REINSTALL])?;
+        let data = "/var/lib/etcd/etcd-demo-3";
+        third.root_text(&["mount", "--bind", data, data])?;
+        let mut remedy = String::new();
         // Existing data is never adopted silently: the remedy is reported before any change.
         for run in [site.plan()?, site.apply()?] {
             assert_eq!(run.code, 1, "{run}");
             run.expect_output("/var/lib/etcd/etcd-demo-3 on");
             run.expect_output("unmanaged data in");
-            run.expect_output("mv /var/lib/etcd/etcd-demo-3 /var/lib/etcd/etcd-demo-3.before");
+            let line = run.text.lines().find(|line| line.starts_with("  mv "));
+            line.ok_or("a command")?.clone_into(&mut remedy);
         }
-        let data = "/var/lib/etcd/etcd-demo-3";
-        third.root_text(&["mv", data, &format!("{data}.before")])?;
+        third.root_text(&[
+            "sh",
+            "-ec",
+            &format!("{remedy}; test -f {data}.before*/member/snap/db"),
+        ])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
         plan.expect_output("prepare the host of node 3");

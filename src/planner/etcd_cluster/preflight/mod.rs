@@ -375,7 +375,8 @@ fn report_lost_ledger(desired: &Desired, key: &NodeKey, problems: &mut Problems)
 
 /// Reports a host that has a member's data directory but no other files of the cluster.
 fn report_unmanaged_data(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
-    let (host, data) = (&desired.nodes[key].host, desired.paths(key).data);
+    let (host, paths) = (&desired.nodes[key].host, desired.paths(key));
+    let (data, command) = (&paths.data, paths.move_aside_command());
     problems.error(
         &[],
         format!(
@@ -385,9 +386,8 @@ fn report_unmanaged_data(desired: &Desired, key: &NodeKey, problems: &mut Proble
         format!(
             "{host} has no other files of the cluster, which happens when a host is reinstalled \
              and keeps its data disk. The provider does not reuse data that it cannot verify. \
-             Nothing was changed.\nHint: If the other members are healthy, move the directory \
-             aside as root and apply. The member rejoins and replicates its data from them:\n  mv \
-             {data} {data}.before"
+             Nothing was changed.\nHint: If the other members are healthy, move the data \
+             aside as root and apply. The member rejoins and replicates its data from them:\n  {command}"
         ),
     );
 }

@@ -130,10 +130,11 @@ impl Paths {
             .collect()
     }
 
-    /// The shell command with which an operator moves the directories of a stopped member aside.
+    /// The shell command with which an operator moves the data of a stopped member aside. The directories stay, because
+    /// they may be mount points.
     pub fn move_aside_command(&self) -> String {
         let directories = self.directories().into_iter();
-        let moves = directories.map(|path| format!("mv {path} {path}.before"));
+        let moves = directories.map(|path| format!("mv {path}/* $(mktemp -d {path}.before.XXXX)"));
         moves.collect::<Vec<_>>().join(" && ")
     }
 

@@ -59,12 +59,10 @@ fn both_serve(desired: &Desired, observed: &Observed) -> Option<String> {
 }
 
 fn separate(desired: &Desired, observed: &Observed, key: &NodeKey, others: &str) -> String {
-    let data = observed.located(desired, key).paths(key).data;
     format!(
-        "{} serves as a separate cluster from {others}. Decide which side's data to keep, move the other side's data aside, and apply to rejoin its members. To discard the data of node {key}, run `systemctl stop {} && mv \
-         {data} {data}.before` on its host",
+        "{} serves as a separate cluster from {others}. Decide which side's data to keep, move the other side's data aside, and apply to rejoin its members. To discard the data of node {key}, run {}",
         Location::of(desired, key),
-        names::unit(&desired.name, key)
+        discard(desired, observed, key)
     )
 }
 
@@ -186,10 +184,13 @@ fn forced_and_stopped(desired: &Desired, observed: &Observed) -> Option<String> 
 
 /// The command that gives up the data of a node.
 fn discard(desired: &Desired, observed: &Observed, key: &NodeKey) -> String {
-    let data = observed.located(desired, key).paths(key).data;
+    let moves = observed
+        .located(desired, key)
+        .paths(key)
+        .move_aside_command();
     let unit = names::unit(&desired.name, key);
     format!(
-        "`systemctl stop {unit} && mv {data} {data}.before` on {}",
+        "`systemctl stop {unit} && {moves}` on {}",
         Location::of(desired, key)
     )
 }

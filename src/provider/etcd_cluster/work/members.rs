@@ -240,12 +240,16 @@ impl ClusterWork<'_> {
         if !error.failed_with(Kind::UnitFailed) || self.healthy_peer(key).is_err() {
             return error;
         }
-        let data = self.current_configuration(key).paths(key).data;
+        let moves = self
+            .current_configuration(key)
+            .paths(key)
+            .move_aside_command();
+        let unit = names::unit(&self.desired.name, key);
         let host = &self.hosts.target(key).host;
         HostError::Refused {
             why: error.line(),
             hint: format!(
-                "{} If the data is corrupt, run `mv {data} {data}.before` on {host} as root and apply: the \
+                "{} If the data is corrupt, run `systemctl stop {unit} && {moves}` on {host} as root and apply: the \
                  member rejoins and gets its data from the other members.",
                 sentence(&error.hint())
             ),

@@ -112,7 +112,7 @@ fn keeps_leftovers_if_a_majority_may_have_run() {
             reported.starts_with("error: An earlier creation of cluster k8s may hold data"),
             "{reported}"
         );
-        let remedy = "systemctl stop etcd-k8s-1.service && mv /var/lib/etcd/etcd-k8s-1 ";
+        let remedy = "systemctl stop etcd-k8s-1.service && mv /var/lib/etcd/etcd-k8s-1/* ";
         assert!(reported.contains(remedy), "{reported}");
     }
 }
@@ -147,7 +147,7 @@ fn keeps_leftovers_if_a_host_cannot_be_checked() {
         started.contains("its peer \"3\" on 10.0.1.13 cannot be checked"),
         "{started}"
     );
-    let remedy = "systemctl stop etcd-k8s-1.service && mv /var/lib/etcd/etcd-k8s-1 ";
+    let remedy = "systemctl stop etcd-k8s-1.service && mv /var/lib/etcd/etcd-k8s-1/* ";
     assert!(started.contains(remedy), "{started}");
     let never = reported(&moved, &observed, &unresponsive, false);
     assert!(never.starts_with("warning"), "{never}");

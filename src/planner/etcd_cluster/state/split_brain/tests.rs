@@ -86,7 +86,7 @@ fn data_of_a_stopped_majority_is_not_moved_aside() {
     let (cluster, mut observed) = (desired(3), forced());
     let diagnosis = excluded_majority(&cluster, &observed).expect("a split brain");
     assert!(
-        diagnosis.contains("mv /var/lib/etcd/etcd-k8s-2 "),
+        diagnosis.contains("mv /var/lib/etcd/etcd-k8s-2/* "),
         "{diagnosis}"
     );
     assert_eq!(
