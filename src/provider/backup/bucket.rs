@@ -62,7 +62,7 @@ pub(crate) fn keys(values: &Value) -> Keys {
 
 /// Validates the recipients and the CA certificate, which the planner cannot parse.
 pub(crate) fn check(values: &Value) -> Problems {
-    let (mut problems, s3) = (Problems::default(), values.get("s3"));
+    let mut problems = check_ca_certificate(values);
     let recipients = texts(values, "recipients");
     if !recipients.is_empty()
         && let Err(error) = store::check_recipients(&recipients)
@@ -70,7 +70,13 @@ pub(crate) fn check(values: &Value) -> Problems {
         let why = diagnostics::sentence(&error.to_string());
         problems.error(&["recipients"], "Invalid age recipient", why);
     }
-    if let Some(pem) = text(s3, "ca_certificate")
+    problems
+}
+
+/// Validates `s3.ca_certificate`, also for an endpoint without TLS.
+pub(crate) fn check_ca_certificate(values: &Value) -> Problems {
+    let mut problems = Problems::default();
+    if let Some(pem) = text(values.get("s3"), "ca_certificate")
         && store::web::check_certificates(&pem).is_err()
     {
         problems.error(

@@ -82,6 +82,10 @@ impl Kind for EtcdCluster {
         diagnostics::problems(problems)
     }
 
+    fn check_change(prior: &Value, planned: &Value) -> Diagnostics {
+        diagnostics::problems(restore::check_change(prior, planned))
+    }
+
     fn reserve(context: &Context, planned: &Value, _read: &Read<Desired>) -> Diagnostics {
         unused::note(context, planned);
         Diagnostics::new()

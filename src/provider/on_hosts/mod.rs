@@ -96,6 +96,11 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Diagnostics::new()
     }
 
+    /// Problems with values that differ from the prior state, even if others are unknown.
+    fn check_change(_prior: &Value, _planned: &Value) -> Diagnostics {
+        Diagnostics::new()
+    }
+
     /// Records a planned creation for the other resources of this run, even if some of its values are unknown.
     fn reserve(_context: &Context, _planned: &Value, _read: &Read<Self::Desired>) -> Diagnostics {
         Diagnostics::new()

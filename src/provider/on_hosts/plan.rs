@@ -44,6 +44,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
     let read = K::read(&planned, &archives, &mut diagnostics);
     let mut diagnostics = errors(&diagnostics);
     diagnostics.extend(K::check(&planned, &archives));
+    diagnostics.extend(K::check_change(&change.prior, &planned));
     creation::note::<K::Desired>(setup, &change.prior);
     let mut private = change.private.clone();
     if change.prior.is_null() {

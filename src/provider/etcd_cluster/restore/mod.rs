@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use planner::{
     backup::{BackupName, Kms, MANIFEST_FORMAT, Manifest, S3, Sealed, complete, delta, folder},
     name::Name,
+    problem::Problems,
 };
 use store::{Bucket, KmsCiphertext};
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
@@ -109,6 +110,15 @@ pub(super) fn block() -> NestedBlock {
     }
 }
 
+/// Checks a new or changed block. Validation would also refuse an unused block that an earlier release accepted.
+pub(super) fn check_change(prior: &Value, planned: &Value) -> Problems {
+    let (mut problems, block) = (Problems::default(), planned.get("restore"));
+    if block != prior.get("restore") {
+        problems.extend_in("restore", bucket::check_ca_certificate(block));
+    }
+    problems
+}
+
 /// Why a backup cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
@@ -121,12 +131,6 @@ pub(super) enum Error {
     /// No chain of deltas leads to the time or revision.
     #[error(transparent)]
     Target(#[from] delta::Unavailable),
-    /// The `s3.ca_certificate` attribute is invalid.
-    #[error(
-        "restore.s3.ca_certificate contains no PEM-encoded certificate: pass the content of the file, as \
-         in file(\"ca.pem\")"
-    )]
-    CaCertificate,
     /// The `identity` attribute is invalid.
     #[error("restore.identity is invalid: {0}")]
     Identity(#[from] store::InvalidIdentity),
@@ -150,7 +154,6 @@ impl Error {
     pub(super) fn headline(&self) -> (&'static str, &'static str) {
         const UNDECRYPTABLE: &str = "The backup cannot be decrypted";
         match self {
-            Self::CaCertificate => ("Invalid CA certificate", "s3"),
             Self::Identity(_) => ("Invalid age identity", "identity"),
             // Core cannot show the line of an attribute that is not set.
             Self::NoIdentity(_) | Self::NoPassphrase(_) => (UNDECRYPTABLE, "from"),
@@ -185,7 +188,6 @@ impl Error {
                 "A backup keeps the passphrase that was configured when it was taken.".to_owned()
             }
             Self::Config(_)
-            | Self::CaCertificate
             | Self::Target(_)
             | Self::Identity(_)
             | Self::NoIdentity(_)
@@ -199,10 +201,7 @@ impl Error {
             Self::Store(error) => {
                 matches!(error.kind, store::Kind::WrongKey | store::Kind::Damaged)
             }
-            Self::CaCertificate
-            | Self::Identity(_)
-            | Self::WrongPassphrase(_)
-            | Self::Target(_) => true,
+            Self::Identity(_) | Self::WrongPassphrase(_) | Self::Target(_) => true,
             Self::Config(_) | Self::NoIdentity(_) | Self::NoPassphrase(_) => false,
         }
     }
@@ -233,10 +232,6 @@ async fn locate(config: &Value, own_name: &Name, id: &str, from: &str) -> Result
     };
     let settings = bucket::known(s3)
         .ok_or_else(|| Error::Config("the restore.s3 block is invalid".to_owned()))?;
-    // Not part of validation, which would also refuse the unused block of a cluster that restores nothing.
-    if let Some(pem) = &settings.ca_pem {
-        store::web::check_certificates(pem).map_err(|_| Error::CaCertificate)?;
-    }
     let credentials = bucket::credentials(s3);
     let bucket = Bucket::open(&settings, credentials.as_ref()).await?;
     let keys = Keys {

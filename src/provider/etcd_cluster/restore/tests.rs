@@ -7,22 +7,23 @@ async fn refusal(block: Value, from: &str) -> Error {
     found.err().expect("refused")
 }
 
-#[tokio::test]
-async fn an_invalid_ca_certificate_fails_the_plan_of_a_new_cluster() {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-    let endpoint = format!("http://{}", listener.local_addr().expect("an address"));
-    let s3 = Value::object([
-        ("bucket", Value::string("acme")),
-        ("endpoint", Value::string(endpoint)),
-        ("ca_certificate", Value::string("ca.pem")),
-    ]);
-    let error = refusal(Value::object([("s3", s3)]), "latest").await;
-    assert_eq!(
-        error.headline(),
-        ("Invalid CA certificate", "s3"),
-        "{error}"
-    );
-    assert!(error.is_permanent());
+#[test]
+fn an_invalid_ca_certificate_fails_every_plan_that_changes_the_block() {
+    let cluster = |trigger| {
+        let s3 = Value::object([
+            ("bucket", Value::unknown()),
+            ("endpoint", Value::string("http://127.0.0.1:9000")),
+            ("ca_certificate", Value::string("ca.pem")),
+        ]);
+        Value::object([("restore", Value::object([("s3", s3), ("trigger", trigger)]))])
+    };
+    let (unused, triggered) = (cluster(Value::Null), cluster(Value::string("now")));
+    for (prior, planned) in [(&Value::Null, &unused), (&unused, &triggered)] {
+        let problem = &check_change(prior, planned).0[0];
+        assert!(problem.is_error);
+        assert_eq!(problem.summary, "Invalid CA certificate");
+    }
+    assert_eq!(check_change(&unused, &unused).0, []);
 }
 
 #[tokio::test]
