@@ -1,4 +1,4 @@
-//! A TCP proxy that breaks connections on demand.
+//! A TCP proxy that breaks or holds connections on demand.
 
 use std::{
     net::SocketAddr,
@@ -11,6 +11,7 @@ use std::{
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
+    sync::watch,
     task::JoinHandle,
 };
 
@@ -35,6 +36,15 @@ struct State {
     /// What `up` is set to after a break.
     again: AtomicI64,
     sent: AtomicU64,
+    hold: watch::Sender<Hold>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Hold {
+    Nothing,
+    /// The next request that starts with this text.
+    Next(&'static str),
+    Holding,
 }
 
 impl Cut {
@@ -48,6 +58,7 @@ impl Cut {
             breaks: AtomicUsize::new(0),
             again: AtomicI64::new(-1),
             sent: AtomicU64::new(0),
+            hold: watch::Sender::new(Hold::Nothing),
         });
         let (host, shared) = (host.to_owned(), state.clone());
         let task = tokio::spawn(async move {
@@ -96,6 +107,21 @@ impl Cut {
         self.after_sending(bytes);
     }
 
+    /// Holds the next request that starts with `start` until [`Self::release`]. All others pass.
+    pub fn hold(&self, start: &'static str) {
+        self.state.hold.send_replace(Hold::Next(start));
+    }
+
+    /// Whether that request has arrived.
+    pub fn is_holding(&self) -> bool {
+        *self.state.hold.borrow() == Hold::Holding
+    }
+
+    /// Forwards the request that is held.
+    pub fn release(&self) {
+        self.state.hold.send_replace(Hold::Nothing);
+    }
+
     /// Bytes that have gone to the server so far.
     pub fn sent(&self) -> u64 {
         self.state.sent.load(Ordering::SeqCst)
@@ -114,6 +140,24 @@ impl Drop for Cut {
 }
 
 impl State {
+    async fn wait_if_held(&self, piece: &[u8]) {
+        let is_held = self.hold.send_if_modified(|hold| {
+            let is_awaited =
+                matches!(hold, Hold::Next(start) if piece.starts_with(start.as_bytes()));
+            if is_awaited {
+                *hold = Hold::Holding;
+            }
+            is_awaited
+        });
+        if is_held {
+            let _ = self
+                .hold
+                .subscribe()
+                .wait_for(|hold| *hold != Hold::Holding)
+                .await;
+        }
+    }
+
     /// Forwards bytes until one side closes or `left` is used up.
     async fn carry(
         &self,
@@ -138,6 +182,7 @@ impl State {
                 }
             }
             if is_up {
+                self.wait_if_held(&piece[..read]).await;
                 self.sent.fetch_add(read as u64, Ordering::SeqCst);
             }
             if to.write_all(&piece[..read]).await.is_err() {

@@ -3,6 +3,7 @@
 use std::{path::PathBuf, process::Child};
 
 use lab::build_host::{self, GATE};
+use registries::Cut;
 use tests::{Outcome, Workdir, cluster::until};
 
 use crate::{
@@ -37,24 +38,48 @@ impl Apply {
     }
 }
 
-#[test]
-fn two_machines_that_build_at_once_have_one_image() -> Outcome {
-    build_concurrently("turns", false)
-}
-
+/// The tag appears after the slow apply has last observed it, while that apply uploads its own installer.
 #[test]
 fn overwrite_tag_keeps_the_installer_of_a_concurrent_build() -> Outcome {
-    build_concurrently("overwrite", true)
+    let shop = Workshop::new("overwrite")?;
+    let registry = shop.scene.registry.host();
+    let proxy = shop.scene.runtime.block_on(Cut::to(registry));
+    let lines = shop
+        .in_registry()
+        .replace(registry, &proxy.host())
+        .replace("installer {", "installer {\n    overwrite_tag = true");
+    let [slow, fast] = &[shop.workdir()?, shop.workdir()?];
+    for workdir in [slow, fast] {
+        shop.artifact(workdir, &(on_shared() + &lines))?;
+        workdir.init()?;
+    }
+    proxy.hold("POST /v2/installer/blobs/uploads/");
+    let held = Apply::start(slow)?;
+    until("the upload of the installer has started", || {
+        proxy.is_holding()
+    })?;
+    fast.apply()?.expect_ok();
+    proxy.release();
+    held.end()?;
+    assert_eq!(
+        state(slow, "installer_image_digest")?,
+        state(fast, "installer_image_digest")?
+    );
+    for workdir in [slow, fast] {
+        workdir.expect_no_change()?;
+    }
+    assert_eq!(shop.scene.proxmox.files().len(), 1);
+    shop.down()
 }
 
-fn build_concurrently(name: &str, overwrite_tag: bool) -> Outcome {
-    let shop = Workshop::new(name)?;
+#[test]
+fn two_machines_that_build_at_once_have_one_image() -> Outcome {
+    let shop = Workshop::new("turns")?;
     let workdirs = [shop.workdir()?, shop.workdir()?];
-    let installer = format!("installer {{\n    overwrite_tag = {overwrite_tag}");
     let lines = format!(
         "  extension_images = [\"oci:{GATE}\"]\n{}{}",
         on_shared(),
-        shop.in_registry().replace("installer {", &installer)
+        shop.in_registry()
     );
     build_host::hold(shop.host(), true)?;
     let mut applies = Vec::new();
