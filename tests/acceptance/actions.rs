@@ -8,7 +8,7 @@ use tests::{Outcome, Run, Site, cluster::while_writing};
 
 use crate::backups::Age;
 
-const ACTIONS: &str = r#"
+pub(crate) const ACTIONS: &str = r#"
 action "etcd_snapshot" "demo" {
   config {
     cluster    = etcd_cluster.demo
@@ -45,7 +45,7 @@ resource "terraform_data" "maintenance" {
 const TIMER: &str = "step-renew-demo-peer.timer";
 const MARKER: &str = "written before the snapshot";
 
-fn invoke(site: &Site, address: &str) -> Result<Run, Box<dyn Error>> {
+pub(crate) fn invoke(site: &Site, address: &str) -> Result<Run, Box<dyn Error>> {
     let target = format!("-invoke=action.{address}");
     site.run(&["apply", "-auto-approve", "-no-color", &target])
 }

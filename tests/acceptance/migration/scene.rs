@@ -1,11 +1,11 @@
 //! A running cluster that another tool manages, and the configuration that joins it.
 
-use std::{error::Error, fs, ops::Deref, path::PathBuf};
+use std::{error::Error, fs, ops::Deref, path::PathBuf, process::Command};
 
 use lab::{Home, Host, HostSpec, program::Program};
 use serde_json::{Value as Json, json};
 use tests::{
-    Outcome, Site,
+    Outcome, Run, Site,
     cluster::until,
     writer::{Endpoint, while_writing_to},
 };
@@ -185,6 +185,50 @@ impl Scene {
         };
         let curl = format!("curl --silent --show-error --fail --max-time 10 {tls} {post} {url}");
         Ok(serde_json::from_str(&shell(&self.hosts()[0], &curl)?)?)
+    }
+
+    /// Runs etcdctl against this port of the first host, with the certificate of an old client.
+    pub(super) fn etcdctl(&self, port: u16, words: &str) -> Result<String, Box<dyn Error>> {
+        let binaries = Program::newest("etcd")?.ensure(&Home::open()?)?;
+        let mut command = Command::new(binaries.join("etcdctl"));
+        command.current_dir(path(&self.hosts()[0], PKI));
+        command.args([
+            "--cacert=ca.crt",
+            "--cert=peer.crt",
+            "--key=peer.key",
+            "--dial-timeout=20s",
+            "--endpoints",
+        ]);
+        command
+            .arg(&self.urls(self.hosts(), port)[0])
+            .args(words.split(' '));
+        let run = Run::from(command.output()?);
+        if run.is_ok() {
+            Ok(run.text)
+        } else {
+            Err(run.text.into())
+        }
+    }
+
+    pub(super) fn enable_authentication(&self) -> Outcome {
+        for words in [
+            "user add root:secret",
+            "user grant-role root root",
+            "auth enable",
+        ] {
+            self.etcdctl(2379, words)?;
+        }
+        Ok(())
+    }
+
+    /// Asserts that an apply of these lines fails before the first join, for this reason.
+    pub(super) fn expect_refusal(&self, lines: &str, reason: &str) -> Outcome {
+        self.configure(Some(lines))?;
+        let refused = self.apply()?;
+        assert!(!refused.is_ok(), "{refused}");
+        refused.expect_output("The old cluster cannot be joined");
+        refused.expect_output(reason);
+        Ok(())
     }
 
     /// Asserts how many old and new voters the member on this port of the first host lists.

@@ -193,7 +193,12 @@ fn credentials_can_be_named() -> Outcome {
     let cluster = Unmanaged::start(Layout::RPM, 1)?;
     cluster.run(1, SEPARATE_CA)?;
     let configuration = expect_refusal(&cluster, &["set take_over_credentials"])?;
-    expect_all(&cluster.discover()?, &["in take_over_credentials"]);
+    let discovered = cluster.discover()?;
+    expect_all(
+        &discovered,
+        &["in take_over_credentials", "resource \"etcd_cluster\""],
+    );
+    assert!(!discovered.contains("UnknownIssuer"), "{discovered}");
     let site = &cluster.site;
     let configure = |lines: &str| {
         let text = configuration.replace("take_over = true", &format!("take_over = true\n{lines}"));
@@ -325,5 +330,78 @@ mod soak {
     #[test]
     fn rpm_with_a_server_only_certificate() -> Outcome {
         take_over(Unmanaged::start(Layout::RPM, 3)?, "", "")
+    }
+
+    /// Each member has a server certificate that etcd serves and rustls rejects: from a CA that it does not trust itself,
+    /// self-signed as a CA, and of version 1 without names, over TLS 1.2.
+    const ODD_CERTIFICATES: [&str; 3] = [
+        "authority servers; issue $tls/server.crt $tls/server.key server serverAuth servers",
+        "openssl req -x509 -key $tls/server.key -days 400 -subj /CN=server -out $tls/server.crt",
+        "openssl req -new -key $tls/server.key -subj /CN=server | openssl x509 -req -CA ca.crt -CAkey ca.key -days 400 -out $tls/server.crt
+         echo ETCD_TLS_MAX_VERSION=TLS1.2 >> /etc/etcd/etcd.conf",
+    ];
+
+    #[test]
+    fn server_certificates_that_no_root_on_the_host_verifies() -> Outcome {
+        let cluster = Unmanaged::start(Layout::RPM, 3)?;
+        cluster.etcdctl("put key value")?;
+        let replace = |cluster: &Unmanaged| {
+            (1..)
+                .zip(ODD_CERTIFICATES)
+                .try_for_each(|(number, script)| {
+                    cluster
+                        .run(
+                            number,
+                            &format!("tls=/etc/pki/etcd; {script}; systemctl restart etcd"),
+                        )
+                        .map(drop)
+                })
+        };
+        replace(&cluster)?;
+        let adopted = Adopted::new(cluster, &["resource \"etcd_cluster\""])?;
+        let cluster = &adopted.cluster;
+        cluster.site.write("schedule.tf", SCHEDULE)?;
+        apply(cluster)?;
+        let back_up = |number| {
+            cluster.run(
+                number,
+                "/opt/etcd-node/current/etcd-node backup local --now",
+            )
+        };
+        // The previous tool renews the certificates, and no apply has copied them yet.
+        replace(cluster)?;
+        back_up(1)?;
+        adopted.add(CONVERGE)?;
+        apply(cluster)?;
+        assert_eq!(
+            cluster
+                .etcdctl("--insecure-skip-tls-verify get key --print-value-only")?
+                .trim(),
+            "value"
+        );
+        // A host also verifies the members on other hosts.
+        cluster.run(2, "systemctl stop etcd-etcd-2")?;
+        back_up(2)?;
+        cluster.run(2, "systemctl start etcd-etcd-2")?;
+        adopted.replace_take_over("")?;
+        apply(cluster)?;
+        adopted.cluster.site.down()
+    }
+
+    #[test]
+    fn a_short_rsa_key_is_refused_with_its_cause() -> Outcome {
+        let cluster = Unmanaged::start(Layout::RPM, 1)?;
+        cluster.run(
+            1,
+            "cd /etc/pki/etcd; openssl req -x509 -newkey rsa:1024 -nodes -subj /CN=server -keyout server.key -out server.crt
+             systemctl restart etcd",
+        )?;
+        let expected = [
+            "RSA keys need at least 2048 bits",
+            "Migrate with a snapshot",
+        ];
+        expect_refusal(&cluster, &expected)?;
+        expect_all(&cluster.discover()?, &expected);
+        cluster.site.down()
     }
 }

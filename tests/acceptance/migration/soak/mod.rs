@@ -3,3 +3,4 @@
 mod debian;
 mod kubeadm;
 mod patroni;
+mod refusals;
