@@ -22,10 +22,10 @@ pub(super) const SNAPSHOT_COUNT: u32 = 500;
 /// The cluster size. The restore uses as many additional hosts.
 const MEMBERS: usize = 3;
 /// The helper, run from the command line.
-const HELPER: &str = "/opt/etcd-node/current/etcd-node";
+pub(super) const HELPER: &str = "/opt/etcd-node/current/etcd-node";
 /// After the fill, each member holds all values in its in-memory Raft log. Three such heaps on one machine would leave
 /// too little page cache for a restore or its baselines.
-const FREE_MEMORY: &str = "systemctl restart 'etcd-first-?.service'";
+pub(super) const FREE_MEMORY: &str = "systemctl restart 'etcd-first-?.service'";
 /// The baseline: the manual procedure, without the provider and without encryption.
 const SAVE: &str = "etcdctl snapshot save /root/plain.db > /dev/null 2>&1
 sha256sum /root/plain.db > /root/plain.sum
@@ -191,7 +191,7 @@ pub(super) fn key(home: &Home) -> Result<[String; 2], Error> {
 }
 
 /// Durations in milliseconds, in ascending order.
-fn times(text: &str) -> Vec<f64> {
+pub(super) fn times(text: &str) -> Vec<f64> {
     let mut times: Vec<f64> = text.lines().filter_map(|line| line.parse().ok()).collect();
     times.sort_by(f64::total_cmp);
     times

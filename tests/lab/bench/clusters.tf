@@ -35,6 +35,7 @@ variable "desired" {
     ca_nodes       = optional(list(string), ["1"])
     active_node    = optional(string, "1")
     ca_recipient   = optional(string)
+    delta_interval = optional(string)
 
     quota_backend_bytes = optional(number, 4294967296)
   })
@@ -145,6 +146,13 @@ resource "etcd_backup_schedule" "first" {
   secrets_version = 1
 
   deletion_protection = false
+
+  dynamic "point_in_time_recovery" {
+    for_each = var.desired.delta_interval[*]
+    content {
+      interval = point_in_time_recovery.value
+    }
+  }
 
   s3 {
     bucket            = var.bucket.name

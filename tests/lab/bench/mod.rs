@@ -7,6 +7,7 @@ mod baseline;
 mod ca;
 mod change;
 mod cluster;
+mod delta;
 mod disk;
 mod far;
 mod figures;
@@ -105,6 +106,8 @@ pub enum Part {
     Backups,
     /// Backups and restores of one member with 2 and 8 GB. Needs 27 GB of disk, and runs only if it is named.
     Sizes,
+    /// A member's memory and write latency while a delta catches up. Needs 20 GB of disk.
+    Deltas,
     /// Talos images.
     Images,
 }
@@ -117,6 +120,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
     }
     if parts.contains(&Part::Sizes) {
         disk::require("sizes", sizes::DISK_GB, &directories)?;
+    }
+    if parts.contains(&Part::Deltas) {
+        disk::require("deltas", delta::DISK_GB, &directories)?;
     }
     prerequisite::for_hosts(home)?;
     let archives = archive::ensure(home)?;
@@ -144,6 +150,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
         }
         if parts.contains(&Part::Sizes) {
             sizes::measure(home, &provider, &archives, &mut figures)?;
+        }
+        if parts.contains(&Part::Deltas) {
+            delta::measure(home, &provider, &archives, &mut figures)?;
         }
         if parts.contains(&Part::Images) {
             image::measure(home, &provider, &mut figures)?;
