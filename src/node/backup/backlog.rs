@@ -8,7 +8,7 @@ use formats::{
 };
 use tokio::{task::spawn_blocking, time::sleep};
 
-use super::source::Source;
+use super::chain::Head;
 use crate::{
     delta::{Backlog, Gap},
     failure::Failed,
@@ -25,19 +25,19 @@ const ATTEMPTS: u32 = 100;
 pub(super) async fn gap(
     root: &Root,
     job: &Job,
-    source: &Source,
+    head: &Head,
     entry: &Entry,
 ) -> Result<Option<Gap>, Failed> {
     let Entry { from, to, .. } = *entry;
-    let used_bytes = u64::try_from(source.fact.database_size_in_use_bytes).unwrap_or_default();
-    if from == to || Backlog::within(used_bytes) == Backlog::Small {
+    if from == to || Backlog::within(head.used_bytes) == Backlog::Small {
         return Ok(None);
     }
     let unknown = |why: String| {
         let message =
             format!("the size of the changes since revision {from} is unknown, because {why}");
         Failed::new(Kind::NotYet, job.cluster.as_str(), message)
-            .hint("Repair the member on this host. Until then, only the schedule's other hosts save deltas.")
+            .hint("Repair the member on this host. If it is only adopted and its data is under /home, /root or /tmp, which timers \
+                 cannot read, converge it. Until then, only the schedule's other hosts save deltas.")
     };
     let directory = data_directory(root, job).ok_or_else(|| {
         unknown(format!(

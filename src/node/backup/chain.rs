@@ -97,11 +97,24 @@ pub(super) struct Head {
     pub(super) entries: Vec<Entry>,
     pub(super) timeline: Timeline,
     pub(super) revision: i64,
+    /// How much of the member's database is in use.
+    pub(super) used_bytes: u64,
     /// Just after the revision was read, in Unix seconds.
     pub(super) at_s: i64,
 }
 
 impl Head {
+    /// The delta that ends here.
+    pub(super) fn delta(&self, from: i64) -> Entry {
+        Entry {
+            at_s: self.at_s,
+            kind: EntryKind::Delta,
+            timeline: self.timeline.clone(),
+            from,
+            to: self.revision,
+        }
+    }
+
     /// Fails if the cluster has been restored or has changed its voters since `source` was observed.
     pub(super) async fn read(
         root: &Root,
@@ -132,8 +145,14 @@ impl Head {
             );
             return Err(Failed::new(Kind::NotYet, job.cluster.as_str(), message));
         }
+        let at_s = (clock::now_ms() + 999) / 1000;
+        let status = client
+            .status()
+            .await
+            .map_err(|error| etcd_failed(&source.query, &error))?;
         Ok(Self {
-            at_s: (clock::now_ms() + 999) / 1000,
+            at_s,
+            used_bytes: u64::try_from(status.raft_used_db_size()).unwrap_or_default(),
             timeline: Timeline::current(&recent, observed, position.revision),
             revision: position.revision,
             entries: recent,

@@ -27,6 +27,7 @@ use super::{
     job, report,
     run::{self, with_hint},
     source,
+    spool::{self, Spooled},
 };
 use crate::{
     clock,
@@ -123,7 +124,7 @@ async fn attempt(
     let (place, name) = (root.clone(), format!("deltas/{}", job.name));
     let taken = spawn_blocking(move || lock::take(&place, &name, "deltas", LIMIT)).await;
     let _lock = taken.map_err(|error| Failed::internal("deltas", error))??;
-    let gap = match save_in_time(root, job, secrets, &bucket).await? {
+    let gap = match save_in_time(root, job, secrets, &bucket, &[]).await? {
         Saved::Delta(delta) => return Ok(delta),
         Saved::Gap(gap) => gap,
     };
@@ -141,7 +142,7 @@ async fn attempt(
         ));
     }
     let text = format!("a new chain of deltas needs a snapshot, because {gap}");
-    report::log(root, &job.name, &text);
+    report::notice(root, &job.name, &text);
     let started = Box::pin(start_chain(root, job, secrets, &bucket)).await;
     if started.is_err() {
         progress.failed_starts = progress.failed_starts.saturating_add(1);
@@ -160,9 +161,18 @@ async fn start_chain(
 ) -> Result<Entry, Failed> {
     let (started_ms, mut is_forced) = (clock::now_ms(), false);
     loop {
+        let (source, mut spool) = (source::find(root, &source::request(job)).await?, Vec::new());
         // It also fails if only its restore test does.
-        let backed_up = Box::pin(run::run(job.name.as_str(), is_forced)).await;
-        let gap = match save_in_time(root, job, secrets, bucket).await? {
+        let mut backup = Box::pin(run::run(job.name.as_str(), is_forced));
+        let backed_up = tokio::select! {
+            result = &mut backup => result,
+            stopped = Box::pin(spool::fill(root, job, bucket, &source, &mut spool)) => {
+                let why = stopped.unwrap_or_else(|failed| failed.to_string());
+                report::log(root, &job.name, &format!("deltas are not buffered during the rest of this snapshot: {why}"));
+                backup.await
+            }
+        };
+        let gap = match save_in_time(root, job, secrets, bucket, &spool).await? {
             Saved::Delta(delta) => return Ok(delta),
             Saved::Gap(gap) => gap,
         };
@@ -189,8 +199,9 @@ async fn save_in_time(
     job: &Job,
     secrets: &Secrets,
     bucket: &Bucket,
+    spool: &[Spooled],
 ) -> Result<Saved, Failed> {
-    let saved = timeout(LIMIT, Box::pin(save(root, job, secrets, bucket))).await;
+    let saved = timeout(LIMIT, Box::pin(save(root, job, secrets, bucket, spool))).await;
     saved.map_err(|_| {
         let message = format!("saving the delta timed out after {} s", LIMIT.as_secs());
         Failed::new(Kind::Deadline, job.cluster.as_str(), message)
@@ -203,53 +214,72 @@ enum Saved {
     Gap(String),
 }
 
-async fn save(root: &Root, job: &Job, secrets: &Secrets, bucket: &Bucket) -> Result<Saved, Failed> {
+async fn save(
+    root: &Root,
+    job: &Job,
+    secrets: &Secrets,
+    bucket: &Bucket,
+    spool: &[Spooled],
+) -> Result<Saved, Failed> {
     let source = source::find(root, &source::request(job)).await?;
     let head = Head::read(root, job, bucket, &source).await?;
-    let mut gap = None;
     let folder = chain::folder(job);
-    for from in starts(&head.entries, &head.timeline) {
-        let entry = Entry {
-            at_s: head.at_s,
-            kind: EntryKind::Delta,
-            timeline: head.timeline.clone(),
-            from,
-            to: head.revision,
-        };
-        if head.entries.contains(&entry) {
-            return Ok(Saved::Delta(entry));
+    let deltas: Vec<Entry> = starts(&head.entries, &head.timeline)
+        .into_iter()
+        .map(|from| head.delta(from))
+        .collect();
+    let new = |entry| NewDelta {
+        bucket,
+        folder: &folder,
+        entry,
+        encryption: &job.encryption,
+        credentials: secrets.encrypting(&job.encryption),
+        draft: Manifest::draft(
+            job.cluster.as_str(),
+            &job.cluster_id,
+            &source.node,
+            entry.at_s * 1000,
+        ),
+    };
+    // Only those that continue a snapshot or a saved delta are of use.
+    let start = deltas.last().map_or(0, |delta| delta.from);
+    let mut end = start;
+    for spooled @ Spooled { entry, .. } in spool {
+        if entry.timeline == head.timeline && (entry.from..entry.to).contains(&end) {
+            let (sender, content) = mpsc::channel(4);
+            Box::pin(new(entry).write(content, spooled.send(sender)))
+                .await
+                .map_err(store_failure)??;
+            end = entry.to;
         }
-        if let Some(found) = backlog::gap(root, job, &source, &entry).await? {
-            gap = Some((from, found));
+    }
+    if end > start {
+        return Box::pin(save(root, job, secrets, bucket, &[])).await;
+    }
+    let mut gap = None;
+    for entry in &deltas {
+        if head.entries.contains(entry) {
+            return Ok(Saved::Delta(entry.clone()));
+        }
+        if let Some(found) = backlog::gap(root, job, &head, entry).await? {
+            gap = Some((entry.from, found));
             continue;
         }
-        let delta = NewDelta {
-            bucket,
-            folder: &folder,
-            entry: &entry,
-            encryption: &job.encryption,
-            credentials: secrets.encrypting(&job.encryption),
-            draft: Manifest::draft(
-                job.cluster.as_str(),
-                &job.cluster_id,
-                &source.node,
-                head.at_s * 1000,
-            ),
-        };
         let (sender, content) = mpsc::channel(4);
-        let producer = Box::pin(capture(&head.client, &entry, sender));
-        let written = Box::pin(delta.write(content, producer)).await;
+        let producer = Box::pin(capture(&head.client, entry, sender));
+        let written = Box::pin(new(entry).write(content, producer)).await;
         match written.map_err(store_failure)? {
             Ok(()) => {
                 if let Some((end, why)) = gap {
                     let text = format!(
-                        "the recovery window has a gap between revisions {end} and {from}, because {why}"
+                        "the recovery window has a gap between revisions {end} and {}, because {why}",
+                        entry.from
                     );
                     report::notice(root, &job.name, &text);
                 }
-                return Ok(Saved::Delta(entry));
+                return Ok(Saved::Delta(entry.clone()));
             }
-            Err(CaptureError::Gap(found)) => gap = Some((from, found)),
+            Err(CaptureError::Gap(found)) => gap = Some((entry.from, found)),
             Err(error) => return Err(chain::capture_failure(&source.query, &error)),
         }
     }

@@ -18,6 +18,7 @@ mod run;
 mod send;
 mod snapshot;
 mod source;
+mod spool;
 mod uninstall;
 
 pub use deltas::run as save_delta;

@@ -118,6 +118,14 @@ impl Scene {
     }
 }
 
+/// A shell function that writes a number of values of 1 MB to the first member.
+const PUT: &str = "cd /etc/etcd/ssl; put() {
+  for number in $(seq $1); do
+    head -c 1000000 /dev/zero | /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert main-root_ca.crt \
+      --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key put large > /dev/null
+  done
+}";
+
 #[test]
 fn a_large_backlog_is_replaced_by_a_snapshot_and_reported_as_a_gap() -> Outcome {
     let scene = Scene::new("backlog", 1, "# one member")?;
@@ -134,12 +142,7 @@ fn a_large_backlog_is_replaced_by_a_snapshot_and_reported_as_a_gap() -> Outcome 
     // The unit's sandbox must let the helper read the member's database.
     let save = |megabytes: u32| {
         let script = format!(
-            "cd /etc/etcd/ssl
-             for number in $(seq {megabytes}); do
-               head -c 1000000 /dev/zero | /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert main-root_ca.crt \
-                 --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key put large > /dev/null
-             done
-             systemctl start etcd-delta-demo; cat /var/log/etcd-backups/demo.log"
+            "{PUT}; put {megabytes}; systemctl start etcd-delta-demo; cat /var/log/etcd-backups/demo.log"
         );
         host.root_text(&["sh", "-ec", &script])
     };
@@ -289,4 +292,53 @@ fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
         "{timers}"
     );
     scene.site.down()
+}
+
+mod soak {
+    use std::net::TcpListener;
+
+    use super::*;
+
+    /// The backup ends only after its ping, to which nothing responds until the writes are done.
+    #[test]
+    fn a_chain_starts_although_the_writes_during_its_snapshot_exceed_one_delta() -> Outcome {
+        let scene = Scene::new("busy", 1, "# one member")?;
+        let (site, host) = (&scene.site, &scene.site.hosts()[0]);
+        let gateway = site
+            .lab
+            .network()
+            .ok_or("a network")?
+            .gateway(lab::Family::V4);
+        let address = TcpListener::bind((gateway, 0))?.local_addr()?;
+        let ping = format!("ping {{ success_url = \"http://{address}/\" }}");
+        site.write("schedule.tf", &scene.schedule("15m", &ping)?)?;
+        site.apply()?.expect_ok();
+        let shell = |script: &str| host.root_text(&["sh", "-ec", &format!("{PUT}; {script}")]);
+        shell("systemctl stop 'etcd-*.timer' etcd-delta-demo etcd-backup-demo; put 55")?;
+        let monitor = TcpListener::bind(address)?;
+        shell("systemctl start --no-block etcd-delta-demo")?;
+        until("the snapshot exists", || {
+            timelines(&scene.bucket).len() == 2
+        })?;
+        shell("put 30")?;
+        let buffers = "find -L /proc/$(systemctl show -P MainPID etcd-delta-demo)/fd -type f -links 0 -printf '%s\\n'";
+        until("most of those writes are buffered", || {
+            shell(buffers).is_ok_and(|sizes| {
+                sizes.lines().flat_map(str::parse::<u64>).sum::<u64>() > 30_000_000
+            })
+        })?;
+        shell("put 30")?;
+        drop(monitor);
+        shell("systemctl start etcd-delta-demo")?;
+        let window = &scene.windows()?[0];
+        assert_eq!(
+            [&window["from_revision"], &window["to_revision"]],
+            [56, 116]
+        );
+        scene.restore("now", "")?;
+        let restored = site.apply()?;
+        restored.expect_ok();
+        restored.expect_output("restored to exactly revision 116,");
+        scene.site.down()
+    }
 }
