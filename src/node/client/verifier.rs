@@ -39,7 +39,12 @@ impl ServerCertVerifier for Verifier {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if !self.fingerprints.contains(&digest::bytes(end_entity)) {
+        if self.fingerprints.contains(&digest::bytes(end_entity)) {
+            // Such a member must not count as healthy, because its clients reject it.
+            if parse(end_entity)?.validity().not_after.timestamp() < now.as_secs().cast_signed() {
+                return Err(CertificateError::Expired.into());
+            }
+        } else {
             let leaf = ParsedCertificate::try_from(end_entity)?;
             verify_server_cert_signed_by_trust_anchor(
                 &leaf,
@@ -148,7 +153,15 @@ mod tests {
     async fn a_pinned_certificate_needs_no_root_but_its_key() {
         let [own, other] =
             &[(); 2].map(|()| rcgen::generate_simple_self_signed([]).expect("a pair"));
+        let mut params = rcgen::CertificateParams::default();
+        params.not_after = rcgen::date_time_ymd(2020, 1, 1);
+        let signing_key = rcgen::KeyPair::generate().expect("a key");
+        let expired = Pair {
+            cert: params.self_signed(&signing_key).expect("a certificate"),
+            signing_key,
+        };
         for version in rustls::ALL_VERSIONS {
+            assert!(!connects(version, [&expired; 3]).await);
             assert!(connects(version, [own, own, own]).await);
             assert!(!connects(version, [own, other, other]).await);
             assert!(!connects(version, [own, own, other]).await);

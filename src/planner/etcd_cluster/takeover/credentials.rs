@@ -118,7 +118,7 @@ pub(crate) fn access_refusal(options: &Values, etcd: &EtcdFact) -> Option<(Strin
         return Some((
             format!("{defect} ({})", etcd.error),
             format!(
-                "cert-file must be a regular file with the certificate that the member presents, and RSA keys need at least \
+                "cert-file must be a regular file with the unexpired certificate that the member presents, and RSA keys need at least \
                  2048 bits. Replace such files and restart the members one at a time, or {BY_SNAPSHOT}."
             ),
         ));

@@ -29,11 +29,18 @@ pub(crate) fn report(desired: &Desired, observed: &Observed, problems: &mut Prob
 fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let (name, issuer) = (&desired.name, &desired.issuer.name);
     let (mut lines, mut options) = (Vec::new(), BTreeSet::new());
-    let mut lost = Losses::new();
+    let (mut lost, mut merged) = (Losses::new(), None);
     for found in unconverged::members(desired, observed) {
         let (key, process) = (found.key, found.process);
         lines.push(member(desired, key, &found.origin, process));
         lost.extend(found.losses);
+        if let [peers, clients] = &found.origin.roots[..] {
+            merged.get_or_insert_with(|| format!(
+                "Both ports then trust {peers} and {clients}. If those are different CAs, every client can then act as a peer, \
+                 which bypasses RBAC: restrict port {} to the members until take_over is removed.",
+                desired.peer_port
+            ));
+        }
         if let Some(process) = process {
             let dependents = dependents::list(desired, key, process).into_iter();
             lines.extend(dependents.map(|clause| {
@@ -85,6 +92,7 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
          user {}. Data, advertised URLs and certificates do not change. From then on, {accepted}",
         desired.user
     ));
+    lines.extend(merged);
     let summary = if desired.converges() || (observed.bootstrapped() && !observed.is_adopted()) {
         format!("Cluster {name} takes over members from another tool")
     } else {
@@ -124,11 +132,6 @@ fn member(desired: &Desired, key: &NodeKey, origin: &Origin, process: Option<&Pr
             (!process.is_enabled)
                 .then(|| "and it is enabled to start at boot (currently disabled)".to_owned()),
         );
-    }
-    if let [peers, clients] = &origin.roots[..] {
-        parts.push(format!(
-            "both of its ports then trust {peers} and {clients}"
-        ));
     }
     format!("{}: {}.", desired.label(key), parts.join(", "))
 }

@@ -45,7 +45,10 @@ impl ClusterWork<'_> {
             older.push(read_roots(self.hosts, key, path.clone()).await?.1);
         }
         let mut pins = self.server_fingerprints().await;
-        pins.insert(Pin::File(origin.server.certificate.clone()));
+        // A converged member presents its copy, and anything may be written to the former path.
+        if origin.is_untouched && !self.desired.converges() {
+            pins.insert(Pin::File(origin.server.certificate.clone()));
+        }
         let roots = cluster::kept_roots(&self.desired.name, &older, root, &pins);
         let request = self.request(vec![Item::File(roots)]);
         let note = if origin.is_untouched {

@@ -200,6 +200,7 @@ fn plan_reports_what_a_takeover_changes() {
         node 3 (10.0.1.13): etcd-k8s-3.service is kept, /var/lib/etcd/etcd-k8s-3 is kept, the member stops using /opt/bin/etcd.
         Options that change: auto-compaction-retention from 0 to 8; election-timeout from 1000 to 5000; quota-backend-bytes from 8589934592 to 2147483648; snapshot-count from 100000 to 10000.
         Each member is restarted once, one at a time with the leader last, and then runs as the user etcd. Data, advertised URLs and certificates do not change. From then on, until take_over is removed, the members accept every certificate from main, including those of its other clusters and their clients.
+        Both ports then trust /etc/etcd/ssl/peer-ca.crt and /etc/etcd/ssl/client-ca.crt. If those are different CAs, every client can then act as a peer, which bypasses RBAC: restrict port 2380 to the members until take_over is removed.
         Other tools run jobs on the hosts of k8s
         These jobs keep running, and may also serve other clusters:
           "2: etcd-backup.timer",
