@@ -447,9 +447,9 @@ pub struct EtcdFact {
     /// Not stored, because a rejected connection may also just close.
     #[serde(skip)]
     pub tls_fault: Option<TlsFault>,
-    /// The same for its peer URL. Only asked of an old member, before the first join.
+    /// The response from its peer URL. Only asked of an old member, before the first join.
     #[serde(skip)]
-    pub peer_tls_fault: Option<TlsFault>,
+    pub peer: Option<Box<Self>>,
 }
 
 /// Why a TLS connection to a member failed.

@@ -8,7 +8,7 @@ use planner::{
     etcd_cluster::{Desired, Observed, Plan, Role, View, may_have_old_members, names, plan},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
-    observation::facts::Fact,
+    observation::facts::{EtcdFact, Fact},
 };
 use tf_plugin::{Diagnostics, Value};
 
@@ -74,12 +74,12 @@ pub(super) async fn add_old_members(
         }
     }
     if !observed.bootstrapped() && !desired.migration.is_plaintext() {
-        add_peer_faults(hosts, desired, observed, limit).await;
+        add_peer_responses(hosts, desired, observed, limit).await;
     }
 }
 
 /// Presents a new member's peer certificate to the old members, whose peers may have another CA than their clients.
-async fn add_peer_faults(
+async fn add_peer_responses(
     hosts: &Hosts,
     desired: &Desired,
     observed: &mut Observed,
@@ -113,10 +113,17 @@ async fn add_peer_faults(
         etcd,
         ..ObserveRequest::default()
     };
-    if let Ok(Ok(response)) = tokio::time::timeout(limit, hosts.observe(key, request)).await {
-        for (member, peer) in members.into_iter().zip(response.etcd) {
-            member.peer_tls_fault = facts::etcd(peer).tls_fault;
-        }
+    let response = tokio::time::timeout(limit, hosts.observe(key, request)).await;
+    let mut peers = response
+        .into_iter()
+        .flatten()
+        .flat_map(|response| response.etcd);
+    for member in members {
+        let unanswered = || EtcdFact {
+            error: "its host did not answer".to_owned(),
+            ..EtcdFact::default()
+        };
+        member.peer = Some(Box::new(peers.next().map_or_else(unanswered, facts::etcd)));
     }
 }
 

@@ -239,7 +239,7 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
             proto::TlsFault::InvalidServer => Some(TlsFault::InvalidServer),
             proto::TlsFault::UnusableFile => Some(TlsFault::UnusableFile),
         },
-        peer_tls_fault: None,
+        peer: None,
         reachable: fact.reachable,
         timed_out: fact.timed_out,
         error: fact.error,

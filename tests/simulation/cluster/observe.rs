@@ -284,6 +284,14 @@ impl World {
     /// Answers a query of the helper on `from`, for its local member or for one on another host.
     fn query_etcd(&self, from: &NodeKey, query: &EtcdQuery) -> EtcdFact {
         let endpoint = &query.endpoint;
+        if query.is_peer_url {
+            let mut processes = self.nodes.keys().filter_map(|key| self.process(key));
+            return EtcdFact {
+                reachable: processes
+                    .any(|process| process.options["listen-peer-urls"].contains(endpoint)),
+                ..EtcdFact::default()
+            };
+        }
         let is_local = endpoint.contains("//127.0.0.1:");
         let is_there = |key: &&NodeKey| {
             let urls = self

@@ -254,26 +254,31 @@ fn plans_warn_of_auth_status_until_no_old_member_can_run_3_4() {
 #[test]
 fn a_tls_fault_names_its_side_and_a_route() {
     for (fault, of_clients, of_peers) in [
+        (None, "Check the URL", "cannot query the first peer URL"),
         (
-            TlsFault::ClientRejected,
+            Some(TlsFault::ClientRejected),
             "root to trusted-ca-file",
             "Remove peer-cert-allowed-cn",
         ),
         (
-            TlsFault::UnknownIssuer,
+            Some(TlsFault::UnknownIssuer),
             "did not sign the member's server",
             "did not sign the peer",
         ),
-        (TlsFault::InvalidServer, "Reissue it", "record on node 1"),
+        (
+            Some(TlsFault::InvalidServer),
+            "Reissue it",
+            "record on node 1",
+        ),
     ] {
         let mut observed = prepared(false);
         edit_old(&mut observed, OLD[1], |etcd| {
-            etcd.peer_tls_fault = Some(fault);
+            etcd.peer.get_or_insert_default().tls_fault = fault;
         });
         let text = planned(&joining(), &observed);
         assert!(text.contains(of_peers), "{text}");
         stop_old(&mut observed, OLD[1]);
-        edit_old(&mut observed, OLD[1], |etcd| etcd.tls_fault = Some(fault));
+        edit_old(&mut observed, OLD[1], |etcd| etcd.tls_fault = fault);
         let text = planned(&joining(), &observed);
         assert!(text.contains(of_clients), "{text}");
     }

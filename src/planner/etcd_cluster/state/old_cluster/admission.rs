@@ -36,13 +36,13 @@ pub(crate) fn join_obstacle(desired: &Desired, observed: &Observed) -> Option<St
     let mut each = responses.iter();
     unsupported_versions(desired, &responses)
         .or_else(|| each.find_map(|(endpoint, etcd)| unsuitable(desired, endpoint, etcd)))
-        .or_else(|| {
-            observed
-                .old_responses()
-                .find_map(|(_, endpoint, etcd)| untrusted_peer(endpoint, etcd))
-        })
         .or_else(|| other_cluster(desired, observed, &responses))
         .or_else(|| mismatch(desired, observed, &responses))
+        .or_else(|| {
+            observed.old_responses().find_map(|(key, endpoint, etcd)| {
+                unreachable_peer(&desired.label(key), endpoint, etcd.peer.as_deref()?)
+            })
+        })
 }
 
 /// The response of a healthy voter at `endpoint`, or why there is none.
@@ -122,17 +122,22 @@ fn connection_hint(desired: &Desired, etcd: &EtcdFact) -> String {
 }
 
 /// A learner could not connect to such a member. Other defects of a peer certificate are for etcd to judge.
-fn untrusted_peer(endpoint: &str, etcd: &EtcdFact) -> Option<String> {
-    match etcd.peer_tls_fault? {
-        TlsFault::UnknownIssuer => Some(format!(
+fn unreachable_peer(node: &str, endpoint: &str, peer: &EtcdFact) -> Option<String> {
+    match peer.tls_fault {
+        Some(TlsFault::UnknownIssuer) => Some(format!(
             "the CA of issuer did not sign the peer certificate of the member at {endpoint}, and new members trust one CA for \
              peers and clients. Use take_over instead, or {BY_SNAPSHOT}"
         )),
-        TlsFault::ClientRejected => Some(format!(
+        Some(TlsFault::ClientRejected) => Some(format!(
             "the member at {endpoint} rejects the peer certificates of the new members. Remove peer-cert-allowed-cn and \
              peer-cert-allowed-hostname from the old members, and add the root of issuer to peer-trusted-ca-file. {RESTART}"
         )),
-        TlsFault::InvalidServer | TlsFault::UnusableFile => None,
+        Some(TlsFault::InvalidServer) => None,
+        Some(TlsFault::UnusableFile) | None => (!peer.reachable).then(|| format!(
+            "{node} cannot query the first peer URL of the member at {endpoint}: {}. Check the firewall. Remove \
+             peer-cert-allowed-cn and peer-cert-allowed-hostname if the member has them",
+            peer.error
+        )),
     }
 }
 
