@@ -3,7 +3,7 @@
 use etcd_client::{Client, GetOptions};
 use formats::etcd_request::{self, AUTH_STATUS, Minor};
 use tonic::{
-    Code, Status,
+    Status,
     body::Body,
     codegen::http::{Request, Response},
     transport::Channel,
@@ -133,14 +133,17 @@ struct Gate {
 
 impl Gate {
     fn check(self, request: &str) -> Result<(), Status> {
-        // Callers retry a request to a member that is unavailable.
-        let code = if self.is_undecided {
-            Code::Unavailable
-        } else {
-            Code::FailedPrecondition
-        };
-        etcd_request::check(request, self.oldest)
-            .map_err(|why| Status::new(code, format!("{request} was not sent: {why}")))
+        etcd_request::check(request, self.oldest).map_err(|why| {
+            let message = format!("{request} was not sent: {why}");
+            if self.is_undecided {
+                // Callers retry a request to a member that is unavailable.
+                Status::unavailable(format!(
+                    "{message}. etcd knows the versions once all members have been up together"
+                ))
+            } else {
+                Status::failed_precondition(message)
+            }
+        })
     }
 
     async fn send(

@@ -67,7 +67,7 @@ pub fn check_cluster_version(
             format!("{what}: users and roles cannot change while a member runs etcd {oldest}"),
             "etcd does not support authentication in this mix of versions, and that member would store every new password \
              as an empty one. No user or role was changed.\nHint: Make this change in or after the apply that sets \
-             clients_moved = true in the etcd_cluster.",
+             clients_moved = true in the etcd_cluster. etcd raises its cluster version once all remaining members are up.",
         );
     }
 }

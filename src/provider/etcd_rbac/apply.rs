@@ -47,17 +47,22 @@ impl Run<'_> {
     /// Returns the rules as last observed.
     pub(super) async fn finish(&self, limit: Duration) -> Result<Rules, Diagnostics> {
         let mut stop = self.members.hosts.context().stop.subscribe();
+        let mut last_failure = String::new();
         let why = tokio::select! {
-            result = timeout(limit, self.retry()) => match result {
+            result = timeout(limit, self.retry(&mut last_failure)) => match result {
                 Ok(result) => return result,
                 Err(_) => format!("timed out after {} s", limit.as_secs()),
             },
             _ = stop.wait_for(|is_stopped| *is_stopped) => "was cancelled".to_owned(),
         };
-        Err(Diagnostic::error(format!("{}: the apply {why}", what(self.config)), RESUMES).into())
+        Err(Diagnostic::error(
+            format!("{}: the apply {why}", what(self.config)),
+            last_failure + RESUMES,
+        )
+        .into())
     }
 
-    async fn retry(&self) -> Result<Rules, Diagnostics> {
+    async fn retry(&self, last_failure: &mut String) -> Result<Rules, Diagnostics> {
         loop {
             match self.converge().await {
                 Ok(rules) => return Ok(rules),
@@ -68,6 +73,10 @@ impl Run<'_> {
                             .diagnostic(format!("{}: cannot {action}", what(self.config)))
                             .into());
                     }
+                    *last_failure = format!(
+                        "Cannot {action}: {}\n",
+                        diagnostics::sentence(&error.line())
+                    );
                 }
             }
             sleep(RETRY_INTERVAL).await;
@@ -104,8 +113,11 @@ impl Run<'_> {
                     return Err(Failure::Refused(diagnostics::problems(problems)));
                 }
                 // The cluster version rises a few seconds after the last old member has left.
-                sleep(RETRY_INTERVAL).await;
-                continue;
+                let why = format!(
+                    "the cluster version stays {} until all members are up",
+                    observed.cluster_version
+                );
+                return Err(Failure::Host(first.to_string(), HostError::NotYet(why)));
             }
             self.check(&steps).await.map_err(Failure::Refused)?;
             for step in &steps {
