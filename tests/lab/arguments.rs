@@ -33,6 +33,9 @@ pub(crate) enum Action {
         /// Number of runs of each benchmark.
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
         runs: u8,
+        /// Use the builds and peers of `test`. Only the figures of etcd itself are then meaningful.
+        #[arg(long)]
+        quick: bool,
         /// Benchmarks to run. Default: all except `sizes`.
         #[arg(value_enum)]
         parts: Vec<Part>,

@@ -62,11 +62,14 @@ fn run(action: Action) -> Outcome {
     match action {
         Action::Demo { destroy: true } => done(demo::destroy(&home)),
         Action::Demo { destroy: false } => show_demo(&home),
-        Action::Bench { runs, parts } => {
+        Action::Bench { runs, quick, parts } => {
             let mut all = bench::Part::value_variants().to_vec();
             all.retain(|part| *part != bench::Part::Sizes);
             let parts = if parts.is_empty() { &all } else { &parts };
-            say!("{}", bench::run(&home, runs.into(), parts)?.markdown());
+            say!(
+                "{}",
+                bench::run(&home, runs.into(), parts, quick)?.markdown(quick)
+            );
             Ok(ExitCode::SUCCESS)
         }
         Action::Provider => {

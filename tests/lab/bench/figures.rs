@@ -80,12 +80,13 @@ impl Figures {
     }
 
     /// The table as Markdown, with a description of the hardware.
-    pub fn markdown(&self) -> String {
+    pub fn markdown(&self, is_quick: bool) -> String {
+        let build = if is_quick { "unoptimised" } else { "release" };
         let cores = std::thread::available_parallelism().map_or(0, std::num::NonZero::get);
         let runs = self.0.iter().map(|row| row.figure.values.len()).max();
         let head = format!(
             "Medians of {} runs on {cores} cores, Debian 12 hosts, OpenTofu, \
-             the release build of the provider.\nThe baseline is the same work, or a part of it, done with standard tools on the same machine.\n\n\
+             the {build} build of the provider.\nThe baseline is the same work, or a part of it, done with standard tools on the same machine.\n\n\
              | What | Measured | Goal | Baseline | Baseline method |\n|---|---|---|---|---|\n",
             runs.unwrap_or_default()
         );
@@ -117,7 +118,7 @@ mod tests {
         }
         figures.add(("Memory", "MiB", 4.0), "", None);
         figures.add(("Memory", "MiB", 1.0), "", None);
-        let text = figures.markdown();
+        let text = figures.markdown(false);
         let lines: Vec<&str> = text.lines().skip(5).collect();
         assert_eq!(
             lines,

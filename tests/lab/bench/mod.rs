@@ -113,7 +113,7 @@ pub enum Part {
 }
 
 /// Measures `parts` `runs` times.
-pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
+pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<Figures, Error> {
     let directories = [home.path(), Path::new(bucket::LARGE_FILES)];
     if parts.contains(&Part::Backups) {
         disk::require("backups", backup::DISK_GB, &directories)?;
@@ -126,9 +126,13 @@ pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
     }
     prerequisite::for_hosts(home)?;
     let archives = archive::ensure(home)?;
-    // Figures are comparable only with the pinned version.
-    program::Program::newest("tofu")?.ensure(home)?;
-    let provider = Provider::released(home)?;
+    let provider = if is_quick {
+        Provider::ensure(home)?
+    } else {
+        // Figures are comparable only with the pinned version.
+        program::Program::newest("tofu")?.ensure(home)?;
+        Provider::released(home)?
+    };
     let mut figures = Figures::default();
     for number in 1..=runs {
         progress::log(&format!("run {number} of {runs}"));
