@@ -6,6 +6,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use lab::bench::Part;
 use lab::platform::Architecture;
 use lab::spec::DEFAULT_LAB;
+use lab::suite::Shard;
 use lab::{Access, HostSpec, Release};
 
 /// Runs local hosts and upstream binaries for tests, the demo and benchmarks.
@@ -18,6 +19,24 @@ use lab::{Access, HostSpec, Release};
 pub(crate) struct Arguments {
     #[command(subcommand)]
     pub(crate) action: Action,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Soak {
+    /// `seeds` (the simulation), `scenarios` (real hosts and programs), or parts of test names. Tests that are named run even if they have passed.
+    pub(crate) names: Vec<String>,
+    /// Run only this part of the tests, such as 2/4.
+    #[arg(long, value_name = "I/N")]
+    pub(crate) shard: Option<Shard>,
+    /// Start no test after this many minutes, which include the builds.
+    #[arg(long, value_name = "MINUTES")]
+    pub(crate) budget: Option<u32>,
+    /// Use the builds and peers of `test`, and record nothing. For debugging.
+    #[arg(long)]
+    pub(crate) quick: bool,
+    /// Run nothing, and fail unless every test has passed on this tree.
+    #[arg(long, exclusive = true)]
+    pub(crate) report: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -54,11 +73,8 @@ pub(crate) enum Action {
         /// Stages, or parts of test names such as `acceptance::drift`. A single test shows its output.
         names: Vec<String>,
     },
-    /// Runs the long tests that `test` skips.
-    Soak {
-        /// `seeds` (the simulation), `scenarios` (real hosts and programs), or parts of test names.
-        names: Vec<String>,
-    },
+    /// Runs the long tests that `test` skips, except those that have passed on this tree.
+    Soak(Soak),
     /// Runs OpenTofu with the built provider installed, in the current directory.
     Tofu {
         /// Arguments to pass to the command.

@@ -65,11 +65,16 @@ impl Cli {
 
     /// Whether the PATH has this CLI in a version that the provider supports.
     pub fn is_on_path(self) -> bool {
+        self.version_on_path().is_some()
+    }
+
+    /// Its version on the PATH, if the provider supports it.
+    pub(crate) fn version_on_path(self) -> Option<String> {
         let mut version = command(&[Path::new(self.name())]);
         version
             .args(["version", "-json"])
             .env("CHECKPOINT_DISABLE", "1");
-        command::output(&mut version).is_ok_and(|text| is_supported(&text))
+        supported_version(&command::output(&mut version).ok()?)
     }
 }
 
@@ -109,13 +114,15 @@ struct Version {
     terraform_version: String,
 }
 
-fn is_supported(version_json: &str) -> bool {
+fn supported_version(version_json: &str) -> Option<String> {
     // Terraform prints warnings about its configuration file before the JSON.
     let json = &version_json[version_json.find('{').unwrap_or_default()..];
-    serde_json::from_str::<Version>(json).is_ok_and(|version| {
-        let mut numbers = version.terraform_version.split('.').map(str::parse);
-        matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= OLDEST)
-    })
+    let version = serde_json::from_str::<Version>(json)
+        .ok()?
+        .terraform_version;
+    let mut numbers = version.split('.').map(str::parse);
+    let release = (numbers.next()?.ok()?, numbers.next()?.ok()?);
+    (release >= OLDEST).then_some(version)
 }
 
 #[cfg(test)]
@@ -124,6 +131,7 @@ mod tests {
 
     #[test]
     fn compares_versions_as_numbers() {
+        let is_supported = |text: &str| supported_version(text).is_some();
         let supports = |version| is_supported(&format!(r#"{{"terraform_version":"{version}"}}"#));
         assert!(supports("1.11.0") && supports("1.15.5-dev") && supports("2.0.0"));
         assert!(!supports("1.9.1") && !supports("") && !is_supported("Terraform v0.12.0"));

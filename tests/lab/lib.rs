@@ -43,6 +43,7 @@ pub mod record;
 pub mod release;
 pub mod repository;
 pub mod root;
+pub mod soak;
 pub mod spec;
 pub mod stage;
 pub mod suite;

@@ -13,12 +13,14 @@ use std::error::Error;
 use std::io::Write;
 use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
+use std::time::{Duration, Instant};
 
 use clap::{Parser, ValueEnum as _};
 
-use arguments::{Action, Arguments, ReleaseStep, Up};
+use arguments::{Action, Arguments, ReleaseStep, Soak, Up};
 use lab::program::Program;
 use lab::provider::{self, Cli, Provider};
+use lab::soak::Journal;
 use lab::stage::{self, Stage};
 use lab::suite::Selection;
 use lab::{
@@ -85,8 +87,12 @@ fn run(action: Action) -> Outcome {
                 .into())
         }
         Action::Release { step } => release_step(&home, step),
-        Action::Test { names } => test(&home, &Stage::ALL, &names, Selection::short),
-        Action::Soak { names } => test(&home, &Stage::SOAK, &names, Selection::soak),
+        Action::Test { names } => {
+            let (stages, filters) = Stage::choose(&Stage::ALL, &names);
+            test(&home, &stages, &Selection::short(filters))
+        }
+        Action::Soak(Soak { report: true, .. }) => report_soak(&home),
+        Action::Soak(options) => soak(&home, &options),
         Action::Tofu { arguments } => cli(&home, Cli::Tofu, &arguments),
         Action::Terraform { arguments } => cli(&home, Cli::Terraform, &arguments),
         Action::Terragrunt { arguments } => cli(&home, Cli::Terragrunt, &arguments),
@@ -250,20 +256,42 @@ fn programs(home: &Home, names: &[String]) -> Outcome {
     Ok(ExitCode::SUCCESS)
 }
 
-fn test(
-    home: &Home,
-    all: &[Stage],
-    arguments: &[String],
-    select: fn(Vec<String>) -> Selection,
-) -> Outcome {
-    let (stages, filters) = Stage::choose(all, arguments);
-    let selection = select(filters);
-    let reports = stage::run(home, &stages, &selection);
-    let has_passed = summary::print(home, &selection, &reports)?;
+fn test(home: &Home, stages: &[Stage], selection: &Selection) -> Outcome {
+    let reports = stage::run(home, stages, selection);
+    let has_passed = summary::print(home, selection, &reports)?;
     progress::log(if has_passed { "passed" } else { "failed" });
-    Ok(if has_passed {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
-    })
+    Ok(u8::from(!has_passed).into())
+}
+
+fn soak(home: &Home, options: &Soak) -> Outcome {
+    let (stages, filters) = Stage::choose(&Stage::SOAK, &options.names);
+    let mut selection = Selection::soak(filters);
+    selection.shard = options.shard;
+    selection.deadline = options
+        .budget
+        .map(|minutes| Instant::now() + Duration::from_mins(minutes.into()));
+    if options.quick {
+        return test(home, &stages, &selection);
+    }
+    progress::log(
+        &selection
+            .journal
+            .insert(Journal::open(home)?)
+            .earlier
+            .summary(),
+    );
+    let code = test(home, &stages, &selection)?;
+    progress::log(&Journal::open(home)?.earlier.summary());
+    Ok(code)
+}
+
+fn report_soak(home: &Home) -> Outcome {
+    let Journal {
+        directory, earlier, ..
+    } = Journal::open(home)?;
+    for line in earlier.exceptions() {
+        say!("{line}");
+    }
+    say!("{}\nverdicts: {}", earlier.summary(), directory.display());
+    Ok(u8::from(!earlier.is_complete()).into())
 }

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::command::{self, command};
+
 /// Root of the workspace: two directories above this crate.
 pub fn root() -> PathBuf {
     // Cargo passes the crate's current directory at run time. The checkout may have moved since the
@@ -15,4 +17,15 @@ pub fn root() -> PathBuf {
         .nth(2)
         .expect("the crate lies in tests/lab of the workspace")
         .to_owned()
+}
+
+/// The hash of the checked-out tree. `None` if it has uncommitted changes, or is not in a Git repository.
+pub fn tree() -> Option<String> {
+    let git = |words: [&str; 2]| {
+        // The lab runs as root, and must leave the index to the checkout's owner.
+        let mut git = command(&["git", "--no-optional-locks"]);
+        command::output(git.args(words).current_dir(root())).ok()
+    };
+    git(["status", "--porcelain"]).filter(|changes| changes.trim().is_empty())?;
+    Some(git(["rev-parse", "HEAD^{tree}"])?.trim().to_owned())
 }

@@ -20,7 +20,8 @@ use crate::program::{self, Program};
 use crate::progress;
 use crate::provider::{self, Provider};
 use crate::repository;
-use crate::suite::{self, Finished, Selection, Verdict};
+use crate::soak::Mark;
+use crate::suite::{self, Finished, Selection, Test, Verdict};
 use crate::times;
 use crate::upstream;
 use crate::workspace::{self, TestProgram};
@@ -232,6 +233,18 @@ pub fn run(home: &Home, stages: &[Stage], selection: &Selection) -> Vec<Report> 
     })
 }
 
+/// The selected tests of several binaries.
+fn list<'a>(
+    programs: impl IntoIterator<Item = &'a TestProgram>,
+    selection: &Selection,
+) -> Result<Vec<Test<'a>>, Error> {
+    let mut tests = Vec::new();
+    for program in programs {
+        tests.extend(suite::list(program, selection)?);
+    }
+    Ok(tests)
+}
+
 /// What the stages of a run share.
 struct Run<'a> {
     home: &'a Home,
@@ -257,18 +270,7 @@ impl Run<'_> {
             Stage::Tests => self.in_root(finished),
             Stage::Real => self.with_peers(finished, |program| !is_acceptance(program)),
             Stage::Acceptance => self.with_peers(finished, is_acceptance),
-            Stage::Seeds => {
-                if !self.selects_simulation()? {
-                    return Ok(());
-                }
-                prerequisite::for_builds(self.home)?;
-                for program in workspace::optimised_tests(SIMULATION)? {
-                    finished.extend(suite::run_together(&program, self.selection, &|command| {
-                        command::with_lowest_priority(&command)
-                    })?);
-                }
-                Ok(())
-            }
+            Stage::Seeds => self.seeds(finished),
             Stage::Scenarios => {
                 let in_root = self.in_root(finished);
                 self.with_peers(finished, |_| true).and(in_root)
@@ -276,19 +278,28 @@ impl Run<'_> {
         }
     }
 
-    /// Whether the optimised simulation is needed, which takes minutes to build. Unless a filter names the suite, this lists
-    /// the tests of the ordinary build, which the scenarios need anyway.
-    fn selects_simulation(&self) -> Result<bool, Error> {
-        let prefixes = self.selection.prefixes().unwrap_or_default();
-        if self.selection.filters().is_empty() || prefixes.contains(&SIMULATION) {
-            return Ok(true);
+    /// Runs one test of the simulation at a time, because each uses all cores.
+    fn seeds(&self, finished: &mut Vec<Finished>) -> Result<(), Error> {
+        let mut programs = self.built()?.standalone.clone();
+        programs.retain(|program| program.target == SIMULATION);
+        if list(&programs, self.selection)?.is_empty() || self.selection.is_out_of_time() {
+            return Ok(());
         }
-        let mut programs = self.built()?.standalone.iter();
-        match programs.find(|program| program.target == SIMULATION) {
-            Some(program) => Ok(!suite::list(program, self.selection)?.is_empty()),
-            // Every filter names another suite.
-            None => Ok(false),
+        if self.selection.journal.is_some() {
+            prerequisite::for_builds(self.home)?;
+            programs = workspace::optimised_tests(SIMULATION)?;
         }
+        let (tests, logs) = (list(&programs, self.selection)?, self.home.test_logs());
+        home::make_directory(&logs)?;
+        let prepare = |command| command::with_lowest_priority(&command);
+        finished.extend(suite::run_each(
+            &tests,
+            self.selection,
+            NonZero::<usize>::MIN,
+            &logs,
+            &prepare,
+        )?);
+        Ok(())
     }
 
     fn root(&self) -> Result<&Pristine, Error> {
@@ -305,6 +316,18 @@ impl Run<'_> {
             return Ok(built);
         }
         let built = workspace::tests(self.root()?, self.selection.prefixes())?;
+        if let Some(journal) = &self.selection.journal
+            && self.selection.filters().is_empty()
+        {
+            let all = list(
+                built.standalone.iter().chain(&built.with_peers),
+                &Selection::soak(Vec::new()),
+            )?;
+            let names: Vec<String> = all.iter().map(Test::name).collect();
+            journal
+                .record(Mark::Listed, 0, &names)
+                .map_err(suite::Error::from)?;
+        }
         Ok(self.programs.get_or_init(|| built))
     }
 
@@ -360,11 +383,11 @@ impl Run<'_> {
         is_chosen: impl Fn(&TestProgram) -> bool,
     ) -> Result<(), Error> {
         let (home, built) = (self.home, self.built()?);
-        let mut tests = Vec::new();
-        for program in built.with_peers.iter().filter(|program| is_chosen(program)) {
-            tests.extend(suite::list(program, self.selection)?);
-        }
-        if tests.is_empty() {
+        let mut tests = list(
+            built.with_peers.iter().filter(|program| is_chosen(program)),
+            self.selection,
+        )?;
+        if tests.is_empty() || self.selection.is_out_of_time() {
             return Ok(());
         }
         let times = times::read(home)?;
@@ -374,7 +397,7 @@ impl Run<'_> {
         let proxmox = self.install_peers()?;
         prerequisite::for_examples(home)?;
         lab::sweep(home)?;
-        let provider = if self.selection.is_whole_soak() {
+        let provider = if self.selection.journal.is_some() {
             Provider::released(home)?
         } else {
             Provider::install(home, &built.provider, &built.helper)?
@@ -391,6 +414,7 @@ impl Run<'_> {
         home::make_directory(&logs)?;
         finished.extend(suite::run_each(
             &tests,
+            self.selection,
             workers,
             &logs,
             &|mut command: Command| {
@@ -409,13 +433,13 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Installs the base roots and the upstream binaries. A whole soak uses exactly the pinned
+    /// Installs the base roots and the upstream binaries. A recorded soak uses exactly the pinned
     /// versions. Returns the binary of the Proxmox provider.
     fn install_peers(&self) -> Result<PathBuf, Error> {
         let home = self.home;
         let _lock = home.lock("peers")?;
         prerequisite::for_hosts(home)?;
-        let is_soak = self.selection.is_whole_soak();
+        let is_soak = self.selection.journal.is_some();
         thread::scope(|scope| {
             let bases = scope.spawn(|| {
                 Release::ALL

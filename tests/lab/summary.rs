@@ -75,9 +75,12 @@ pub(crate) fn print(
     let failed: Vec<_> = failed.map(|report| report.stage.name()).collect();
     let matches = |filter: &&String| tests.iter().any(|test| test.name.contains(*filter));
     let unmatched = selection.filters().iter().find(|filter| !matches(filter));
+    if selection.is_out_of_time() {
+        say!("The time budget is used up. Run the command again for any tests that did not start.");
+    }
     if !failed.is_empty() {
         say!("FAILED: {}", failed.join(", "));
-    } else if let Some(filter) = unmatched {
+    } else if let Some(filter) = unmatched.filter(|_| !selection.is_out_of_time()) {
         say!(
             "FAILED: no stage or test matches {filter:?}. Tests in a `soak` module run with `cargo lab soak`, all others with `cargo lab test`."
         );

@@ -18,9 +18,10 @@ use std::time::{Duration, Instant};
 
 use crate::command;
 use crate::progress;
+use crate::soak::{self, Mark};
 use crate::workspace::TestProgram;
 use note::Note;
-pub use selection::Selection;
+pub use selection::{Selection, Shard};
 
 /// A test binary or a linter could not be run, or failed outside a test.
 #[derive(Debug, thiserror::Error)]
@@ -28,6 +29,8 @@ pub enum Error {
     /// The binary did not start, or could not list its tests.
     #[error(transparent)]
     Command(#[from] command::Error),
+    #[error(transparent)]
+    Soak(#[from] soak::Error),
     /// The file for a test's notes or log, or the output of a command.
     #[error("failed to run `{argv}`")]
     Run { argv: String, source: io::Error },
@@ -55,6 +58,20 @@ pub struct Finished {
     /// The duration of its last attempt.
     pub time: Duration,
     pub verdict: Verdict,
+}
+
+impl Finished {
+    fn record(&self, selection: &Selection) -> Result<(), soak::Error> {
+        let mark = match self.verdict {
+            Verdict::Passed | Verdict::Flaky => Mark::Passed,
+            Verdict::Skipped(_) => Mark::Skipped,
+            Verdict::Failed => Mark::Failed,
+        };
+        let mut journal = selection.journal.iter();
+        journal.try_for_each(|journal| {
+            journal.record(mark, self.time.as_secs(), std::slice::from_ref(&self.name))
+        })
+    }
 }
 
 /// Adapts the command of a test binary to the place where it runs.
@@ -156,7 +173,7 @@ pub(crate) fn run_together(
     prepare: Prepare<'_>,
 ) -> Result<Vec<Finished>, Error> {
     let tests = list(program, selection)?;
-    if tests.is_empty() {
+    if tests.is_empty() || selection.is_out_of_time() {
         return Ok(Vec::new());
     }
     let mut command = start(program, &["-Zunstable-options", "--report-time", "--exact"]);
@@ -184,6 +201,9 @@ pub(crate) fn run_together(
         progress::pass_on(&text);
     }
     if is_complete {
+        finished
+            .iter()
+            .try_for_each(|test| test.record(selection))?;
         Ok(finished)
     } else {
         Err(Error::Failed { argv, status })
@@ -194,33 +214,45 @@ pub(crate) fn run_together(
 /// its output and is not retried, because it is being debugged.
 pub(crate) fn run_each(
     tests: &[Test<'_>],
+    selection: &Selection,
     workers: NonZero<usize>,
     logs: &Path,
     prepare: Prepare<'_>,
 ) -> Result<Vec<Finished>, Error> {
-    let is_single = tests.len() == 1;
+    let is_single = tests.len() == 1 && !selection.filters().is_empty();
+    let attempt = |test: &Test<'_>| {
+        let (finished, booted_hosts) = test.attempt(prepare, logs, is_single)?;
+        finished.record(selection)?;
+        Ok::<_, Error>((finished, booted_hosts))
+    };
     let queue = Mutex::new(tests.iter());
     let attempts = Mutex::new(Vec::new());
     thread::scope(|scope| {
         for _ in 0..workers.get() {
             scope.spawn(|| {
-                // Not `while let`, which would hold the lock during the test.
-                loop {
+                while !selection.is_out_of_time() {
                     let Some(test) = lock(&queue).next() else {
                         return;
                     };
-                    let attempt = test.attempt(prepare, logs, is_single);
-                    lock(&attempts).push((test, attempt));
+                    let result = attempt(test);
+                    if result.is_err() {
+                        *lock(&queue) = [].iter();
+                    }
+                    lock(&attempts).push((test, result));
                 }
             });
         }
     });
     let mut results = Vec::new();
-    for (test, attempt) in lock(&attempts).drain(..) {
-        let (mut finished, booted_hosts) = attempt?;
-        if finished.verdict == Verdict::Failed && booted_hosts && !is_single {
+    for (test, result) in lock(&attempts).drain(..) {
+        let (mut finished, booted_hosts) = result?;
+        if finished.verdict == Verdict::Failed
+            && booted_hosts
+            && !is_single
+            && !selection.is_out_of_time()
+        {
             progress::log(&format!("retrying {} alone", finished.name));
-            finished = test.attempt(prepare, logs, false)?.0;
+            finished = attempt(test)?.0;
             if finished.verdict != Verdict::Failed {
                 finished.verdict = Verdict::Flaky;
             }
@@ -283,6 +315,7 @@ esac
         let tests = list(&program, &Selection::short(Vec::new())).expect("a list");
         let finished = run_each(
             &tests,
+            &Selection::default(),
             NonZero::<usize>::MIN,
             directory.path(),
             &|command| command,
@@ -321,5 +354,21 @@ esac
         let program = program(directory.path(), &[]);
         let result = run_together(&program, &Selection::short(Vec::new()), &|command| command);
         assert!(matches!(result, Err(Error::Failed { .. })), "{result:?}");
+    }
+
+    #[test]
+    fn starts_no_test_after_the_deadline() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let (program, mut selection) = (program(directory.path(), &[]), Selection::default());
+        selection.deadline = Some(Instant::now());
+        let tests = list(&program, &selection).expect("a list");
+        let finished = run_each(
+            &tests,
+            &selection,
+            NonZero::<usize>::MIN,
+            directory.path(),
+            &|command| command,
+        );
+        assert_eq!((tests.len(), finished.expect("a run").len()), (2, 0));
     }
 }

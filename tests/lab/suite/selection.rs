@@ -1,13 +1,56 @@
 //! Which tests run.
 
+use std::str::FromStr;
+use std::time::Instant;
+
+use sha2::{Digest, Sha256};
+
+use crate::soak::Journal;
+
 /// Tests in a module of this name run in `cargo lab soak` and not in `cargo lab test`.
 const SOAK: &str = "::soak::";
 
+/// One of several disjoint parts of the tests. A test's name alone decides its part, so all machines agree.
+#[derive(Debug, Clone, Copy)]
+pub struct Shard {
+    number: u16,
+    count: u16,
+}
+
+impl FromStr for Shard {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let parse = |(number, count): (&str, &str)| {
+            Some(Self {
+                number: number.parse().ok()?,
+                count: count.parse().ok()?,
+            })
+        };
+        let shard = text.split_once('/').and_then(parse);
+        shard
+            .filter(|shard| (1..=shard.count).contains(&shard.number))
+            .ok_or("expected I/N with I from 1 to N, such as 2/4")
+    }
+}
+
+impl Shard {
+    fn contains(self, name: &str) -> bool {
+        let hash = Sha256::digest(name);
+        u16::from_be_bytes([hash[0], hash[1]]) % self.count == self.number - 1
+    }
+}
+
 /// The tests of `cargo lab test` or of `cargo lab soak`, or those among them that match a filter.
-#[derive(Debug, Clone)]
+#[derive(Debug, Default)]
 pub struct Selection {
     is_soak: bool,
     filters: Vec<String>,
+    pub shard: Option<Shard>,
+    /// No test starts after it.
+    pub deadline: Option<Instant>,
+    /// Set for a run that qualifies a release. Such a run uses the optimised provider and the pinned peers.
+    pub journal: Option<Journal>,
 }
 
 impl Selection {
@@ -16,6 +59,7 @@ impl Selection {
         Self {
             is_soak: false,
             filters,
+            ..Self::default()
         }
     }
 
@@ -24,6 +68,7 @@ impl Selection {
         Self {
             is_soak: true,
             filters,
+            ..Self::default()
         }
     }
 
@@ -36,16 +81,21 @@ impl Selection {
         self.is_soak
     }
 
-    /// Whether this is the soak without filters, which qualifies a release.
-    pub(crate) fn is_whole_soak(&self) -> bool {
-        self.is_soak && self.filters.is_empty()
+    pub fn is_out_of_time(&self) -> bool {
+        self.deadline
+            .is_some_and(|deadline| Instant::now() >= deadline)
     }
 
-    /// Whether the test `<suite>::<path>` runs.
+    /// Whether the test `<suite>::<path>` runs. A filter also selects tests that have passed.
     pub(super) fn includes(&self, name: &str) -> bool {
         let matches = |filter: &String| name.contains(filter);
+        let has_passed = self
+            .journal
+            .as_ref()
+            .is_some_and(|journal| journal.earlier.has_passed(name));
         name.contains(SOAK) == self.is_soak
-            && (self.filters.is_empty() || self.filters.iter().any(matches))
+            && self.shard.is_none_or(|shard| shard.contains(name))
+            && ((self.filters.is_empty() && !has_passed) || self.filters.iter().any(matches))
     }
 
     /// What precedes the first `::` of each filter, if every filter has one. These may be names of suites.
@@ -79,5 +129,29 @@ mod tests {
         assert_eq!(selection.prefixes(), None);
         let named = Selection::short(vec!["acceptance::drift::a".to_owned()]);
         assert_eq!(named.prefixes(), Some(vec!["acceptance"]));
+    }
+
+    #[test]
+    fn every_test_belongs_to_exactly_one_shard() {
+        let shards = ["1/3", "2/3", "3/3"].map(|text| Selection {
+            shard: text.parse().ok(),
+            ..Selection::soak(Vec::new())
+        });
+        let names: Vec<String> = (0..60).map(|number| format!("a::soak::{number}")).collect();
+        for name in &names {
+            assert_eq!(
+                shards.iter().filter(|shard| shard.includes(name)).count(),
+                1,
+                "{name}"
+            );
+        }
+        assert!(
+            shards
+                .iter()
+                .all(|shard| names.iter().any(|name| shard.includes(name)))
+        );
+        for text in ["0/3", "4/3", "0/0", "2", "a/b"] {
+            assert!(text.parse::<Shard>().is_err(), "{text}");
+        }
     }
 }
