@@ -19,8 +19,12 @@ fn env_number<T: FromStr>(name: &str) -> Option<T> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// Runs the first `runs` seeds in parallel. Lists every seed that fails, and prints the report of the first.
 fn run_seeds(runs: u64, run: fn(u64) -> Result<(), String>) {
+    run_seeds_from(0, runs, run);
+}
+
+/// Runs consecutive seeds in parallel. Lists every seed that fails, and prints the report of the first.
+fn run_seeds_from(first: u64, runs: u64, run: fn(u64) -> Result<(), String>) {
     if let Some(seed) = env_number("SIMULATION_SEED") {
         run(seed).unwrap_or_else(|reason| panic!("{reason}"));
         return;
@@ -30,7 +34,8 @@ fn run_seeds(runs: u64, run: fn(u64) -> Result<(), String>) {
     let failures = thread::scope(|scope| {
         let lanes: Vec<_> = (0..threads)
             .map(|lane| {
-                let seeds = (lane..runs).step_by(usize::try_from(threads).unwrap_or(1));
+                let seeds =
+                    (first + lane..first + runs).step_by(usize::try_from(threads).unwrap_or(1));
                 scope.spawn(move || seeds.map(run).filter_map(Result::err).collect::<Vec<_>>())
             })
             .collect();
@@ -148,11 +153,31 @@ fn a_retried_full_restart_stops_no_member_again() {
 }
 
 mod soak {
-    use super::{cluster, run_seeds};
+    use super::{cluster, run_seeds, run_seeds_from};
 
     #[test]
-    fn ten_thousand_runs_pass() {
-        run_seeds(10_000, cluster::random_faults);
+    fn seeds_from_0_pass() {
+        run_seeds_from(0, 2000, cluster::random_faults);
+    }
+
+    #[test]
+    fn seeds_from_2000_pass() {
+        run_seeds_from(2000, 2000, cluster::random_faults);
+    }
+
+    #[test]
+    fn seeds_from_4000_pass() {
+        run_seeds_from(4000, 2000, cluster::random_faults);
+    }
+
+    #[test]
+    fn seeds_from_6000_pass() {
+        run_seeds_from(6000, 2000, cluster::random_faults);
+    }
+
+    #[test]
+    fn seeds_from_8000_pass() {
+        run_seeds_from(8000, 2000, cluster::random_faults);
     }
 
     #[test]

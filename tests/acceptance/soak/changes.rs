@@ -67,9 +67,10 @@ fn apply_with_faults(site: &Site) -> Result<usize, Box<dyn std::error::Error>> {
     Err("the apply does not converge".into())
 }
 
-/// Runs every kind of change to completion with `apply`, which returns the number of interruptions.
-fn all_changes(
+/// Runs a range of the six kinds of change to completion with `apply`, which returns the number of interruptions.
+fn run_changes(
     name: &str,
+    kinds: std::ops::Range<usize>,
     apply: impl Fn(&Site) -> Result<usize, Box<dyn std::error::Error>>,
 ) -> Outcome {
     let site = Site::prepared(name, vec![HostSpec::new(Release::Bookworm); 4])?;
@@ -80,7 +81,6 @@ fn all_changes(
     };
     on(&site, &[1, 2, 3])?;
     with("version = \"3.5.35\"")?;
-    site.apply()?.expect_ok();
     let changes: [(&str, &dyn Fn() -> Outcome); 6] = [
         ("upgrade", &|| with("version = \"3.6.16\"")),
         ("downgrade", &|| with("version = \"3.5.35\"")),
@@ -91,7 +91,11 @@ fn all_changes(
         ("shrink", &|| on(&site, &[1])),
         ("grow", &|| on(&site, &[1, 2, 3])),
     ];
-    for (what, expected) in changes {
+    changes[..kinds.start]
+        .iter()
+        .try_for_each(|(_, configure)| configure())?;
+    site.apply()?.expect_ok();
+    for (what, expected) in &changes[kinds] {
         expected()?;
         while_writing(&[1, 2, 3].map(|number| site.member(number)), || {
             let times = apply(&site)?;
@@ -108,17 +112,27 @@ fn all_changes(
 
 #[test]
 fn no_change_that_is_killed_after_each_step_loses_a_write() -> Outcome {
-    all_changes("steps", |site| apply_with_kills(site, Kill::Steps))
+    run_changes("steps", 0..6, |site| apply_with_kills(site, Kill::Steps))
 }
 
 #[test]
 fn no_change_that_is_killed_in_each_call_loses_a_write() -> Outcome {
-    all_changes("calls", |site| apply_with_kills(site, Kill::Calls))
+    run_changes("calls", 0..6, |site| apply_with_kills(site, Kill::Calls))
 }
 
 #[test]
-fn no_change_loses_a_write_while_hosts_fail() -> Outcome {
-    all_changes("outages", apply_with_faults)
+fn no_change_of_version_loses_a_write_while_hosts_fail() -> Outcome {
+    run_changes("outages", 0..2, apply_with_faults)
+}
+
+#[test]
+fn no_change_of_disks_loses_a_write_while_hosts_fail() -> Outcome {
+    run_changes("outages", 2..3, apply_with_faults)
+}
+
+#[test]
+fn no_change_of_members_loses_a_write_while_hosts_fail() -> Outcome {
+    run_changes("outages", 3..6, apply_with_faults)
 }
 
 #[test]

@@ -17,7 +17,7 @@ use std::{
     env,
     error::Error,
     thread,
-    time::{Duration, Instant, UNIX_EPOCH},
+    time::{Duration, Instant},
 };
 
 use lab::{Family, HostSpec, Release, bucket::Bucket};
@@ -77,7 +77,7 @@ struct Tally {
 }
 
 fn rounds(fleet: &mut Fleet<'_>, host: &HostSpec, tally: &mut Tally) -> Outcome {
-    let length = Duration::from_mins(setting("SOAK_MINUTES", 60)?);
+    let length = Duration::from_mins(setting("SOAK_MINUTES", 12)?);
     let pace = Duration::from_secs(setting("SOAK_PACE", 0)?);
     let (log, mut opening) = (fleet.log, OPENING.into_iter());
     let (mut random, mut next) = (Random::new(log.seed), Duration::ZERO);
@@ -137,8 +137,34 @@ fn lost<'a>(
 }
 
 #[test]
-fn no_write_is_lost_whatever_users_and_hosts_do() -> Outcome {
-    let seed = setting("SOAK_SEED", UNIX_EPOCH.elapsed()?.as_secs())?;
+fn no_write_is_lost_in_run_1() -> Outcome {
+    run(1)
+}
+
+#[test]
+fn no_write_is_lost_in_run_2() -> Outcome {
+    run(2)
+}
+
+#[test]
+fn no_write_is_lost_in_run_3() -> Outcome {
+    run(3)
+}
+
+#[test]
+fn no_write_is_lost_in_run_4() -> Outcome {
+    run(4)
+}
+
+#[test]
+fn no_write_is_lost_in_run_5() -> Outcome {
+    run(5)
+}
+
+/// Each tree has other seeds, and a resumed soak repeats the one that failed.
+fn run(number: u64) -> Outcome {
+    let tree = lab::repository::tree().map_or(Ok(0), |tree| u64::from_str_radix(&tree[..8], 16))?;
+    let seed = setting("SOAK_SEED", tree + number)?;
     let host = HostSpec::new(Release::Bookworm).disk(8 << 30);
     let site = Site::new("random", vec![host.clone(); KEYS.len()])?;
     let network = site.lab.network().ok_or("a network")?;
