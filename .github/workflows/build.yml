@@ -1,5 +1,6 @@
 # Builds both helpers and the provider for every platform on native runners, and smoke-tests each provider there.
 # The release workflow calls it. Start it by hand to try a release without publishing anything.
+# A tag is built without a cache, so that no other run can influence what is published.
 name: build
 on:
   workflow_call:
@@ -19,6 +20,8 @@ jobs:
     container: rust:1.95.0-bookworm
     steps:
       - uses: actions/checkout@v4
+      - if: github.ref_type != 'tag'
+        uses: Swatinem/rust-cache@v2
       - run: cargo lab release helper
       - uses: actions/upload-artifact@v4
         with:
@@ -37,6 +40,8 @@ jobs:
     container: rust:1.95.0-bookworm
     steps:
       - uses: actions/checkout@v4
+      - if: github.ref_type != 'tag'
+        uses: Swatinem/rust-cache@v2
       - uses: actions/download-artifact@v4
         with:
           pattern: part-helper-*
@@ -59,6 +64,8 @@ jobs:
     runs-on: ${{ matrix.runner }}
     steps:
       - uses: actions/checkout@v4
+      - if: github.ref_type != 'tag'
+        uses: Swatinem/rust-cache@v2
       - uses: actions/download-artifact@v4
         with:
           pattern: part-helper-*

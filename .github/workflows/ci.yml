@@ -17,29 +17,15 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
-        with:
-          go-version: "1.26"
-          cache: false
-      - uses: hashicorp/setup-terraform@v3
-        with:
-          terraform_version: 1.15.5
-          terraform_wrapper: false
-      # Without it, the tests that need MinIO are skipped.
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
-      - name: Install the toolchain and the keys that verify Debian's packages
-        run: |
-          rustup toolchain install
-          sudo apt-get -qq update
-          sudo apt-get -qq install --yes debian-archive-keyring
+      - uses: ./.github/actions/lab
       # The lab boots containers, which requires root.
       - name: Run all tests
         env:
           # Optional. It is empty in pull requests from forks, which use debootstrap's default mirror.
           ETCD_LAB_MIRROR: ${{ vars.DEBIAN_MIRROR }}
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" bash .ci/run
+      - name: Let the cache read what root built
+        run: sudo chown --recursive "$USER" target ~/.cargo /var/lib/etcd-lab/programs
 
   macos:
     runs-on: macos-15
@@ -49,6 +35,7 @@ jobs:
         with:
           tofu_version: 1.11.5
           tofu_wrapper: false
+      - uses: Swatinem/rust-cache@v2
       - name: Build and smoke-test the provider, without helpers
         run: |
           rustup toolchain install

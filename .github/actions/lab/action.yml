@@ -1,0 +1,42 @@
+name: lab
+description: Installs what `cargo lab` cannot, and restores its builds and peers.
+inputs:
+  cache:
+    description: Whether the job builds enough to need the caches.
+    default: "true"
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-go@v5
+      with:
+        go-version: "1.26"
+        cache: false
+    - uses: hashicorp/setup-terraform@v3
+      with:
+        terraform_version: 1.15.5
+        terraform_wrapper: false
+    # Without it, the tests that need MinIO are skipped.
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        init-shell: none
+    - name: Install the toolchain and the keys that verify Debian's packages
+      shell: bash
+      run: |
+        rustup toolchain install
+        sudo apt-get -qq update
+        sudo apt-get -qq install --yes debian-archive-keyring
+    - shell: bash
+      run: sudo install --directory --owner "$USER" /var/lib/etcd-lab
+    - if: inputs.cache == 'true'
+      uses: Swatinem/rust-cache@v2
+    # The base roots are not cached, because the runner's user cannot restore the owners of their files.
+    - if: inputs.cache == 'true'
+      uses: actions/cache@v4
+      with:
+        key: peers-${{ github.job }}-${{ runner.arch }}-${{ hashFiles('tests/lab/programs/**', 'tests/lab/release/earlier.rs') }}
+        restore-keys: peers-${{ github.job }}-${{ runner.arch }}-
+        path: |
+          /var/lib/etcd-lab/programs
+          /var/lib/etcd-lab/releases/*/provider
+          /var/lib/etcd-lab/releases/*/sources
+          /var/lib/etcd-lab/times.tsv
