@@ -2,6 +2,7 @@
 //! only.
 
 mod etcd_ansible;
+mod frozen_chains;
 mod passphrase;
 
 pub(crate) mod point_in_time;

@@ -3,7 +3,7 @@
 use std::error::Error;
 
 use lab::{Host, HostSpec, Release};
-use tests::{Outcome, Site, cluster::until, page::code};
+use tests::{Outcome, Site, cluster::until, frozen, page::code};
 
 use crate::signed_certificates::deliver;
 
@@ -160,5 +160,11 @@ fn a_destroyed_certificate_is_refused_by_every_member() -> Outcome {
     expect_revoked(&site, 1)?;
     assert_eq!(process()?, started);
     site.expect_no_change()?;
+    let files = ["etcd-demo-revoked-serials", "etcd-demo.crl.copy"].map(str::to_owned);
+    frozen::keep_files(
+        "revocation",
+        &first.root_directory().join("etc/etcd"),
+        &files,
+    )?;
     site.down()
 }

@@ -270,6 +270,16 @@ fn every_release_has_frozen_fixtures() {
         } else {
             files.push(format!("backup/{version}/identity.txt"));
         }
+        for (attribute, kind) in [
+            ("point_in_time_recovery", "deltas"),
+            ("certificate_revocation", "revocation"),
+        ] {
+            files.extend(
+                items
+                    .contains(attribute)
+                    .then(|| format!("{kind}/{version}")),
+            );
+        }
         files.extend(
             types
                 .iter()

@@ -99,3 +99,24 @@ fn sign(cluster: &Name, serials: &BTreeSet<u64>) -> Result<Vec<u8>, rcgen::Error
     let crl = params.signed_by(&Issuer::new(issuer, KeyPair::generate()?))?;
     Ok(crl.der().to_vec())
 }
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, path::Path};
+
+    use super::*;
+
+    #[test]
+    fn lists_and_crls_of_earlier_releases_are_read_without_loss() {
+        let frozen = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/revocation");
+        for release in fs::read_dir(frozen).expect("the fixtures") {
+            let release = release.expect("a release").path();
+            let list =
+                fs::read_to_string(release.join("etcd-demo-revoked-serials")).expect("a list");
+            let crl = fs::read(release.join("etcd-demo.crl.copy")).expect("a CRL");
+            let serials = revocation::parse(&list);
+            assert_eq!(serials.len(), 2, "{}", release.display());
+            assert_eq!(revoked(&crl), Some(serials), "{}", release.display());
+        }
+    }
+}

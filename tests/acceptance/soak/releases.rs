@@ -111,6 +111,11 @@ fn upgrades_from_0_2_2() -> Outcome {
     check_upgrade(&with_backups("0.2.2", &[]))
 }
 
+#[test]
+fn upgrades_from_0_3_0() -> Outcome {
+    check_upgrade(&with_backups("0.3.0", &[]))
+}
+
 fn with_backups(name: &'static str, repairs: &'static [&'static str]) -> Case {
     Case {
         name,

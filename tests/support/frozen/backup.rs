@@ -5,13 +5,13 @@ use std::{fs, io::Read, path::Path};
 use formats::backup::{BackupName, Manifest};
 use store::{Checked, Opened};
 
-use super::{fixtures, release, write};
+use super::{fixtures, keep_files, release, write};
 use crate::{Outcome, client::Failure};
 
 /// A value that the cluster must hold when the backup is taken.
 pub const MARKER: &str = "written-before-the-frozen-backup";
 
-const IDENTITY: &str = "identity.txt";
+pub const IDENTITY: &str = "identity.txt";
 
 /// Checks a backup that this build took, freezes it if `FREEZE` is set, and checks the backups of all releases.
 ///
@@ -19,20 +19,12 @@ const IDENTITY: &str = "identity.txt";
 pub fn keep_and_check_all(folder: &Path, identity: &Path) -> Outcome {
     let identity = fs::read_to_string(identity)?;
     let name = check(folder, &identity)?;
-    if let Some(release) = release() {
-        let frozen = fixtures().join(format!("backup/{release}"));
-        // A repeated run takes a backup with another name and identity.
-        if frozen.exists() {
-            fs::remove_dir_all(frozen)?;
-        }
-        write(&format!("backup/{release}/{IDENTITY}"), identity)?;
-        for file in [name.snapshot(), name.manifest()] {
-            write(
-                &format!("backup/{release}/{file}"),
-                fs::read(folder.join(&file))?,
-            )?;
-        }
-    }
+    keep(
+        "backup",
+        folder,
+        &[name.snapshot(), name.manifest()],
+        &identity,
+    )?;
     // `every_release_has_frozen_fixtures` decides which releases must have one.
     let releases = fixtures().join("backup");
     if releases.exists() {
@@ -45,6 +37,24 @@ pub fn keep_and_check_all(folder: &Path, identity: &Path) -> Outcome {
     Ok(())
 }
 
+/// Like [`keep_files`], with the identity that decrypts them.
+pub fn keep(kind: &str, folder: &Path, files: &[String], identity: &str) -> Outcome {
+    keep_files(kind, folder, files)?;
+    release().map_or(Ok(()), |release| {
+        write(&format!("{kind}/{release}/{IDENTITY}"), identity)
+    })
+}
+
+/// Decrypts and decompresses a snapshot or a delta.
+pub fn decrypt(object: Vec<u8>, identity: &str) -> Result<Vec<u8>, Failure> {
+    let (sender, pieces) = tokio::sync::mpsc::channel(1);
+    sender.try_send(Ok(object))?;
+    drop(sender);
+    let mut content = Vec::new();
+    Opened::new(pieces, identity)?.read_to_end(&mut content)?;
+    Ok(content)
+}
+
 /// Finds the backup by its name, parses its manifest, and decrypts and verifies it with the code that a restore uses.
 fn check(folder: &Path, identity: &str) -> Result<BackupName, Failure> {
     let name = find(folder, "")?.ok_or("no file has the name of a backup")?;
@@ -53,11 +63,7 @@ fn check(folder: &Path, identity: &str) -> Result<BackupName, Failure> {
     assert_eq!(manifest.cluster_id, name.cluster_id);
     assert_eq!(manifest.object_size, u64::try_from(object.len())?);
 
-    let (sender, pieces) = tokio::sync::mpsc::channel(1);
-    sender.try_send(Ok(object))?;
-    drop(sender);
-    let mut snapshot = Vec::new();
-    Opened::new(pieces, identity)?.read_to_end(&mut snapshot)?;
+    let snapshot = decrypt(object, identity)?;
     let mut checked = Checked::default();
     checked.take(&snapshot);
     let database = checked.finish()?;

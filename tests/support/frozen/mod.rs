@@ -33,6 +33,24 @@ pub fn write(name: &str, content: impl AsRef<[u8]>) -> Outcome {
     Ok(())
 }
 
+/// Freezes files of a directory in `<kind>/<release>` if `FREEZE` is set.
+pub fn keep_files(kind: &str, directory: &Path, files: &[String]) -> Outcome {
+    let Some(release) = release() else {
+        return Ok(());
+    };
+    let frozen = fixtures().join(kind).join(&release);
+    // A repeated run has other names and keys.
+    if frozen.exists() {
+        fs::remove_dir_all(frozen)?;
+    }
+    files.iter().try_for_each(|file| {
+        write(
+            &format!("{kind}/{release}/{file}"),
+            fs::read(directory.join(file))?,
+        )
+    })
+}
+
 /// Freezes each resource in the state of `directory`, and the ledger of the first host, if `FREEZE` is set.
 pub fn keep(directory: &Path, hosts: &[Host]) -> Outcome {
     let Some(release) = release() else {
