@@ -182,7 +182,6 @@ impl OnHosts for Desired {
 
     fn has_lost_quorum(&self, observed: &Observed) -> bool {
         unavailable(self, observed) == Some(Unavailable::QuorumLost)
-            && observed.serving_old_members().next().is_none()
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {

@@ -58,7 +58,7 @@ pub(crate) fn check_creation(desired: &Desired, observed: &Observed, problems: &
         format!(
             "The new members count toward its quorum, so keep all old members running until an \
              apply has removed them. Once a new member is the leader, this configuration's \
-             auto_compaction_retention applies to the whole cluster.\nHint: After this apply, give \
+             auto_compaction_retention applies to the whole cluster.\nHint: Once `status` is ready, give \
              all clients these endpoints, then set clients_moved = true:\n  {}",
             desired.endpoints_for_old_clients().join(",")
         ),

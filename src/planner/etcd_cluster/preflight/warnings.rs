@@ -10,7 +10,7 @@ use crate::{
         state::{
             interrupted_join::as_added,
             membership::{label, unknown_members},
-            permission,
+            old_cluster, permission,
             quota::{is_nearly_full, mebibytes},
             resolution,
             root_certificate::{ca_firewall_advice, without_ca},
@@ -168,6 +168,7 @@ fn lost_quorum(desired: &Desired, observed: &Observed, what: &str, problems: &mu
     }
     let reasons: Vec<String> = keys()
         .map(|key| why_not_healthy(desired, observed, key))
+        .chain(old_cluster::unhealthy(desired, observed))
         .collect();
     let reasons = reasons.join("; ");
     let unreachable = keys().filter(|key| observed.host(key).is_none()).count();

@@ -69,7 +69,8 @@ pub(crate) enum Unavailable {
 /// `None` if any member is healthy, which proves a quorum.
 pub(crate) fn unavailable(desired: &Desired, observed: &Observed) -> Option<Unavailable> {
     let keys = || desired.nodes.keys();
-    if keys().any(|key| observed.is_healthy(key)) {
+    if keys().any(|key| observed.is_healthy(key)) || observed.serving_old_members().next().is_some()
+    {
         return None;
     }
     let is_denied = |etcd: &EtcdFact| !etcd.reachable && !etcd.denied.is_empty();

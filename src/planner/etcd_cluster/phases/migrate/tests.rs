@@ -292,6 +292,11 @@ fn quorum_is_lost_only_if_neither_side_serves() {
         stop_old(&mut observed, id);
     }
     assert!(joining().has_lost_quorum(&observed));
+    let status = joining().status(&observed);
+    assert!(
+        status.contains("the old member at https://10.0.2.1:2379"),
+        "{status}"
+    );
 }
 
 #[test]

@@ -85,6 +85,19 @@ pub fn old_peer(observed: &Observed) -> Option<OldPeer> {
 
 /// One sentence for each old member that is not known to be healthy.
 pub(crate) fn unhealthy(desired: &Desired, observed: &Observed) -> Vec<String> {
+    // Without quorum there is no member list, and only the endpoints name them.
+    if observed.members().is_none() {
+        let is_down = |endpoint: &&String| {
+            let own = observed
+                .old_responses()
+                .filter(|(_, url, _)| url == endpoint);
+            own.map(|(_, _, etcd)| etcd.reachable).max() == Some(false)
+        };
+        let down = desired.migration.endpoints.iter().filter(is_down);
+        return down
+            .map(|url| format!("the old member at {url}, which no apply starts, is not responding"))
+            .collect();
+    }
     let old = old_members(desired, observed).into_iter();
     old.filter(|member| observed.serving_old_member(member.id).is_none())
         .map(|member| format!("old {} is not known to be healthy", label(member)))
