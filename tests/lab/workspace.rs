@@ -23,6 +23,8 @@ pub(crate) const PROVIDER: &str = "terraform-provider-etcd";
 const FLAGS: &str = "-C target-feature=+crt-static";
 /// The Cargo profile for everything except release builds.
 pub(crate) const PROFILE: &str = "lab";
+/// The Cargo profile of release builds.
+const OPTIMISED_PROFILE: &str = "optimised";
 const MESSAGE_FORMAT: &str = "--message-format=json-render-diagnostics";
 /// An example that is built with every binary. Cargo enables the features of dev-dependencies only
 /// when it builds a test or an example, so without it a quarter of all crates would be compiled
@@ -102,10 +104,9 @@ pub(crate) fn provider_with(helpers: &[PathBuf]) -> Result<PathBuf, Error> {
     binary(PROVIDER, Some(Path::new(&listed(helpers))))
 }
 
-/// The helper as users get it: optimised for size, and with only the features of dependencies that it needs.
+/// The helper as users get it.
 pub(crate) fn released_helper(architecture: Architecture) -> Result<PathBuf, Error> {
-    let mut cargo = released("helper", architecture)?;
-    cargo.args(["--package", "node", "--bin", HELPER]);
+    let cargo = released(HELPER, architecture)?;
     program(HELPER, &artifacts(HELPER, cargo)?)
 }
 
@@ -114,10 +115,8 @@ pub(crate) fn released_provider(
     architecture: Architecture,
     helpers: &[PathBuf],
 ) -> Result<PathBuf, Error> {
-    let mut cargo = released("release", architecture)?;
-    cargo
-        .args(["--package", "provider", "--bin", PROVIDER])
-        .env(EMBED_VARIABLE, listed(helpers));
+    let mut cargo = released(PROVIDER, architecture)?;
+    cargo.env(EMBED_VARIABLE, listed(helpers));
     program(PROVIDER, &artifacts(PROVIDER, cargo)?)
 }
 
@@ -128,9 +127,24 @@ fn listed(helpers: &[PathBuf]) -> OsString {
 }
 
 /// A build without this machine's paths, which panic messages and errors of the crypto library would contain.
-fn released(profile: &str, architecture: Architecture) -> Result<Command, Error> {
+fn released(binary: &str, architecture: Architecture) -> Result<Command, Error> {
     let mut cargo = without_paths(cargo()?);
-    cargo.args(["build", "--locked", "--profile", profile, MESSAGE_FORMAT]);
+    cargo.args([
+        "build",
+        "--locked",
+        "--profile",
+        OPTIMISED_PROFILE,
+        MESSAGE_FORMAT,
+    ]);
+    // With both packages selected, both binaries use one build of each dependency.
+    cargo.args([
+        "--package",
+        "node",
+        "--package",
+        "provider",
+        "--bin",
+        binary,
+    ]);
     for_architecture(&mut cargo, architecture);
     Ok(cargo)
 }
@@ -150,7 +164,11 @@ fn for_architecture(cargo: &mut Command, architecture: Architecture) -> &mut Com
 
 /// The binary of a CPU-bound test target, optimised like a release.
 pub(crate) fn optimised_tests(target: &str) -> Result<Vec<TestProgram>, Error> {
-    let cargo = build("release", &["test", "--no-run", "--test", target], None)?;
+    let cargo = build(
+        OPTIMISED_PROFILE,
+        &["test", "--no-run", "--test", target],
+        None,
+    )?;
     Ok(test_programs(artifacts(target, without_paths(cargo))?))
 }
 
