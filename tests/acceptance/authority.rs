@@ -34,70 +34,70 @@ rm /run/crt /run/key
 systemctl restart step-ca
 ";
 
-#[test]
-fn a_lost_ca_is_not_silently_recreated_and_can_be_restored_or_destroyed() -> Outcome {
-    let site = Site::running("lost")?;
-    let first = &site.hosts()[0];
-    let run = |script: &str| first.root_text(&["sh", "-ec", script]);
-    let root = site.state(CA)?["root_fingerprint"].clone();
-    site.member(2).etcdctl(&["put", "key", "value"])?;
-    run(COPY)?;
-    run(REINSTALL)?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_output("the CA in /etc/step-ca is missing");
-    let apply = site.apply()?;
-    assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_output("Restore /etc/step-ca and /etc/etcd-node from a backup");
-    run("test ! -e /etc/step-ca")?;
-
-    // With both directories restored, one apply repairs everything.
-    run("cp -a /root/kept/step-ca /root/kept/etcd-node /etc/")?;
-    site.apply()?.expect_ok();
-    assert_eq!(site.state(CA)?["root_fingerprint"], root);
-    assert_eq!(site.state(CLUSTER)?["status"], "ready");
-    assert!(site.member(1).etcdctl(&["get", "key"])?.contains("value"));
-    site.expect_no_change()?;
-
-    // Without them, everything can be destroyed and recreated.
-    run(REINSTALL)?;
-    site.destroy()?.expect_ok();
-    for host in site.hosts() {
-        host.root_text(&["test", "!", "-e", "/var/lib/etcd-node"])?;
-    }
-    site.apply()?.expect_ok();
-    assert_ne!(site.state(CA)?["root_fingerprint"], root);
-    site.expect_no_change()?;
-    site.down()
-}
-
-#[test]
-fn an_unreachable_ca_host_blocks_only_signing() -> Outcome {
-    let site = Site::running("unsigned")?;
-    let [first, second, third] = site.hosts() else {
-        return Err("three hosts".into());
-    };
-    first.kill()?;
-    second.root_text(&["systemctl", "stop", "etcd-demo-2"])?;
-    second.root_text(&["chmod", "0755", "/var/lib/etcd/etcd-demo-2"])?;
-    third.root_text(&["rm", "/etc/etcd/ssl/etcd-demo-3-client.crt"])?;
-    let apply = site.apply()?;
-    assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_output("could not issue the client certificate of node 3");
-    apply.expect_output("CA main on");
-    let mode = second.root_text(&["stat", "-c", "%a", "/var/lib/etcd/etcd-demo-2"])?;
-    assert_eq!(mode.trim(), "700");
-    site.member(2).etcdctl(&["put", "key", "value"])?;
-
-    first.boot()?;
-    site.apply()?.expect_ok();
-    assert_eq!(site.state(CLUSTER)?["status"], "ready");
-    site.expect_no_change()?;
-    site.down()
-}
-
 mod soak {
     use super::*;
+
+    #[test]
+    fn a_lost_ca_is_not_silently_recreated_and_can_be_restored_or_destroyed() -> Outcome {
+        let site = Site::running("lost")?;
+        let first = &site.hosts()[0];
+        let run = |script: &str| first.root_text(&["sh", "-ec", script]);
+        let root = site.state(CA)?["root_fingerprint"].clone();
+        site.member(2).etcdctl(&["put", "key", "value"])?;
+        run(COPY)?;
+        run(REINSTALL)?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        plan.expect_output("the CA in /etc/step-ca is missing");
+        let apply = site.apply()?;
+        assert_eq!(apply.code, 1, "{apply}");
+        apply.expect_output("Restore /etc/step-ca and /etc/etcd-node from a backup");
+        run("test ! -e /etc/step-ca")?;
+
+        // With both directories restored, one apply repairs everything.
+        run("cp -a /root/kept/step-ca /root/kept/etcd-node /etc/")?;
+        site.apply()?.expect_ok();
+        assert_eq!(site.state(CA)?["root_fingerprint"], root);
+        assert_eq!(site.state(CLUSTER)?["status"], "ready");
+        assert!(site.member(1).etcdctl(&["get", "key"])?.contains("value"));
+        site.expect_no_change()?;
+
+        // Without them, everything can be destroyed and recreated.
+        run(REINSTALL)?;
+        site.destroy()?.expect_ok();
+        for host in site.hosts() {
+            host.root_text(&["test", "!", "-e", "/var/lib/etcd-node"])?;
+        }
+        site.apply()?.expect_ok();
+        assert_ne!(site.state(CA)?["root_fingerprint"], root);
+        site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
+    fn an_unreachable_ca_host_blocks_only_signing() -> Outcome {
+        let site = Site::running("unsigned")?;
+        let [first, second, third] = site.hosts() else {
+            return Err("three hosts".into());
+        };
+        first.kill()?;
+        second.root_text(&["systemctl", "stop", "etcd-demo-2"])?;
+        second.root_text(&["chmod", "0755", "/var/lib/etcd/etcd-demo-2"])?;
+        third.root_text(&["rm", "/etc/etcd/ssl/etcd-demo-3-client.crt"])?;
+        let apply = site.apply()?;
+        assert_eq!(apply.code, 1, "{apply}");
+        apply.expect_output("could not issue the client certificate of node 3");
+        apply.expect_output("CA main on");
+        let mode = second.root_text(&["stat", "-c", "%a", "/var/lib/etcd/etcd-demo-2"])?;
+        assert_eq!(mode.trim(), "700");
+        site.member(2).etcdctl(&["put", "key", "value"])?;
+
+        first.boot()?;
+        site.apply()?.expect_ok();
+        assert_eq!(site.state(CLUSTER)?["status"], "ready");
+        site.expect_no_change()?;
+        site.down()
+    }
 
     #[test]
     fn an_expiring_intermediate_is_rotated_without_member_restarts() -> Outcome {

@@ -236,39 +236,42 @@ fn invalid_input_is_reported_offline_at_its_attribute() -> Outcome {
 
 const UNAME: &str = "/usr/local/bin/uname";
 
-#[test]
-fn host_problems_are_reported_at_plan() -> Outcome {
-    let site = Site::new("admission", vec![HostSpec::new(Release::Bookworm)])?;
-    let address = site.hosts()[0].address();
-    let cluster = |name: &str, more: &str| {
-        format!(
-            "resource \"etcd_cluster\" \"{name}\" {{\n  name = \"{name}\"\n  issuer = \
+mod soak {
+    use super::*;
+
+    #[test]
+    fn host_problems_are_reported_at_plan() -> Outcome {
+        let site = Site::new("admission", vec![HostSpec::new(Release::Bookworm)])?;
+        let address = site.hosts()[0].address();
+        let cluster = |name: &str, more: &str| {
+            format!(
+                "resource \"etcd_cluster\" \"{name}\" {{\n  name = \"{name}\"\n  issuer = \
              etcd_step_ca.main.issuer\n  nodes = {{ \"1\" = {{ host = \"{address}\" }} }}\n  \
              deletion_protection = false\n  delete_data = true\n{more}}}\n"
-        )
-    };
-    let ca = format!(
-        "resource \"etcd_step_ca\" \"main\" {{\n  name = \"main\"\n  nodes = {{ \"1\" = {{ host = \
+            )
+        };
+        let ca = format!(
+            "resource \"etcd_step_ca\" \"main\" {{\n  name = \"main\"\n  nodes = {{ \"1\" = {{ host = \
          \"{address}\" }} }}\n  active_node = \"1\"\n  deletion_protection = false\n}}\n"
-    );
-    let good = format!("{}{ca}{}", site.head(), cluster("one", ""));
-    // Two nodes that are one machine under two addresses.
-    let IpAddr::V4(first) = address else {
-        return Err("the lab has IPv4".into());
-    };
-    let second = Ipv4Addr::from_bits(first.to_bits() + 100);
-    let host = &site.hosts()[0];
-    host.root_text(&[
-        "ip",
-        "address",
-        "add",
-        &format!("{second}/24"),
-        "dev",
-        "host0",
-    ])?;
-    let before = footprint(host)?;
-    let host_key = host.root_text(&["cat", "/etc/ssh/ssh_host_ed25519_key.pub"])?;
-    let twin = good.replace(
+        );
+        let good = format!("{}{ca}{}", site.head(), cluster("one", ""));
+        // Two nodes that are one machine under two addresses.
+        let IpAddr::V4(first) = address else {
+            return Err("the lab has IPv4".into());
+        };
+        let second = Ipv4Addr::from_bits(first.to_bits() + 100);
+        let host = &site.hosts()[0];
+        host.root_text(&[
+            "ip",
+            "address",
+            "add",
+            &format!("{second}/24"),
+            "dev",
+            "host0",
+        ])?;
+        let before = footprint(host)?;
+        let host_key = host.root_text(&["cat", "/etc/ssh/ssh_host_ed25519_key.pub"])?;
+        let twin = good.replace(
         &format!("nodes = {{ \"1\" = {{ host = \"{address}\" }} }}\n  deletion_protection = false\n  delete"),
         &format!(
             "nodes = {{ \"1\" = {{ host = \"{address}\" }}, \"2\" = {{ host = \"{second}\", address = \
@@ -276,123 +279,124 @@ fn host_problems_are_reported_at_plan() -> Outcome {
             host_key.trim()
         ),
     );
-    site.write("main.tf", &twin)?;
-    site.init()?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("Two nodes on one machine");
-    plan.expect_output("has no address 10.9.9.9");
-    // A version that the mirror does not have.
-    site.write(
-        "main.tf",
-        &format!(
-            "{}{ca}{}",
-            site.head(),
-            cluster("one", "  version = \"3.5.34\"\n")
-        ),
-    )?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("3.5.34");
-    plan.expect_output("does not exist");
-    // A host that reports another platform.
-    let arm = format!("echo 'echo aarch64' > {UNAME} && chmod +x {UNAME}");
-    host.root_text(&["sh", "-c", &arm])?;
-    site.write("main.tf", &good)?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output(&format!("has no helper for {address}, which is aarch64"));
-    host.root_text(&["rm", UNAME])?;
-    // Two new clusters that use the same ports.
-    site.write("main.tf", &format!("{good}{}", cluster("two", "")))?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    for port in [2379, 2380] {
-        plan.expect_output(&format!("Two resources use port {port}"));
-    }
-    // An unreachable host is only a warning, because the same apply may create it.
-    let absent = good.replace(&address.to_string(), "10.213.0.1");
-    site.write("main.tf", &absent)?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_output("Host 10.213.0.1 cannot be checked yet");
-    // Observing a host installs the helper and nothing else.
-    let mut touched = difference(&before, &footprint(host)?);
-    touched.retain(|line| !line.contains("/opt/etcd-node"));
-    assert_eq!(touched, Vec::<String>::new());
-    // Two clusters that use the same ports.
-    site.write("main.tf", &good)?;
-    site.apply()?.expect_ok();
-    site.write("main.tf", &format!("{good}{}", cluster("two", "")))?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("belongs to etcd_cluster/one");
-    // A checksum that differs from the known checksum of the archive.
-    let zeros = format!("  release_sha256 = {{ amd64 = \"{}\" }}\n", "0".repeat(64));
-    site.write(
-        "main.tf",
-        &good.replace(
+        site.write("main.tf", &twin)?;
+        site.init()?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("Two nodes on one machine");
+        plan.expect_output("has no address 10.9.9.9");
+        // A version that the mirror does not have.
+        site.write(
+            "main.tf",
+            &format!(
+                "{}{ca}{}",
+                site.head(),
+                cluster("one", "  version = \"3.5.34\"\n")
+            ),
+        )?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("3.5.34");
+        plan.expect_output("does not exist");
+        // A host that reports another platform.
+        let arm = format!("echo 'echo aarch64' > {UNAME} && chmod +x {UNAME}");
+        host.root_text(&["sh", "-c", &arm])?;
+        site.write("main.tf", &good)?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output(&format!("has no helper for {address}, which is aarch64"));
+        host.root_text(&["rm", UNAME])?;
+        // Two new clusters that use the same ports.
+        site.write("main.tf", &format!("{good}{}", cluster("two", "")))?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        for port in [2379, 2380] {
+            plan.expect_output(&format!("Two resources use port {port}"));
+        }
+        // An unreachable host is only a warning, because the same apply may create it.
+        let absent = good.replace(&address.to_string(), "10.213.0.1");
+        site.write("main.tf", &absent)?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        plan.expect_output("Host 10.213.0.1 cannot be checked yet");
+        // Observing a host installs the helper and nothing else.
+        let mut touched = difference(&before, &footprint(host)?);
+        touched.retain(|line| !line.contains("/opt/etcd-node"));
+        assert_eq!(touched, Vec::<String>::new());
+        // Two clusters that use the same ports.
+        site.write("main.tf", &good)?;
+        site.apply()?.expect_ok();
+        site.write("main.tf", &format!("{good}{}", cluster("two", "")))?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("belongs to etcd_cluster/one");
+        // A checksum that differs from the known checksum of the archive.
+        let zeros = format!("  release_sha256 = {{ amd64 = \"{}\" }}\n", "0".repeat(64));
+        site.write(
+            "main.tf",
+            &good.replace(
+                "  delete_data = true\n",
+                &format!("  delete_data = true\n{zeros}"),
+            ),
+        )?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output_at(
+            "Checksum differs from the known SHA-256",
+            "release_sha256 = ",
+        );
+        // A name that the CA assigned to another cluster is refused before anything is installed.
+        let ports = "  client_port = 3379\n  peer_port = 3380\n";
+        site.write("main.tf", &format!("{good}{}", cluster("two", ports)))?;
+        let register = "/etc/step-ca/consumers.json";
+        host.root_text(&["cp", "-a", register, "/root/consumers.json"])?;
+        let enter = "s/\"consumers\": {/\"consumers\": {\"two\": \"another\",/";
+        host.root_text(&["sed", "-i", enter, register])?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("The CA main serves another cluster named two");
+        host.root_text(&["mv", "/root/consumers.json", register])?;
+        // Steps that cannot be known at plan time.
+        let later = good.replace(
+            "  name = \"one\"\n",
+            "  name = \"one\"\n  heartbeat_interval_ms = terraform_data.later.output\n",
+        );
+        let data = "resource \"terraform_data\" \"later\" {\n  input = 300\n}\n";
+        site.write("main.tf", &format!("{later}{data}"))?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        plan.expect_output("the steps of this change are not known yet");
+        plan.expect_output("heartbeat_interval_ms is known only after apply");
+        // A replacement reports no port conflict and suggests no import.
+        let replace = ["plan", "-no-color", "-replace=etcd_cluster.one"];
+        site.write("main.tf", &good)?;
+        let plan = site.run(&replace)?;
+        plan.expect_ok();
+        plan.expect_output("etcd_cluster.one will be replaced");
+        let protected = good.replace(
+            "  deletion_protection = false\n  delete_data = true\n",
             "  delete_data = true\n",
-            &format!("  delete_data = true\n{zeros}"),
-        ),
-    )?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output_at(
-        "Checksum differs from the known SHA-256",
-        "release_sha256 = ",
-    );
-    // A name that the CA assigned to another cluster is refused before anything is installed.
-    let ports = "  client_port = 3379\n  peer_port = 3380\n";
-    site.write("main.tf", &format!("{good}{}", cluster("two", ports)))?;
-    let register = "/etc/step-ca/consumers.json";
-    host.root_text(&["cp", "-a", register, "/root/consumers.json"])?;
-    let enter = "s/\"consumers\": {/\"consumers\": {\"two\": \"another\",/";
-    host.root_text(&["sed", "-i", enter, register])?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("The CA main serves another cluster named two");
-    host.root_text(&["mv", "/root/consumers.json", register])?;
-    // Steps that cannot be known at plan time.
-    let later = good.replace(
-        "  name = \"one\"\n",
-        "  name = \"one\"\n  heartbeat_interval_ms = terraform_data.later.output\n",
-    );
-    let data = "resource \"terraform_data\" \"later\" {\n  input = 300\n}\n";
-    site.write("main.tf", &format!("{later}{data}"))?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_output("the steps of this change are not known yet");
-    plan.expect_output("heartbeat_interval_ms is known only after apply");
-    // A replacement reports no port conflict and suggests no import.
-    let replace = ["plan", "-no-color", "-replace=etcd_cluster.one"];
-    site.write("main.tf", &good)?;
-    let plan = site.run(&replace)?;
-    plan.expect_ok();
-    plan.expect_output("etcd_cluster.one will be replaced");
-    let protected = good.replace(
-        "  deletion_protection = false\n  delete_data = true\n",
-        "  delete_data = true\n",
-    );
-    site.write("main.tf", &protected)?;
-    site.apply()?.expect_ok();
-    let plan = site.run(&replace)?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("The cluster one is protected from deletion");
-    assert!(!plan.text.contains("Port "), "{plan}");
-    // Nor does a lost state.
-    site.write("main.tf", &good)?;
-    site.apply()?.expect_ok();
-    site.run(&["state", "rm", "etcd_cluster.one"])?.expect_ok();
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("Cluster one already exists on");
-    assert!(!plan.text.contains("Port "), "{plan}");
-    let id = format!("one@{address}");
-    site.run(&["import", "-no-color", "etcd_cluster.one", &id])?
-        .expect_ok();
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    site.destroy()?.expect_ok();
-    site.down()
+        );
+        site.write("main.tf", &protected)?;
+        site.apply()?.expect_ok();
+        let plan = site.run(&replace)?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("The cluster one is protected from deletion");
+        assert!(!plan.text.contains("Port "), "{plan}");
+        // Nor does a lost state.
+        site.write("main.tf", &good)?;
+        site.apply()?.expect_ok();
+        site.run(&["state", "rm", "etcd_cluster.one"])?.expect_ok();
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("Cluster one already exists on");
+        assert!(!plan.text.contains("Port "), "{plan}");
+        let id = format!("one@{address}");
+        site.run(&["import", "-no-color", "etcd_cluster.one", &id])?
+            .expect_ok();
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        site.destroy()?.expect_ok();
+        site.down()
+    }
 }

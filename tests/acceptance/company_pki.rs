@@ -151,75 +151,6 @@ openssl ecparam -name secp384r1 -genkey -out ec.key
 openssl req -x509 -key ec.key -out ec.crt -days 1825 -subj /CN=etcd-ca
 ";
 
-#[test]
-fn imports_an_rsa_intermediate_and_an_ec_root() -> Outcome {
-    let site = Site::new("import-ca", vec![HostSpec::new(Release::Bookworm)])?;
-    let host = &site.hosts()[0];
-    shell(host, &format!("{COMPANY_ROOT}{EXISTING}"))?;
-    download(&site, host, "ca.crt")?;
-    let address = host.address().to_string();
-    let inline = code(GUIDE, "## Import an existing CA", "terraform")?.remove(0);
-    let configuration = format!(
-        r#"{}{}
-resource "etcd_step_ca" "ec" {{
-  name                    = "ec"
-  instance                = "ec"
-  port                    = 9001
-  nodes                   = {{ "1" = {{ host = "{address}" }} }}
-  active_node             = "1"
-  import_certificate_file = "/root/pki/ec.crt"
-  import_key_file         = "/root/pki/ec.key"
-}}
-{}{}"#,
-        site.head(),
-        inline.replace("10.0.1.10", &address),
-        cluster("demo", "main", host, ""),
-        cluster("other", "ec", host, "client_port = 2479\npeer_port = 2480"),
-    );
-    let set_key = |name: &str| -> Result<String, Box<dyn std::error::Error>> {
-        let key = shell(host, &format!("cat {name}"))?;
-        site.set(&serde_json::json!({ "ca_key": key }))?;
-        Ok(key)
-    };
-    site.write("main.tf", &configuration.replace("ec.key", "ca.key"))?;
-    set_key("ec.key")?;
-    site.init()?;
-    let refused = site.plan()?;
-    refused.expect_output("import_key is not the key of import_certificate");
-    refused.expect_output("is not a regular file with the unencrypted key of /root/pki/ec.crt");
-
-    site.write("main.tf", &configuration)?;
-    let key = set_key("ca.key")?;
-    site.apply()?.expect_ok();
-    let state = std::fs::read_to_string(site.directory().join("terraform.tfstate"))?;
-    // The first lines hold the modulus, which the certificate has too.
-    for line in key.lines().skip(8).filter(|line| line.len() == 64) {
-        assert!(!state.contains(line), "the state has a part of the key");
-    }
-    // Nothing needs the originals again.
-    site.set(&serde_json::json!({}))?;
-    shell(host, "rm ec.key")?;
-    site.expect_no_change()?;
-
-    for (cluster, ca, port, original) in [
-        ("demo", "main", 2379, "corp-root.crt"),
-        ("other", "ec", 2479, "ec.crt"),
-    ] {
-        renew(host, cluster, ca)?;
-        let root = format!("/etc/etcd/ssl/{ca}-root_ca.crt");
-        verify(host, cluster, [original, &root])?;
-        // The helper signs this one itself.
-        let issue = format!(
-            "openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout my.key -subj /CN=any |
-               /opt/etcd-node/current/etcd-node issue --cluster {cluster} --ca {ca} > my.pem
-             etcdctl --endpoints https://127.0.0.1:{port} --cacert {root} --cert my.pem --key my.key put a b"
-        );
-        shell(host, &issue)?;
-    }
-    back_up(&site, host)?;
-    site.down()
-}
-
 /// Backs up the CA `main`, whose intermediate its own root has not signed, and tests the backup.
 fn back_up(site: &Site, host: &Host) -> Outcome {
     let network = site.lab.network().ok_or("a network")?;
@@ -259,4 +190,77 @@ resource "etcd_backup_schedule" "ca" {{
         "{tested}"
     );
     Ok(())
+}
+
+mod soak {
+    use super::*;
+
+    #[test]
+    fn imports_an_rsa_intermediate_and_an_ec_root() -> Outcome {
+        let site = Site::new("import-ca", vec![HostSpec::new(Release::Bookworm)])?;
+        let host = &site.hosts()[0];
+        shell(host, &format!("{COMPANY_ROOT}{EXISTING}"))?;
+        download(&site, host, "ca.crt")?;
+        let address = host.address().to_string();
+        let inline = code(GUIDE, "## Import an existing CA", "terraform")?.remove(0);
+        let configuration = format!(
+            r#"{}{}
+resource "etcd_step_ca" "ec" {{
+  name                    = "ec"
+  instance                = "ec"
+  port                    = 9001
+  nodes                   = {{ "1" = {{ host = "{address}" }} }}
+  active_node             = "1"
+  import_certificate_file = "/root/pki/ec.crt"
+  import_key_file         = "/root/pki/ec.key"
+}}
+{}{}"#,
+            site.head(),
+            inline.replace("10.0.1.10", &address),
+            cluster("demo", "main", host, ""),
+            cluster("other", "ec", host, "client_port = 2479\npeer_port = 2480"),
+        );
+        let set_key = |name: &str| -> Result<String, Box<dyn std::error::Error>> {
+            let key = shell(host, &format!("cat {name}"))?;
+            site.set(&serde_json::json!({ "ca_key": key }))?;
+            Ok(key)
+        };
+        site.write("main.tf", &configuration.replace("ec.key", "ca.key"))?;
+        set_key("ec.key")?;
+        site.init()?;
+        let refused = site.plan()?;
+        refused.expect_output("import_key is not the key of import_certificate");
+        refused.expect_output("is not a regular file with the unencrypted key of /root/pki/ec.crt");
+
+        site.write("main.tf", &configuration)?;
+        let key = set_key("ca.key")?;
+        site.apply()?.expect_ok();
+        let state = std::fs::read_to_string(site.directory().join("terraform.tfstate"))?;
+        // The first lines hold the modulus, which the certificate has too.
+        for line in key.lines().skip(8).filter(|line| line.len() == 64) {
+            assert!(!state.contains(line), "the state has a part of the key");
+        }
+        // Nothing needs the originals again.
+        site.set(&serde_json::json!({}))?;
+        shell(host, "rm ec.key")?;
+        site.expect_no_change()?;
+
+        for (cluster, ca, port, original) in [
+            ("demo", "main", 2379, "corp-root.crt"),
+            ("other", "ec", 2479, "ec.crt"),
+        ] {
+            renew(host, cluster, ca)?;
+            let root = format!("/etc/etcd/ssl/{ca}-root_ca.crt");
+            verify(host, cluster, [original, &root])?;
+            // The helper signs this one itself.
+            let issue = format!(
+            "openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout my.key -subj /CN=any |
+               /opt/etcd-node/current/etcd-node issue --cluster {cluster} --ca {ca} > my.pem
+             etcdctl --endpoints https://127.0.0.1:{port} --cacert {root} --cert my.pem --key my.key put a b"
+        );
+            shell(host, &issue)?;
+        }
+        back_up(&site, host)?;
+        site.down()
+    }
 }

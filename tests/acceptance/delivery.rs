@@ -95,18 +95,6 @@ fn site(name: &str) -> Result<(Site, PathBuf), Box<dyn Error>> {
 }
 
 #[test]
-fn hosts_download_archives_themselves() -> Outcome {
-    let (site, cache) = site("direct")?;
-    let url = mirror::serve(&site.lab, site.archives())?;
-    expect_uploads(&site, "direct", &url, &[], [0, 0, 5])?;
-    assert!(
-        !cache.join("terraform-provider-etcd").exists(),
-        "the controller downloads no archive"
-    );
-    site.down()
-}
-
-#[test]
 fn hosts_that_cannot_reach_the_mirror_share_one_upload() -> Outcome {
     let (site, _) = site("relay")?;
     // It listens on the controller's loopback interface.
@@ -121,64 +109,81 @@ fn hosts_that_cannot_reach_the_mirror_share_one_upload() -> Outcome {
     site.down()
 }
 
-#[test]
-fn archives_that_cannot_be_relayed_are_uploaded() -> Outcome {
-    // Padding after the gzip stream makes the recompression of etcd fail. The first checksum of a file counts.
-    const COPY_AND_PAD: &str = r#"mkdir "$1"; cp --parents "$2" "$3" "$4" "$1"
+mod soak {
+    use super::*;
+
+    #[test]
+    fn hosts_download_archives_themselves() -> Outcome {
+        let (site, cache) = site("direct")?;
+        let url = mirror::serve(&site.lab, site.archives())?;
+        expect_uploads(&site, "direct", &url, &[], [0, 0, 5])?;
+        assert!(
+            !cache.join("terraform-provider-etcd").exists(),
+            "the controller downloads no archive"
+        );
+        site.down()
+    }
+
+    #[test]
+    fn archives_that_cannot_be_relayed_are_uploaded() -> Outcome {
+        // Padding after the gzip stream makes the recompression of etcd fail. The first checksum of a file counts.
+        const COPY_AND_PAD: &str = r#"mkdir "$1"; cp --parents "$2" "$3" "$4" "$1"
         truncate --size +512 "$1/$2"; sha256sum "$1/$2" | cat - SHA256SUMS > "$1/SHA256SUMS""#;
-    // Only a relay connects two ephemeral ports. TCP is given by number, because the hosts have no /etc/protocols.
-    const BLOCK_RELAY: &str = "ip rule add ipproto 6 sport 32768-65534 dport 32768-65534 prohibit";
-    let (mut site, _) = site("fallback")?;
-    let mirror = site.directory().join("mirror");
-    let mut copy = Command::new("sh");
-    copy.args(["-ec", COPY_AND_PAD, "sh"])
-        .arg(&mirror)
-        .args([ETCD, STEP_CA, STEP]);
-    Run::from(copy.current_dir(site.archives()).output()?).expect_ok();
-    site.environment
-        .push(("ETCD_DOWNLOAD_SHA256SUMS", mirror.join("SHA256SUMS")));
-    site.hosts()[1].root_text(&["sh", "-c", BLOCK_RELAY])?;
-    let _link = configure(&site, "relay", &mirror.display().to_string())?;
+        // Only a relay connects two ephemeral ports. TCP is given by number, because the hosts have no /etc/protocols.
+        const BLOCK_RELAY: &str =
+            "ip rule add ipproto 6 sport 32768-65534 dport 32768-65534 prohibit";
+        let (mut site, _) = site("fallback")?;
+        let mirror = site.directory().join("mirror");
+        let mut copy = Command::new("sh");
+        copy.args(["-ec", COPY_AND_PAD, "sh"])
+            .arg(&mirror)
+            .args([ETCD, STEP_CA, STEP]);
+        Run::from(copy.current_dir(site.archives()).output()?).expect_ok();
+        site.environment
+            .push(("ETCD_DOWNLOAD_SHA256SUMS", mirror.join("SHA256SUMS")));
+        site.hosts()[1].root_text(&["sh", "-c", BLOCK_RELAY])?;
+        let _link = configure(&site, "relay", &mirror.display().to_string())?;
 
-    let log = run_logged(&site, &["apply", "-auto-approve", "-no-color"])?;
-    assert_eq!(routes(&log), [5, 0, 0], "{log}");
-    let fallback = ["falling back", "route=relay", "step_linux", "connecting to"];
-    assert_eq!(count(&log, &fallback), 1, "{log}");
-    assert_eq!(count(&log, &["recompressing failed"]), 1, "{log}");
-    site.expect_no_change()?;
-    site.down()
-}
+        let log = run_logged(&site, &["apply", "-auto-approve", "-no-color"])?;
+        assert_eq!(routes(&log), [5, 0, 0], "{log}");
+        let fallback = ["falling back", "route=relay", "step_linux", "connecting to"];
+        assert_eq!(count(&log, &fallback), 1, "{log}");
+        assert_eq!(count(&log, &["recompressing failed"]), 1, "{log}");
+        site.expect_no_change()?;
+        site.down()
+    }
 
-#[test]
-fn the_helper_crosses_the_link_once_unless_hosts_cannot_fetch_it() -> Outcome {
-    let site = Site::new("helper", Release::ALL.map(HostSpec::new).into())?;
-    let hosts = site.hosts();
-    let link = configure(&site, "relay", &site.archives().display().to_string())?;
-    let sent_by_plan = |without_helper: &[Host]| -> Result<u64, Box<dyn Error>> {
-        for host in without_helper {
-            host.root_text(&["rm", "-rf", "/opt/etcd-node/cache"])?;
-        }
-        site.run(&["plan"])?.expect_ok();
-        for host in without_helper {
-            host.root_text(&["sh", "-c", "/opt/etcd-node/cache/*/etcd-node --version"])?;
-        }
-        Ok(link.take_sent_bytes())
-    };
-    let relayed = sent_by_plan(hosts)?;
-    let one = sent_by_plan(&hosts[2..])?;
-    let uploads = |sent: u64| (sent + one / 2) / one;
-    assert!(one > OVERHEAD_BYTES, "one upload has {one} bytes");
-    assert_eq!(uploads(relayed), 1, "{relayed} bytes, one upload has {one}");
+    #[test]
+    fn the_helper_crosses_the_link_once_unless_hosts_cannot_fetch_it() -> Outcome {
+        let site = Site::new("helper", Release::ALL.map(HostSpec::new).into())?;
+        let hosts = site.hosts();
+        let link = configure(&site, "relay", &site.archives().display().to_string())?;
+        let sent_by_plan = |without_helper: &[Host]| -> Result<u64, Box<dyn Error>> {
+            for host in without_helper {
+                host.root_text(&["rm", "-rf", "/opt/etcd-node/cache"])?;
+            }
+            site.run(&["plan"])?.expect_ok();
+            for host in without_helper {
+                host.root_text(&["sh", "-c", "/opt/etcd-node/cache/*/etcd-node --version"])?;
+            }
+            Ok(link.take_sent_bytes())
+        };
+        let relayed = sent_by_plan(hosts)?;
+        let one = sent_by_plan(&hosts[2..])?;
+        let uploads = |sent: u64| (sent + one / 2) / one;
+        assert!(one > OVERHEAD_BYTES, "one upload has {one} bytes");
+        assert_eq!(uploads(relayed), 1, "{relayed} bytes, one upload has {one}");
 
-    // The CA is planned first, so its host offers the helper. It drops its replies to the second, and the third has no bash.
-    let second = hosts[1].address().to_string();
-    hosts[0].root_text(&["ip", "route", "add", "blackhole", &second])?;
-    hosts[2].root_text(&[
-        "sh",
-        "-ec",
-        "usermod -s /bin/sh root; rm -f /bin/bash /usr/bin/bash",
-    ])?;
-    let sent = sent_by_plan(hosts)?;
-    assert_eq!(uploads(sent), 3, "{sent} bytes, one upload has {one}");
-    site.down()
+        // The CA is planned first, so its host offers the helper. It drops its replies to the second, and the third has no bash.
+        let second = hosts[1].address().to_string();
+        hosts[0].root_text(&["ip", "route", "add", "blackhole", &second])?;
+        hosts[2].root_text(&[
+            "sh",
+            "-ec",
+            "usermod -s /bin/sh root; rm -f /bin/bash /usr/bin/bash",
+        ])?;
+        let sent = sent_by_plan(hosts)?;
+        assert_eq!(uploads(sent), 3, "{sent} bytes, one upload has {one}");
+        site.down()
+    }
 }

@@ -161,103 +161,6 @@ fn laid_down(host: &Host) -> Result<BTreeMap<String, usize>, Box<dyn std::error:
     Ok(found)
 }
 
-#[test]
-fn archives_are_fetched_once_by_http_and_sent_once_to_a_host() -> Outcome {
-    let mut site = Site::new("download", vec![HostSpec::new(Release::Bookworm); 2])?;
-    let mirror = Mirror::new(site.archives())?;
-    let cache = site.directory().join("cache");
-    site.environment.push(("XDG_CACHE_HOME", cache.clone()));
-    let [first, second] = site.hosts() else {
-        return Err("two hosts".into());
-    };
-    site.write(
-        "main.tf",
-        &configuration(&site, &mirror, "a", [first, second]),
-    )?;
-    site.init()?;
-
-    // Errors include the URL, and leave no file that a later apply could mistake for a valid one.
-    let archive = "/step-ca/v0.30.2/step-ca_linux_0.30.2_amd64.tar.gz";
-    let url = format!("{}{archive}", mirror.url());
-    for (words, fault, messages) in [
-        (
-            "step-ca_linux",
-            Fault::Unavailable,
-            format!("fetching {url} returned status 503"),
-        ),
-        (
-            "step-ca_linux",
-            Fault::Cut,
-            format!("fetching {url} failed"),
-        ),
-        (
-            "step-ca_linux",
-            Fault::Exchanged,
-            format!("SHA-256 of {url} is"),
-        ),
-    ] {
-        mirror.fail(words, fault, usize::MAX);
-        let apply = site.apply()?;
-        assert_eq!(apply.code, 1, "{apply}");
-        // Core wraps lines anywhere except inside a URL.
-        apply.expect_output(&messages);
-        apply.expect_output("Hint: ");
-        let kept: Vec<PathBuf> = archives_below(&cache);
-        assert_eq!(kept, Vec::<PathBuf>::new(), "after {messages}");
-    }
-    mirror.fetched();
-
-    // Two processes at once, on a mirror that is busy for a moment.
-    mirror.fail("etcd-v3.5.35", Fault::Unavailable, 2);
-    let other = site.directory().join("b");
-    fs::create_dir(&other)?;
-    let text = configuration(&site, &mirror, "b", [second, first]);
-    site.write("b/main.tf", &text)?;
-    site.run(&["-chdir=b", "init", "-no-color"])?.expect_ok();
-    let apply = |directory: &str| -> Result<Child, Box<dyn std::error::Error>> {
-        let chdir = format!("-chdir={directory}");
-        let mut command = site.command(&[&chdir, "apply", "-auto-approve", "-no-color"])?;
-        Ok(command
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()?)
-    };
-    for apply in [apply(".")?, apply("b")?] {
-        let output = apply.wait_with_output()?;
-        let printed = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{printed}");
-    }
-    let once = |names: &[&str]| -> BTreeMap<String, usize> {
-        names.iter().map(|name| ((*name).to_owned(), 1)).collect()
-    };
-    let mut fetched = once(&[
-        "step-ca/v0.30.2/step-ca_linux_0.30.2_amd64.tar.gz",
-        "step/v0.30.2/step_linux_0.30.2_amd64.tar.gz",
-    ]);
-    fetched.insert("etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz".to_owned(), 3);
-    assert_eq!(mirror.fetched(), fetched);
-    for host in [first, second] {
-        assert_eq!(
-            laid_down(host)?,
-            once(&[
-                "/opt/etcd/3.5.35",
-                "/opt/step-ca/0.30.2",
-                "/opt/step/0.30.2"
-            ]),
-            "on {}",
-            host.host_name()
-        );
-    }
-
-    // A later apply uses the cached archive.
-    site.expect_no_change()?;
-    second.root_text(&["sh", "-ec", "printf x >> /opt/etcd/3.5.35/etcdctl"])?;
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    assert_eq!(mirror.fetched(), BTreeMap::new(), "all archives are cached");
-    site.down()
-}
-
 /// The archives in a cache, including partial ones.
 fn archives_below(directory: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
@@ -270,4 +173,105 @@ fn archives_below(directory: &Path) -> Vec<PathBuf> {
         }
     }
     found
+}
+
+mod soak {
+    use super::*;
+
+    #[test]
+    fn archives_are_fetched_once_by_http_and_sent_once_to_a_host() -> Outcome {
+        let mut site = Site::new("download", vec![HostSpec::new(Release::Bookworm); 2])?;
+        let mirror = Mirror::new(site.archives())?;
+        let cache = site.directory().join("cache");
+        site.environment.push(("XDG_CACHE_HOME", cache.clone()));
+        let [first, second] = site.hosts() else {
+            return Err("two hosts".into());
+        };
+        site.write(
+            "main.tf",
+            &configuration(&site, &mirror, "a", [first, second]),
+        )?;
+        site.init()?;
+
+        // Errors include the URL, and leave no file that a later apply could mistake for a valid one.
+        let archive = "/step-ca/v0.30.2/step-ca_linux_0.30.2_amd64.tar.gz";
+        let url = format!("{}{archive}", mirror.url());
+        for (words, fault, messages) in [
+            (
+                "step-ca_linux",
+                Fault::Unavailable,
+                format!("fetching {url} returned status 503"),
+            ),
+            (
+                "step-ca_linux",
+                Fault::Cut,
+                format!("fetching {url} failed"),
+            ),
+            (
+                "step-ca_linux",
+                Fault::Exchanged,
+                format!("SHA-256 of {url} is"),
+            ),
+        ] {
+            mirror.fail(words, fault, usize::MAX);
+            let apply = site.apply()?;
+            assert_eq!(apply.code, 1, "{apply}");
+            // Core wraps lines anywhere except inside a URL.
+            apply.expect_output(&messages);
+            apply.expect_output("Hint: ");
+            let kept: Vec<PathBuf> = archives_below(&cache);
+            assert_eq!(kept, Vec::<PathBuf>::new(), "after {messages}");
+        }
+        mirror.fetched();
+
+        // Two processes at once, on a mirror that is busy for a moment.
+        mirror.fail("etcd-v3.5.35", Fault::Unavailable, 2);
+        let other = site.directory().join("b");
+        fs::create_dir(&other)?;
+        let text = configuration(&site, &mirror, "b", [second, first]);
+        site.write("b/main.tf", &text)?;
+        site.run(&["-chdir=b", "init", "-no-color"])?.expect_ok();
+        let apply = |directory: &str| -> Result<Child, Box<dyn std::error::Error>> {
+            let chdir = format!("-chdir={directory}");
+            let mut command = site.command(&[&chdir, "apply", "-auto-approve", "-no-color"])?;
+            Ok(command
+                .stdout(Stdio::piped())
+                .stderr(Stdio::piped())
+                .spawn()?)
+        };
+        for apply in [apply(".")?, apply("b")?] {
+            let output = apply.wait_with_output()?;
+            let printed = String::from_utf8_lossy(&output.stderr);
+            assert!(output.status.success(), "{printed}");
+        }
+        let once = |names: &[&str]| -> BTreeMap<String, usize> {
+            names.iter().map(|name| ((*name).to_owned(), 1)).collect()
+        };
+        let mut fetched = once(&[
+            "step-ca/v0.30.2/step-ca_linux_0.30.2_amd64.tar.gz",
+            "step/v0.30.2/step_linux_0.30.2_amd64.tar.gz",
+        ]);
+        fetched.insert("etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz".to_owned(), 3);
+        assert_eq!(mirror.fetched(), fetched);
+        for host in [first, second] {
+            assert_eq!(
+                laid_down(host)?,
+                once(&[
+                    "/opt/etcd/3.5.35",
+                    "/opt/step-ca/0.30.2",
+                    "/opt/step/0.30.2"
+                ]),
+                "on {}",
+                host.host_name()
+            );
+        }
+
+        // A later apply uses the cached archive.
+        site.expect_no_change()?;
+        second.root_text(&["sh", "-ec", "printf x >> /opt/etcd/3.5.35/etcdctl"])?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        assert_eq!(mirror.fetched(), BTreeMap::new(), "all archives are cached");
+        site.down()
+    }
 }

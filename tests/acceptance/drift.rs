@@ -155,195 +155,6 @@ fn pid(host: &Host, key: &str) -> Result<String, Box<dyn std::error::Error>> {
     ])?)
 }
 
-#[test]
-fn manual_changes_are_reported_and_repaired() -> Outcome {
-    let site = Site::running("drift")?;
-    let [first, second, third] = site.hosts() else {
-        return Err("three hosts".into());
-    };
-    let others = [pid(first, "1")?, pid(third, "3")?];
-    for Case { script, messages } in CASES {
-        second.root_text(&["sh", "-ec", script])?;
-        let plan = site.plan()?;
-        assert_eq!(plan.code, 2, "after `{script}`: {plan}");
-        plan.expect_output("node 2 (");
-        for words in messages {
-            plan.expect_output(words);
-        }
-        site.apply()?.expect_ok();
-        assert_eq!(site.state(CLUSTER)?["status"], "ready", "after `{script}`");
-        site.expect_no_change()?;
-        // No other member was touched.
-        assert_eq!(
-            [pid(first, "1")?, pid(third, "3")?],
-            others,
-            "after `{script}`"
-        );
-    }
-    site.down()
-}
-
-#[test]
-fn unrepairable_drift_is_reported_and_left_alone() -> Outcome {
-    let site = Site::running("left")?;
-    let second = &site.hosts()[1];
-    // Drop-ins belong to the operator: a resource limit is not drift, but another binary is.
-    let directory = "/etc/systemd/system/etcd-demo-2.service.d";
-    let drop_in = |line: &str| {
-        let script = format!(
-            "mkdir -p {directory} && printf '[Service]\\n{line}\\n' > {directory}/mine.conf && \
-             systemctl daemon-reload"
-        );
-        second.root_text(&["sh", "-ec", &script])
-    };
-    drop_in("LimitNPROC=5000")?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 0, "{plan}");
-    assert!(!plan.text.contains("mine.conf"), "{plan}");
-    drop_in("ExecStart=\\nExecStart=/bin/sleep 1000")?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 0, "no apply repairs it: {plan}");
-    plan.expect_output("etcd-demo-2.service on");
-    plan.expect_output("a drop-in overrides");
-    plan.expect_output("/etc/systemd/system/etcd-demo-2.service.d/mine.conf");
-    let script = format!("rm -r {directory} && systemctl daemon-reload");
-    second.root_text(&["sh", "-ec", &script])?;
-    site.expect_no_change()?;
-    // A ledger has a copy.
-    for script in [
-        "rm /var/lib/etcd-node/ledger.json",
-        "truncate --size=0 /var/lib/etcd-node/ledger.json",
-    ] {
-        second.root_text(&["sh", "-ec", script])?;
-        site.expect_no_change()?;
-    }
-    // The next change writes both.
-    second.root_text(&["rm", "/etc/etcd/issuers/main.json"])?;
-    site.apply()?.expect_ok();
-    second.root_text(&[
-        "cmp",
-        "/var/lib/etcd-node/ledger.json",
-        "/etc/etcd-node/ledger.json",
-    ])?;
-    // Without either, the host is not touched, and the remedy is reported once.
-    let before = pid(second, "2")?;
-    let script = "mkdir /root/kept && mv /etc/etcd-node/ledger.json /root/kept/copy && \
-                  cp -a /var/lib/etcd-node/ledger.json /root/kept/ && : > /var/lib/etcd-node/ledger.json";
-    second.root_text(&["sh", "-ec", script])?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("/var/lib/etcd-node/ledger.json cannot be parsed");
-    second.root_text(&["rm", "/var/lib/etcd-node/ledger.json"])?;
-    for run in [site.plan()?, site.apply()?] {
-        assert_eq!(run.code, 1, "{run}");
-        run.expect_output("is missing from the ledger on");
-        run.expect_output("from a backup (its second copy is");
-    }
-    // A removal would leave the member running and release files that other resources on the host
-    // need.
-    let destroy = site.run(&["destroy", "-refresh=false", "-auto-approve", "-no-color"])?;
-    assert_ne!(destroy.code, 0, "{destroy}");
-    destroy.expect_output("is missing from the ledger on");
-    assert_eq!(pid(second, "2")?, before);
-    second.root_text(&["mv", "/root/kept/ledger.json", "/var/lib/etcd-node/"])?;
-    // Destroy removes the outputs from the state first.
-    site.apply()?.expect_ok();
-    assert_eq!(pid(second, "2")?, before);
-    site.expect_no_change()?;
-    site.down()
-}
-
-#[test]
-fn manual_changes_to_a_ca_are_reported_and_repaired() -> Outcome {
-    const CA: &str = "etcd_step_ca.main";
-    let site = Site::running("authority")?;
-    let host = &site.hosts()[0];
-    for (script, messages) in [
-        (
-            "systemctl disable --now step-ca",
-            &["unit step-ca.service is stopped"][..],
-        ),
-        (
-            "echo '# mine' >> /etc/systemd/system/step-ca.service && systemctl daemon-reload",
-            &["/etc/systemd/system/step-ca.service was edited"],
-        ),
-        (
-            "sed -i 's/17520h/8760h/' /etc/step-ca/config/ca.json",
-            &["/etc/step-ca/config/ca.json was edited"],
-        ),
-        (
-            "chmod 0644 /etc/step-ca/secrets/root_ca_key && chmod 0755 /etc/step-ca/secrets && \
-             chown nobody /etc/step-ca/certs",
-            &[
-                "/etc/step-ca/secrets has the wrong owner or an unsafe mode",
-                "/etc/step-ca/secrets/root_ca_key has the wrong owner",
-                "/etc/step-ca/certs has the wrong owner",
-            ],
-        ),
-        (
-            "rm /opt/bin/step-ca && systemctl kill -s KILL step-ca",
-            &["/opt/bin/step-ca is missing"],
-        ),
-        (
-            "chmod 0600 /opt/step-ca/*/step-ca",
-            &["/step-ca has mode 0600 and owner root, expected 0755 and root"],
-        ),
-        (
-            "rm /etc/step-ca/secrets/provisioner_key",
-            &["/etc/step-ca/secrets/provisioner_key is missing"],
-        ),
-        // The key of the root may be kept elsewhere.
-        (
-            "mv /etc/step-ca/secrets/root_ca_key /root/ && sed -i 's/17520h/8760h/' /etc/step-ca/config/ca.json",
-            &["/etc/step-ca/config/ca.json was edited"],
-        ),
-    ] {
-        host.root_text(&["sh", "-ec", script])?;
-        let plan = site.plan()?;
-        assert_eq!(plan.code, 2, "after `{script}`: {plan}");
-        for words in messages {
-            plan.expect_output(words);
-        }
-        site.apply()?.expect_ok();
-        assert_eq!(site.state(CA)?["status"], "ready", "after `{script}`");
-        site.expect_no_change()?;
-    }
-    // The new provisioner signs.
-    site.hosts()[1].root_text(&["rm", "/etc/etcd/ssl/etcd-demo-2-client.crt"])?;
-    site.apply()?.expect_ok();
-    // It is retried for a minute, not for the timeout of the whole change.
-    let good = std::fs::read_to_string(site.directory().join("main.tf"))?;
-    host.root_text(&[
-        "sh",
-        "-ec",
-        "mv /opt/bin/step-ca /root/link; systemctl stop step-ca",
-    ])?;
-    let changed = site.with("server_sans         = [\"etcd.example\"]")?;
-    site.write("main.tf", &changed)?;
-    let apply = site.run(&["apply", "-refresh=false", "-auto-approve", "-no-color"])?;
-    assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_output(&format!("CA main on {}", host.address()));
-    host.root_text(&["mv", "/root/link", "/opt/bin/step-ca"])?;
-    site.write("main.tf", &good)?;
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    // An irreplaceable file is reported while step-ca still has it in memory.
-    let key = "/etc/step-ca/secrets/intermediate_ca_key";
-    host.root_text(&["mv", key, "/root/kept"])?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_output(&format!("{key} is missing"));
-    plan.expect_output("and /etc/etcd-node from a backup");
-    let apply = site.apply()?;
-    assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_output("and /etc/etcd-node from a backup");
-    host.root_text(&["mv", "/root/kept", key])?;
-    site.apply()?.expect_ok();
-    assert_eq!(site.state(CA)?["status"], "ready");
-    site.expect_no_change()?;
-    site.down()
-}
-
 /// Issues a backdated certificate. `$1` is the role, and the other arguments are names.
 const LONG_AGO: &str = r#"
 cd /etc/etcd/ssl
@@ -387,41 +198,6 @@ fn an_overdue_certificate_is_reported_and_reissued() -> Outcome {
     site.down()
 }
 
-#[test]
-fn a_member_with_a_missing_or_outdated_ledger_is_recoverable() -> Outcome {
-    let site = Site::running("ledger")?;
-    let third = &site.hosts()[2];
-    site.member(1).etcdctl(&["put", "key", "value"])?;
-    let run = |command: &str| third.root_text(&["sh", "-ec", command]);
-    let back = || -> Outcome {
-        assert_eq!(site.plan()?.code, 2);
-        site.apply()?.expect_ok();
-        assert_eq!(site.state(CLUSTER)?["status"], "ready");
-        site.expect_no_change()?;
-        let text = site.member(3).etcdctl(&["get", "key"])?;
-        assert!(text.contains("value"), "{text}");
-        Ok(())
-    };
-    // The ledger and its copy are lost and there is no backup. The error names the command to run.
-    run("rm /var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json")?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    run(&command(&plan, "systemctl disable --now "))?;
-    back()?;
-    // The same applies to a ledger of an earlier cluster with this name.
-    run(
-        "sed -i 's/\"id\": *\"[0-9a-f]*\"/\"id\": \"00000000deadbeef\"/' \
-         /var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json",
-    )?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("Another cluster demo is on");
-    let leave = command(&plan, "sudo /opt/etcd-node/current/etcd-node leave ");
-    run(leave.trim_start_matches("sudo "))?;
-    back()?;
-    site.down()
-}
-
 /// The command that an error suggests, up to the end of its paragraph.
 pub(crate) fn command(run: &Run, start: &str) -> String {
     let text: Vec<&str> = run.text.lines().map(unframed).collect();
@@ -462,87 +238,315 @@ fn a_change_of_tuning_rolls_through_one_member_at_a_time() -> Outcome {
     site.down()
 }
 
-#[test]
-fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
-    let site = Site::running("down")?;
-    site.hosts()[2].kill()?;
-    // It may have been the leader.
-    for member in [1, 2].map(|number| site.member(number)) {
-        until("the others have a leader", || {
+mod soak {
+    use super::*;
+
+    #[test]
+    fn manual_changes_are_reported_and_repaired() -> Outcome {
+        let site = Site::running("drift")?;
+        let [first, second, third] = site.hosts() else {
+            return Err("three hosts".into());
+        };
+        let others = [pid(first, "1")?, pid(third, "3")?];
+        for Case { script, messages } in CASES {
+            second.root_text(&["sh", "-ec", script])?;
+            let plan = site.plan()?;
+            assert_eq!(plan.code, 2, "after `{script}`: {plan}");
+            plan.expect_output("node 2 (");
+            for words in messages {
+                plan.expect_output(words);
+            }
+            site.apply()?.expect_ok();
+            assert_eq!(site.state(CLUSTER)?["status"], "ready", "after `{script}`");
+            site.expect_no_change()?;
+            // No other member was touched.
+            assert_eq!(
+                [pid(first, "1")?, pid(third, "3")?],
+                others,
+                "after `{script}`"
+            );
+        }
+        site.down()
+    }
+
+    #[test]
+    fn unrepairable_drift_is_reported_and_left_alone() -> Outcome {
+        let site = Site::running("left")?;
+        let second = &site.hosts()[1];
+        // Drop-ins belong to the operator: a resource limit is not drift, but another binary is.
+        let directory = "/etc/systemd/system/etcd-demo-2.service.d";
+        let drop_in = |line: &str| {
+            let script = format!(
+                "mkdir -p {directory} && printf '[Service]\\n{line}\\n' > {directory}/mine.conf && \
+             systemctl daemon-reload"
+            );
+            second.root_text(&["sh", "-ec", &script])
+        };
+        drop_in("LimitNPROC=5000")?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 0, "{plan}");
+        assert!(!plan.text.contains("mine.conf"), "{plan}");
+        drop_in("ExecStart=\\nExecStart=/bin/sleep 1000")?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 0, "no apply repairs it: {plan}");
+        plan.expect_output("etcd-demo-2.service on");
+        plan.expect_output("a drop-in overrides");
+        plan.expect_output("/etc/systemd/system/etcd-demo-2.service.d/mine.conf");
+        let script = format!("rm -r {directory} && systemctl daemon-reload");
+        second.root_text(&["sh", "-ec", &script])?;
+        site.expect_no_change()?;
+        // A ledger has a copy.
+        for script in [
+            "rm /var/lib/etcd-node/ledger.json",
+            "truncate --size=0 /var/lib/etcd-node/ledger.json",
+        ] {
+            second.root_text(&["sh", "-ec", script])?;
+            site.expect_no_change()?;
+        }
+        // The next change writes both.
+        second.root_text(&["rm", "/etc/etcd/issuers/main.json"])?;
+        site.apply()?.expect_ok();
+        second.root_text(&[
+            "cmp",
+            "/var/lib/etcd-node/ledger.json",
+            "/etc/etcd-node/ledger.json",
+        ])?;
+        // Without either, the host is not touched, and the remedy is reported once.
+        let before = pid(second, "2")?;
+        let script = "mkdir /root/kept && mv /etc/etcd-node/ledger.json /root/kept/copy && \
+                  cp -a /var/lib/etcd-node/ledger.json /root/kept/ && : > /var/lib/etcd-node/ledger.json";
+        second.root_text(&["sh", "-ec", script])?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("/var/lib/etcd-node/ledger.json cannot be parsed");
+        second.root_text(&["rm", "/var/lib/etcd-node/ledger.json"])?;
+        for run in [site.plan()?, site.apply()?] {
+            assert_eq!(run.code, 1, "{run}");
+            run.expect_output("is missing from the ledger on");
+            run.expect_output("from a backup (its second copy is");
+        }
+        // A removal would leave the member running and release files that other resources on the host
+        // need.
+        let destroy = site.run(&["destroy", "-refresh=false", "-auto-approve", "-no-color"])?;
+        assert_ne!(destroy.code, 0, "{destroy}");
+        destroy.expect_output("is missing from the ledger on");
+        assert_eq!(pid(second, "2")?, before);
+        second.root_text(&["mv", "/root/kept/ledger.json", "/var/lib/etcd-node/"])?;
+        // Destroy removes the outputs from the state first.
+        site.apply()?.expect_ok();
+        assert_eq!(pid(second, "2")?, before);
+        site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
+    fn manual_changes_to_a_ca_are_reported_and_repaired() -> Outcome {
+        const CA: &str = "etcd_step_ca.main";
+        let site = Site::running("authority")?;
+        let host = &site.hosts()[0];
+        for (script, messages) in [
+            (
+                "systemctl disable --now step-ca",
+                &["unit step-ca.service is stopped"][..],
+            ),
+            (
+                "echo '# mine' >> /etc/systemd/system/step-ca.service && systemctl daemon-reload",
+                &["/etc/systemd/system/step-ca.service was edited"],
+            ),
+            (
+                "sed -i 's/17520h/8760h/' /etc/step-ca/config/ca.json",
+                &["/etc/step-ca/config/ca.json was edited"],
+            ),
+            (
+                "chmod 0644 /etc/step-ca/secrets/root_ca_key && chmod 0755 /etc/step-ca/secrets && \
+             chown nobody /etc/step-ca/certs",
+                &[
+                    "/etc/step-ca/secrets has the wrong owner or an unsafe mode",
+                    "/etc/step-ca/secrets/root_ca_key has the wrong owner",
+                    "/etc/step-ca/certs has the wrong owner",
+                ],
+            ),
+            (
+                "rm /opt/bin/step-ca && systemctl kill -s KILL step-ca",
+                &["/opt/bin/step-ca is missing"],
+            ),
+            (
+                "chmod 0600 /opt/step-ca/*/step-ca",
+                &["/step-ca has mode 0600 and owner root, expected 0755 and root"],
+            ),
+            (
+                "rm /etc/step-ca/secrets/provisioner_key",
+                &["/etc/step-ca/secrets/provisioner_key is missing"],
+            ),
+            // The key of the root may be kept elsewhere.
+            (
+                "mv /etc/step-ca/secrets/root_ca_key /root/ && sed -i 's/17520h/8760h/' /etc/step-ca/config/ca.json",
+                &["/etc/step-ca/config/ca.json was edited"],
+            ),
+        ] {
+            host.root_text(&["sh", "-ec", script])?;
+            let plan = site.plan()?;
+            assert_eq!(plan.code, 2, "after `{script}`: {plan}");
+            for words in messages {
+                plan.expect_output(words);
+            }
+            site.apply()?.expect_ok();
+            assert_eq!(site.state(CA)?["status"], "ready", "after `{script}`");
+            site.expect_no_change()?;
+        }
+        // The new provisioner signs.
+        site.hosts()[1].root_text(&["rm", "/etc/etcd/ssl/etcd-demo-2-client.crt"])?;
+        site.apply()?.expect_ok();
+        // It is retried for a minute, not for the timeout of the whole change.
+        let good = std::fs::read_to_string(site.directory().join("main.tf"))?;
+        host.root_text(&[
+            "sh",
+            "-ec",
+            "mv /opt/bin/step-ca /root/link; systemctl stop step-ca",
+        ])?;
+        let changed = site.with("server_sans         = [\"etcd.example\"]")?;
+        site.write("main.tf", &changed)?;
+        let apply = site.run(&["apply", "-refresh=false", "-auto-approve", "-no-color"])?;
+        assert_eq!(apply.code, 1, "{apply}");
+        apply.expect_output(&format!("CA main on {}", host.address()));
+        host.root_text(&["mv", "/root/link", "/opt/bin/step-ca"])?;
+        site.write("main.tf", &good)?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        // An irreplaceable file is reported while step-ca still has it in memory.
+        let key = "/etc/step-ca/secrets/intermediate_ca_key";
+        host.root_text(&["mv", key, "/root/kept"])?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        plan.expect_output(&format!("{key} is missing"));
+        plan.expect_output("and /etc/etcd-node from a backup");
+        let apply = site.apply()?;
+        assert_eq!(apply.code, 1, "{apply}");
+        apply.expect_output("and /etc/etcd-node from a backup");
+        host.root_text(&["mv", "/root/kept", key])?;
+        site.apply()?.expect_ok();
+        assert_eq!(site.state(CA)?["status"], "ready");
+        site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
+    fn a_member_with_a_missing_or_outdated_ledger_is_recoverable() -> Outcome {
+        let site = Site::running("ledger")?;
+        let third = &site.hosts()[2];
+        site.member(1).etcdctl(&["put", "key", "value"])?;
+        let run = |command: &str| third.root_text(&["sh", "-ec", command]);
+        let back = || -> Outcome {
+            assert_eq!(site.plan()?.code, 2);
+            site.apply()?.expect_ok();
+            assert_eq!(site.state(CLUSTER)?["status"], "ready");
+            site.expect_no_change()?;
+            let text = site.member(3).etcdctl(&["get", "key"])?;
+            assert!(text.contains("value"), "{text}");
+            Ok(())
+        };
+        // The ledger and its copy are lost and there is no backup. The error names the command to run.
+        run("rm /var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json")?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        run(&command(&plan, "systemctl disable --now "))?;
+        back()?;
+        // The same applies to a ledger of an earlier cluster with this name.
+        run(
+            "sed -i 's/\"id\": *\"[0-9a-f]*\"/\"id\": \"00000000deadbeef\"/' \
+         /var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json",
+        )?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("Another cluster demo is on");
+        let leave = command(&plan, "sudo /opt/etcd-node/current/etcd-node leave ");
+        run(leave.trim_start_matches("sudo "))?;
+        back()?;
+        site.down()
+    }
+
+    #[test]
+    fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
+        let site = Site::running("down")?;
+        site.hosts()[2].kill()?;
+        // It may have been the leader.
+        for member in [1, 2].map(|number| site.member(number)) {
+            until("the others have a leader", || {
+                member.etcdctl(&["endpoint", "health"]).is_ok()
+            })?;
+        }
+        // With the example's postcondition, the plan reports it.
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("etcd cluster demo: 2 of 3 members healthy; node 3 (");
+        let with = std::fs::read_to_string(site.directory().join("main.tf"))?;
+        let without = with.replace("self.status == \"ready\"", "self.status != \"\"");
+        site.write("main.tf", &without)?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 0, "a host that is down is no change: {plan}");
+        plan.expect_output("could not be observed");
+        plan.expect_output("Its last known state is used.");
+        // Changes to that host are deferred, and no apply reports them as done.
+        let changed = site.with("server_sans         = [\"etcd.example\"]")?;
+        site.write("main.tf", &changed)?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        let apply = site.apply()?;
+        assert_eq!(apply.code, 1, "{apply}");
+        for run in [plan, apply] {
+            run.expect_output("could not be observed, so its changes are still pending");
+        }
+        let sans = &site.state(CLUSTER)?["server_sans"];
+        assert_ne!(*sans, json!(["etcd.example"]), "it is not in the state");
+        site.write("main.tf", &with)?;
+        // The others are still repaired.
+        site.hosts()[1].root_text(&[
+            "systemctl",
+            "disable",
+            "--now",
+            "step-renew-demo-peer.timer",
+        ])?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        let apply = site.apply()?;
+        apply.expect_output("members healthy; node 3 (");
+        let timer =
+            site.hosts()[1].root_text(&["systemctl", "is-active", "step-renew-demo-peer.timer"])?;
+        assert_eq!(timer, "active");
+        site.hosts()[2].boot()?;
+        let member = site.member(3);
+        until("the member responds again", || {
             member.etcdctl(&["endpoint", "health"]).is_ok()
         })?;
+        site.apply()?.expect_ok();
+        assert_eq!(site.state(CLUSTER)?["status"], "ready");
+        site.expect_no_change()?;
+        site.down()
     }
-    // With the example's postcondition, the plan reports it.
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("etcd cluster demo: 2 of 3 members healthy; node 3 (");
-    let with = std::fs::read_to_string(site.directory().join("main.tf"))?;
-    let without = with.replace("self.status == \"ready\"", "self.status != \"\"");
-    site.write("main.tf", &without)?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 0, "a host that is down is no change: {plan}");
-    plan.expect_output("could not be observed");
-    plan.expect_output("Its last known state is used.");
-    // Changes to that host are deferred, and no apply reports them as done.
-    let changed = site.with("server_sans         = [\"etcd.example\"]")?;
-    site.write("main.tf", &changed)?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    let apply = site.apply()?;
-    assert_eq!(apply.code, 1, "{apply}");
-    for run in [plan, apply] {
-        run.expect_output("could not be observed, so its changes are still pending");
-    }
-    let sans = &site.state(CLUSTER)?["server_sans"];
-    assert_ne!(*sans, json!(["etcd.example"]), "it is not in the state");
-    site.write("main.tf", &with)?;
-    // The others are still repaired.
-    site.hosts()[1].root_text(&[
-        "systemctl",
-        "disable",
-        "--now",
-        "step-renew-demo-peer.timer",
-    ])?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    let apply = site.apply()?;
-    apply.expect_output("members healthy; node 3 (");
-    let timer =
-        site.hosts()[1].root_text(&["systemctl", "is-active", "step-renew-demo-peer.timer"])?;
-    assert_eq!(timer, "active");
-    site.hosts()[2].boot()?;
-    let member = site.member(3);
-    until("the member responds again", || {
-        member.etcdctl(&["endpoint", "health"]).is_ok()
-    })?;
-    site.apply()?.expect_ok();
-    assert_eq!(site.state(CLUSTER)?["status"], "ready");
-    site.expect_no_change()?;
-    site.down()
-}
 
-#[test]
-fn changes_with_missing_prerequisites_are_refused_at_plan() -> Outcome {
-    let site = Site::running("refused")?;
-    let text = std::fs::read_to_string(site.directory().join("main.tf"))?;
-    let value = "x".repeat(100_000);
-    for number in 0..20 {
-        let key = format!("key{number}");
-        site.member(1).etcdctl(&["put", &key, &value])?;
+    #[test]
+    fn changes_with_missing_prerequisites_are_refused_at_plan() -> Outcome {
+        let site = Site::running("refused")?;
+        let text = std::fs::read_to_string(site.directory().join("main.tf"))?;
+        let value = "x".repeat(100_000);
+        for number in 0..20 {
+            let key = format!("key{number}");
+            site.member(1).etcdctl(&["put", &key, &value])?;
+        }
+        site.write("main.tf", &site.with("quota_backend_bytes = 1048576")?)?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("Database exceeds the new quota");
+        site.write("main.tf", &text)?;
+        let mut variables = site.quickstart();
+        let hosts = variables["hosts"].clone();
+        variables["hosts"] = json!([hosts[0], hosts[2], hosts[1]]);
+        site.set(&variables)?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("2 members would be replaced at once");
+        site.set(&site.quickstart())?;
+        site.expect_no_change()?;
+        site.down()
     }
-    site.write("main.tf", &site.with("quota_backend_bytes = 1048576")?)?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("Database exceeds the new quota");
-    site.write("main.tf", &text)?;
-    let mut variables = site.quickstart();
-    let hosts = variables["hosts"].clone();
-    variables["hosts"] = json!([hosts[0], hosts[2], hosts[1]]);
-    site.set(&variables)?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("2 members would be replaced at once");
-    site.set(&site.quickstart())?;
-    site.expect_no_change()?;
-    site.down()
 }

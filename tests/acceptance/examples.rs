@@ -118,32 +118,6 @@ fn validate(cli: Cli, configurations: Vec<(String, String)>) -> Outcome {
     Ok(())
 }
 
-#[test]
-fn examples_by_use_plan_on_real_hosts() -> Outcome {
-    let host = HostSpec::new(Release::Bookworm).v6();
-    let site = Site::new("uses", vec![host.access(Access::Sudo("ops".to_owned())); 3])?;
-    let newcomer = Newcomer::new(&site)?;
-    newcomer.download()?;
-    newcomer
-        .follow(&code("README.md", "## Install", "shell")?[0])?
-        .expect_ok();
-    newcomer
-        .follow("ssh-keyscan 10.0.1.10 10.0.1.11 10.0.1.12 >> .ssh/known_hosts")?
-        .expect_ok();
-    for (name, text) in of_resource(&examples().join("resources/etcd_cluster"))? {
-        fs::write(newcomer.home().join("main.tf"), newcomer.read(&text))?;
-        newcomer.follow("tofu init")?.expect_ok();
-        let plan = newcomer.follow("TF_VAR_sudo_password=unused tofu plan")?;
-        assert!(
-            plan.is_ok() && plan.text.contains("Plan: "),
-            "{name}: {plan}"
-        );
-        // An unreachable host would cause one.
-        assert!(!plan.text.contains("Warning:"), "{name}: {plan}");
-    }
-    site.down()
-}
-
 /// A CA and a cluster, tested without hosts.
 const MOCKED: [(&str, &str); 2] = [
     (
@@ -213,4 +187,34 @@ fn a_mocked_issuer_is_valid_and_an_unreachable_one_is_reported_at_plan() -> Outc
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_output("The CA main is unreachable");
     site.down()
+}
+
+mod soak {
+    use super::*;
+
+    #[test]
+    fn examples_by_use_plan_on_real_hosts() -> Outcome {
+        let host = HostSpec::new(Release::Bookworm).v6();
+        let site = Site::new("uses", vec![host.access(Access::Sudo("ops".to_owned())); 3])?;
+        let newcomer = Newcomer::new(&site)?;
+        newcomer.download()?;
+        newcomer
+            .follow(&code("README.md", "## Install", "shell")?[0])?
+            .expect_ok();
+        newcomer
+            .follow("ssh-keyscan 10.0.1.10 10.0.1.11 10.0.1.12 >> .ssh/known_hosts")?
+            .expect_ok();
+        for (name, text) in of_resource(&examples().join("resources/etcd_cluster"))? {
+            fs::write(newcomer.home().join("main.tf"), newcomer.read(&text))?;
+            newcomer.follow("tofu init")?.expect_ok();
+            let plan = newcomer.follow("TF_VAR_sudo_password=unused tofu plan")?;
+            assert!(
+                plan.is_ok() && plan.text.contains("Plan: "),
+                "{name}: {plan}"
+            );
+            // An unreachable host would cause one.
+            assert!(!plan.text.contains("Warning:"), "{name}: {plan}");
+        }
+        site.down()
+    }
 }

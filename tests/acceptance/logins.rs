@@ -118,47 +118,6 @@ fn a_host_key_that_is_unknown_or_changed_is_refused_with_the_line_to_add() -> Ou
     site.down()
 }
 
-#[test]
-fn sudo_works_with_a_password_and_reports_a_missing_sudoers_rule() -> Outcome {
-    let ops = || "ops".to_owned();
-    let site = Site::new(
-        "sudo",
-        vec![HostSpec::new(Release::Bookworm).access(Access::SudoWithPassword(ops()))],
-    )?;
-    let host = &site.hosts()[0];
-    let base = format!(
-        "user = \"ops\"\n private_key_file = \"{}\"\n known_hosts_file = \"{}\"",
-        host.private_key_file().display(),
-        host.known_hosts_file().display()
-    );
-    expect_plan_output(&site, &base, &["sudo", "sudo_password"])?;
-    expect_plan_output(
-        &site,
-        &format!("{base}\n sudo_password = \"no\""),
-        &["sudo", "password"],
-    )?;
-    let password = fs::read_to_string(host.sudo_password_file().ok_or("a password")?)?;
-    let right = format!("{base}\n sudo_password = \"{}\"", password.trim());
-    site.write("main.tf", &configuration(&site, &right))?;
-    site.init()?;
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    site.destroy()?.expect_ok();
-    site.down()?;
-    let site = Site::new(
-        "nosudo",
-        vec![HostSpec::new(Release::Bookworm).access(Access::WithoutSudo(ops()))],
-    )?;
-    let host = &site.hosts()[0];
-    let base = format!(
-        "user = \"ops\"\n private_key_file = \"{}\"\n known_hosts_file = \"{}\"",
-        host.private_key_file().display(),
-        host.known_hosts_file().display()
-    );
-    expect_plan_output(&site, &base, &["sudo"])?;
-    site.down()
-}
-
 /// An SSH agent with one key, killed on drop.
 struct Agent {
     process: Child,
@@ -317,4 +276,49 @@ fn every_authentication_method_of_the_ssh_block_works() -> Outcome {
     site.expect_no_change()?;
     drop(agent);
     site.down()
+}
+
+mod soak {
+    use super::*;
+
+    #[test]
+    fn sudo_works_with_a_password_and_reports_a_missing_sudoers_rule() -> Outcome {
+        let ops = || "ops".to_owned();
+        let site = Site::new(
+            "sudo",
+            vec![HostSpec::new(Release::Bookworm).access(Access::SudoWithPassword(ops()))],
+        )?;
+        let host = &site.hosts()[0];
+        let base = format!(
+            "user = \"ops\"\n private_key_file = \"{}\"\n known_hosts_file = \"{}\"",
+            host.private_key_file().display(),
+            host.known_hosts_file().display()
+        );
+        expect_plan_output(&site, &base, &["sudo", "sudo_password"])?;
+        expect_plan_output(
+            &site,
+            &format!("{base}\n sudo_password = \"no\""),
+            &["sudo", "password"],
+        )?;
+        let password = fs::read_to_string(host.sudo_password_file().ok_or("a password")?)?;
+        let right = format!("{base}\n sudo_password = \"{}\"", password.trim());
+        site.write("main.tf", &configuration(&site, &right))?;
+        site.init()?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        site.destroy()?.expect_ok();
+        site.down()?;
+        let site = Site::new(
+            "nosudo",
+            vec![HostSpec::new(Release::Bookworm).access(Access::WithoutSudo(ops()))],
+        )?;
+        let host = &site.hosts()[0];
+        let base = format!(
+            "user = \"ops\"\n private_key_file = \"{}\"\n known_hosts_file = \"{}\"",
+            host.private_key_file().display(),
+            host.known_hosts_file().display()
+        );
+        expect_plan_output(&site, &base, &["sudo"])?;
+        site.down()
+    }
 }

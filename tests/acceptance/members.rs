@@ -16,36 +16,6 @@ fn configuration(host: &Host, key: &str) -> Result<String, Box<dyn std::error::E
     Ok(host.root_text(&["cat", &format!("/etc/etcd/etcd-demo-{key}-conf.yaml")])?)
 }
 
-#[test]
-fn a_stopped_or_crashing_member_is_always_restarted() -> Outcome {
-    let site = Site::running("again")?;
-    let host = &site.hosts()[1];
-    for _ in 0..3 {
-        host.root_text(&["systemctl", "stop", "etcd-demo-2"])?;
-        let plan = site.plan()?;
-        assert_eq!(plan.code, 2, "{plan}");
-        plan.expect_output("start node 2");
-        site.apply()?.expect_ok();
-        site.expect_no_change()?;
-    }
-    for _ in 0..3 {
-        host.root_text(&[
-            "sh",
-            "-ec",
-            "sed -i 's/^data-dir:.*/data-dir: \"\\/nowhere\"/' /etc/etcd/etcd-demo-2-conf.yaml; \
-             systemctl restart --no-block etcd-demo-2",
-        ])?;
-        until("it has crashed repeatedly", || {
-            let restarts = host.root_text(&["systemctl", "show", "-P", "NRestarts", "etcd-demo-2"]);
-            restarts.is_ok_and(|count| count.trim().parse().is_ok_and(|count: u32| count >= 2))
-        })?;
-        site.apply()?.expect_ok();
-        assert_eq!(site.state(CLUSTER)?["status"], "ready");
-        site.expect_no_change()?;
-    }
-    site.down()
-}
-
 /// An apply that has done its first step.
 fn started(site: &Site) -> Result<Child, Box<dyn std::error::Error>> {
     let log = site.directory().join("provider.log");
@@ -64,67 +34,98 @@ fn started(site: &Site) -> Result<Child, Box<dyn std::error::Error>> {
     Ok(child)
 }
 
-#[test]
-fn a_removal_waits_for_a_change_that_is_under_way() -> Outcome {
-    let site = Site::running("removal")?;
-    // A second user has the same state.
-    let copy = site.directory().join("copy");
-    fs::create_dir(&copy)?;
-    for name in ["main.tf", "test.auto.tfvars.json", "terraform.tfstate"] {
-        fs::copy(site.directory().join(name), copy.join(name))?;
-    }
-    site.run(&["-chdir=copy", "init", "-no-color"])?.expect_ok();
-    site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
-    let mut change = started(&site)?;
-    assert!(change.try_wait()?.is_none(), "the change is complete");
-    let removal = site.run(&[
-        "-chdir=copy",
-        "destroy",
-        "-auto-approve",
-        "-no-color",
-        "-target=etcd_cluster.demo",
-    ])?;
-    let change = change.wait_with_output()?;
-    let printed = String::from_utf8_lossy(&change.stderr);
-    assert!(change.status.success(), "{printed}");
-    removal.expect_ok();
-    for host in site.hosts() {
-        let left = host.root_text(&[
-            "find",
-            "/etc/etcd",
-            "/etc/systemd/system",
-            "-name",
-            "etcd-demo*",
-        ]);
-        assert!(
-            left.is_err() || left.as_ref().is_ok_and(String::is_empty),
-            "{left:?}"
-        );
-    }
-    site.down()
-}
-
-#[test]
-fn reconnects_after_all_connections_are_cut() -> Outcome {
-    let site = Site::running("cut")?;
-    site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
-    let child = started(&site)?;
-    std::thread::scope(|scope| {
-        for host in site.hosts() {
-            // This may also kill helpers that timers started, which will run again.
-            scope.spawn(|| host.root(&["pkill", "-KILL", "-x", "etcd-node"]));
-        }
-    });
-    let output = child.wait_with_output()?;
-    let text = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{text}");
-    assert_eq!(site.state(CLUSTER)?["status"], "ready");
-    site.expect_no_change()?;
-    site.down()
-}
-
 mod soak {
     use super::*;
+
+    #[test]
+    fn a_stopped_or_crashing_member_is_always_restarted() -> Outcome {
+        let site = Site::running("again")?;
+        let host = &site.hosts()[1];
+        for _ in 0..3 {
+            host.root_text(&["systemctl", "stop", "etcd-demo-2"])?;
+            let plan = site.plan()?;
+            assert_eq!(plan.code, 2, "{plan}");
+            plan.expect_output("start node 2");
+            site.apply()?.expect_ok();
+            site.expect_no_change()?;
+        }
+        for _ in 0..3 {
+            host.root_text(&[
+            "sh",
+            "-ec",
+            "sed -i 's/^data-dir:.*/data-dir: \"\\/nowhere\"/' /etc/etcd/etcd-demo-2-conf.yaml; \
+             systemctl restart --no-block etcd-demo-2",
+        ])?;
+            until("it has crashed repeatedly", || {
+                let restarts =
+                    host.root_text(&["systemctl", "show", "-P", "NRestarts", "etcd-demo-2"]);
+                restarts.is_ok_and(|count| count.trim().parse().is_ok_and(|count: u32| count >= 2))
+            })?;
+            site.apply()?.expect_ok();
+            assert_eq!(site.state(CLUSTER)?["status"], "ready");
+            site.expect_no_change()?;
+        }
+        site.down()
+    }
+
+    #[test]
+    fn a_removal_waits_for_a_change_that_is_under_way() -> Outcome {
+        let site = Site::running("removal")?;
+        // A second user has the same state.
+        let copy = site.directory().join("copy");
+        fs::create_dir(&copy)?;
+        for name in ["main.tf", "test.auto.tfvars.json", "terraform.tfstate"] {
+            fs::copy(site.directory().join(name), copy.join(name))?;
+        }
+        site.run(&["-chdir=copy", "init", "-no-color"])?.expect_ok();
+        site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
+        let mut change = started(&site)?;
+        assert!(change.try_wait()?.is_none(), "the change is complete");
+        let removal = site.run(&[
+            "-chdir=copy",
+            "destroy",
+            "-auto-approve",
+            "-no-color",
+            "-target=etcd_cluster.demo",
+        ])?;
+        let change = change.wait_with_output()?;
+        let printed = String::from_utf8_lossy(&change.stderr);
+        assert!(change.status.success(), "{printed}");
+        removal.expect_ok();
+        for host in site.hosts() {
+            let left = host.root_text(&[
+                "find",
+                "/etc/etcd",
+                "/etc/systemd/system",
+                "-name",
+                "etcd-demo*",
+            ]);
+            assert!(
+                left.is_err() || left.as_ref().is_ok_and(String::is_empty),
+                "{left:?}"
+            );
+        }
+        site.down()
+    }
+
+    #[test]
+    fn reconnects_after_all_connections_are_cut() -> Outcome {
+        let site = Site::running("cut")?;
+        site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
+        let child = started(&site)?;
+        std::thread::scope(|scope| {
+            for host in site.hosts() {
+                // This may also kill helpers that timers started, which will run again.
+                scope.spawn(|| host.root(&["pkill", "-KILL", "-x", "etcd-node"]));
+            }
+        });
+        let output = child.wait_with_output()?;
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{text}");
+        assert_eq!(site.state(CLUSTER)?["status"], "ready");
+        site.expect_no_change()?;
+        site.down()
+    }
 
     #[test]
     fn a_bad_option_affects_one_member_and_the_next_apply_repairs_it() -> Outcome {

@@ -186,103 +186,106 @@ fn reopen(host: &Host, knows: bool) -> Outcome {
     Ok(fs::write(&path, ledger.to_string())?)
 }
 
-#[test]
-fn a_creation_with_a_lost_response_is_resumed_by_the_same_user() -> Outcome {
-    let site = Site::running("answer")?;
-    let text = fs::read_to_string(site.directory().join("main.tf"))?;
-    let id = site.state(CLUSTER)?["id"].clone();
-    site.member(1).etcdctl(&["put", "key", "value"])?;
-    let lose = || -> Outcome {
-        site.run(&["state", "rm", CLUSTER])?.expect_ok();
-        Ok(())
-    };
-    lose()?;
-    // From another location, or with other settings, it is reported as already existing.
-    let same = r#"
+mod soak {
+    use super::*;
+
+    #[test]
+    fn a_creation_with_a_lost_response_is_resumed_by_the_same_user() -> Outcome {
+        let site = Site::running("answer")?;
+        let text = fs::read_to_string(site.directory().join("main.tf"))?;
+        let id = site.state(CLUSTER)?["id"].clone();
+        site.member(1).etcdctl(&["put", "key", "value"])?;
+        let lose = || -> Outcome {
+            site.run(&["state", "rm", CLUSTER])?.expect_ok();
+            Ok(())
+        };
+        lose()?;
+        // From another location, or with other settings, it is reported as already existing.
+        let same = r#"
 resource "etcd_cluster" "demo" {
   name   = "demo"
   issuer = local.issuer
   nodes  = local.nodes
 }
 "#;
-    let issuer = site.state("etcd_step_ca.main")?["issuer"].clone();
-    other_user(&site, same, &issuer)?;
-    let plan = site.run(&["-chdir=other", "plan", "-no-color"])?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("Cluster demo already exists on");
-    site.write("main.tf", &site.with("client_port = 4379")?)?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("Cluster demo already exists on");
-    site.write("main.tf", &text)?;
-    let apply = site.apply()?;
-    apply.expect_ok();
-    apply.expect_output("Resuming an unfinished creation of cluster demo");
-    assert_eq!(
-        site.state(CLUSTER)?["id"],
-        id,
-        "it was adopted, not recreated"
-    );
-    assert!(site.member(1).etcdctl(&["get", "key"])?.contains("value"));
-    // Once a state has refreshed it, it no longer counts as an unfinished creation.
-    site.expect_no_change()?;
-    lose()?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_output("Cluster demo already exists on");
-    site.down()
-}
+        let issuer = site.state("etcd_step_ca.main")?["issuer"].clone();
+        other_user(&site, same, &issuer)?;
+        let plan = site.run(&["-chdir=other", "plan", "-no-color"])?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("Cluster demo already exists on");
+        site.write("main.tf", &site.with("client_port = 4379")?)?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("Cluster demo already exists on");
+        site.write("main.tf", &text)?;
+        let apply = site.apply()?;
+        apply.expect_ok();
+        apply.expect_output("Resuming an unfinished creation of cluster demo");
+        assert_eq!(
+            site.state(CLUSTER)?["id"],
+            id,
+            "it was adopted, not recreated"
+        );
+        assert!(site.member(1).etcdctl(&["get", "key"])?.contains("value"));
+        // Once a state has refreshed it, it no longer counts as an unfinished creation.
+        site.expect_no_change()?;
+        lose()?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_output("Cluster demo already exists on");
+        site.down()
+    }
 
-#[test]
-fn a_host_reached_by_a_new_name_is_probed() -> Outcome {
-    let site = Site::running("renamed")?;
-    let addresses: Vec<String> = site
-        .hosts()
-        .iter()
-        .map(|host| host.address().to_string())
-        .collect();
-    let third = &site.hosts()[2];
-    let (network, number) = addresses[2].rsplit_once('.').ok_or("an address")?;
-    let other = format!("{network}.1{number}");
-    // The member stops, and the machine answers at its other address only.
-    third.root_text(&[
-        "sh",
-        "-ec",
-        &format!(
-            "systemctl stop etcd-demo-3; \
+    #[test]
+    fn a_host_reached_by_a_new_name_is_probed() -> Outcome {
+        let site = Site::running("renamed")?;
+        let addresses: Vec<String> = site
+            .hosts()
+            .iter()
+            .map(|host| host.address().to_string())
+            .collect();
+        let third = &site.hosts()[2];
+        let (network, number) = addresses[2].rsplit_once('.').ok_or("an address")?;
+        let other = format!("{network}.1{number}");
+        // The member stops, and the machine answers at its other address only.
+        third.root_text(&[
+            "sh",
+            "-ec",
+            &format!(
+                "systemctl stop etcd-demo-3; \
              link=$(ip -o addr show to {} | cut -d' ' -f2); ip addr add {other}/24 dev $link; \
              echo ListenAddress {other} >> /etc/ssh/sshd_config; systemctl restart ssh",
-            addresses[2]
-        ),
-    ])?;
-    let key = third.root_text(&["cat", "/etc/ssh/ssh_host_ed25519_key.pub"])?;
-    let key = key.split(' ').take(2).collect::<Vec<_>>().join(" ");
-    let nodes = format!(
-        r#"  nodes               = {{
+                addresses[2]
+            ),
+        ])?;
+        let key = third.root_text(&["cat", "/etc/ssh/ssh_host_ed25519_key.pub"])?;
+        let key = key.split(' ').take(2).collect::<Vec<_>>().join(" ");
+        let nodes = format!(
+            r#"  nodes               = {{
     "1" = {{ host = "{}" }}
     "2" = {{ host = "{}" }}
     "3" = {{ host = "{other}", address = "{}", host_key = "{key}" }}
   }}
 "#,
-        addresses[0], addresses[1], addresses[2]
-    );
-    with_nodes(&site, &nodes)?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_output("start node 3");
-    site.apply()?.expect_ok();
-    assert_eq!(site.state(CLUSTER)?["status"], "ready");
-    site.expect_no_change()?;
-    expect_all_healthy(&site);
-    site.down()
-}
+            addresses[0], addresses[1], addresses[2]
+        );
+        with_nodes(&site, &nodes)?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        plan.expect_output("start node 3");
+        site.apply()?.expect_ok();
+        assert_eq!(site.state(CLUSTER)?["status"], "ready");
+        site.expect_no_change()?;
+        expect_all_healthy(&site);
+        site.down()
+    }
 
-#[test]
-fn destroy_keeps_shared_files_and_the_name_can_be_reused() -> Outcome {
-    let site = Site::running("later")?;
-    let text = fs::read_to_string(site.directory().join("main.tf"))?;
-    let second = format!(
-        r#"
+    #[test]
+    fn destroy_keeps_shared_files_and_the_name_can_be_reused() -> Outcome {
+        let site = Site::running("later")?;
+        let text = fs::read_to_string(site.directory().join("main.tf"))?;
+        let second = format!(
+            r#"
 resource "etcd_cluster" "second" {{
   name   = "second"
   issuer = etcd_step_ca.main.issuer
@@ -290,51 +293,48 @@ resource "etcd_cluster" "second" {{
   {OTHER_PORTS}
 }}
 "#
-    );
-    site.write("main.tf", &format!("{text}{second}"))?;
-    site.apply()?.expect_ok();
-    // Its data is kept, in a directory that only root can traverse.
-    let recreated = site.run(&[
-        "apply",
-        "-auto-approve",
-        "-no-color",
-        "-replace=etcd_cluster.second",
-    ])?;
-    recreated.expect_ok();
-    site.expect_no_change()?;
-    site.run(&[
-        "destroy",
-        "-auto-approve",
-        "-no-color",
-        "-target=etcd_cluster.demo",
-    ])?
-    .expect_ok();
-    for host in site.hosts() {
-        host.root_text(&["test", "-x", "/opt/bin/etcd-3.5.35"])?;
-        host.root_text(&["systemctl", "restart", "--no-block", "etcd-second-*"])?;
-    }
-    let member = Member {
-        host: &site.hosts()[0],
-        cluster: "second",
-        key: "1",
-        port: 12379,
-        other_port: None,
-    };
-    until("all members come up again", || {
-        member
-            .etcdctl(&["endpoint", "health", "--cluster"])
-            .is_ok_and(|text| text.matches("is healthy").count() == 3)
-    })?;
-    site.run(&["destroy", "-auto-approve", "-no-color"])?
+        );
+        site.write("main.tf", &format!("{text}{second}"))?;
+        site.apply()?.expect_ok();
+        // Its data is kept, in a directory that only root can traverse.
+        let recreated = site.run(&[
+            "apply",
+            "-auto-approve",
+            "-no-color",
+            "-replace=etcd_cluster.second",
+        ])?;
+        recreated.expect_ok();
+        site.expect_no_change()?;
+        site.run(&[
+            "destroy",
+            "-auto-approve",
+            "-no-color",
+            "-target=etcd_cluster.demo",
+        ])?
         .expect_ok();
-    site.write("main.tf", &text)?;
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    site.down()
-}
-
-mod soak {
-    use super::*;
+        for host in site.hosts() {
+            host.root_text(&["test", "-x", "/opt/bin/etcd-3.5.35"])?;
+            host.root_text(&["systemctl", "restart", "--no-block", "etcd-second-*"])?;
+        }
+        let member = Member {
+            host: &site.hosts()[0],
+            cluster: "second",
+            key: "1",
+            port: 12379,
+            other_port: None,
+        };
+        until("all members come up again", || {
+            member
+                .etcdctl(&["endpoint", "health", "--cluster"])
+                .is_ok_and(|text| text.matches("is healthy").count() == 3)
+        })?;
+        site.run(&["destroy", "-auto-approve", "-no-color"])?
+            .expect_ok();
+        site.write("main.tf", &text)?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        site.down()
+    }
 
     #[test]
     fn a_creation_on_other_ports_spares_what_had_a_quorum() -> Outcome {

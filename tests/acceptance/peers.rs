@@ -49,102 +49,102 @@ fn soon(site: &Site) -> Result<Run, Box<dyn std::error::Error>> {
     Ok(apply)
 }
 
-#[test]
-fn a_member_that_exits_at_startup_is_reported_with_the_cause() -> Outcome {
-    let site = Site::prepared("ends", vec![HostSpec::new(Release::Bookworm)])?;
-    let key = "echo nonsense > /etc/key.pem";
-    site.hosts()[0].root_text(&["sh", "-ec", key])?;
-    let token = "jwt,sign-method=RS256,pub-key=/etc/key.pem,priv-key=/etc/key.pem";
-    let bad = format!("extra_options = {{ auth-token = \"{token}\" }}");
-    site.write("main.tf", &site.with(&bad)?)?;
-    let apply = soon(&site)?;
-    let reason = "Key must be a PEM encoded";
-    apply.expect_output(reason);
-    let printed = apply.text.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert_eq!(printed.matches(reason).count(), 1, "{apply}");
-    site.down()
-}
-
-#[test]
-fn peer_connectivity_failures_are_reported_early() -> Outcome {
-    let site = Site::prepared("apart", vec![HostSpec::new(Release::Bookworm); 3])?;
-    between(&site, "add")?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_output("Members will not reach each other");
-    let apply = soon(&site)?;
-    apply.expect_output("could not wait until nodes 1, 2, 3 are healthy");
-    apply.expect_output("Open TCP port 2380 between all hosts");
-    between(&site, "del")?;
-    site.apply()?.expect_ok();
-    // A host that connects to the others from an address that its certificate does not name.
-    let host = &site.hosts()[1];
-    let other = call_from_another(host)?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_output(&format!("the host connects to other members from {other}"));
-    plan.expect_output(&format!("its peer certificate is for {}", host.address()));
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    host.root_text(&["timeout", "60", "systemctl", "restart", "etcd-demo-2"])?;
-    site.expect_no_change()?;
-    site.down()
-}
-
-#[test]
-fn etcd_rbac_errors_name_the_missing_user() -> Outcome {
-    let site = Site::prepared("auth", vec![HostSpec::new(Release::Bookworm); 3])?;
-    // The newest version in the lab whose followers do not forward promotions while authentication
-    // is enabled.
-    site.write("main.tf", &site.with("version = \"3.5.21\"")?)?;
-    site.apply()?.expect_ok();
-    let first = site.member(1);
-    first.etcdctl(&["put", "key", "value"])?;
-    for words in [
-        &["user", "add", "root:secret"][..],
-        &["user", "grant-role", "root", "root"],
-        &["auth", "enable"],
-    ] {
-        first.etcdctl(words)?;
-    }
-    let as_root = |words: &[&str]| first.etcdctl(&[&["--user", "root:secret"], words].concat());
-    // Restarts need no user.
-    site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
-    let apply = site.apply()?;
-    apply.expect_ok();
-    apply.expect_output("etcd has no user demo.client.etcd.internal");
-    site.expect_no_change()?;
-    let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
-    site.hosts()[2].root_text(&["sh", "-ec", lose])?;
-    let add = ["user", "add", "demo.client.etcd.internal", "--no-password"];
-    let grant = ["user", "grant-role", "demo.client.etcd.internal", "root"];
-    for run in [site.plan()?, site.apply()?] {
-        run.expect_output(&format!("`etcdctl {}`", add.join(" ")));
-        run.expect_output(&format!("`etcdctl {}`", grant.join(" ")));
-    }
-    as_root(&add)?;
-    as_root(&grant)?;
-    // The first member gets the request only if it is the leader.
-    until("another member is the leader", || {
-        let list = as_root(&["member", "list"]).unwrap_or_default();
-        let line = list.lines().find(|line| line.contains("etcd-demo-2"));
-        let id = line
-            .and_then(|line| line.split(',').next())
-            .unwrap_or_default();
-        let status = as_root(&["endpoint", "status"]).unwrap_or_default();
-        as_root(&["move-leader", id]).is_ok() || status.contains(", false, false,")
-    })?;
-    site.apply()?.expect_ok();
-    assert_eq!(site.state(CLUSTER)?["status"], "ready");
-    site.expect_no_change()?;
-    site.down()
-}
-
 mod soak {
     use super::*;
 
     const RESET: &str = "add table inet test; add chain inet test input { type filter hook input priority 0; }; \
                          add rule inet test input iif != lo tcp dport 2380 reject with tcp reset";
+
+    #[test]
+    fn a_member_that_exits_at_startup_is_reported_with_the_cause() -> Outcome {
+        let site = Site::prepared("ends", vec![HostSpec::new(Release::Bookworm)])?;
+        let key = "echo nonsense > /etc/key.pem";
+        site.hosts()[0].root_text(&["sh", "-ec", key])?;
+        let token = "jwt,sign-method=RS256,pub-key=/etc/key.pem,priv-key=/etc/key.pem";
+        let bad = format!("extra_options = {{ auth-token = \"{token}\" }}");
+        site.write("main.tf", &site.with(&bad)?)?;
+        let apply = soon(&site)?;
+        let reason = "Key must be a PEM encoded";
+        apply.expect_output(reason);
+        let printed = apply.text.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert_eq!(printed.matches(reason).count(), 1, "{apply}");
+        site.down()
+    }
+
+    #[test]
+    fn peer_connectivity_failures_are_reported_early() -> Outcome {
+        let site = Site::prepared("apart", vec![HostSpec::new(Release::Bookworm); 3])?;
+        between(&site, "add")?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        plan.expect_output("Members will not reach each other");
+        let apply = soon(&site)?;
+        apply.expect_output("could not wait until nodes 1, 2, 3 are healthy");
+        apply.expect_output("Open TCP port 2380 between all hosts");
+        between(&site, "del")?;
+        site.apply()?.expect_ok();
+        // A host that connects to the others from an address that its certificate does not name.
+        let host = &site.hosts()[1];
+        let other = call_from_another(host)?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        plan.expect_output(&format!("the host connects to other members from {other}"));
+        plan.expect_output(&format!("its peer certificate is for {}", host.address()));
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        host.root_text(&["timeout", "60", "systemctl", "restart", "etcd-demo-2"])?;
+        site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
+    fn etcd_rbac_errors_name_the_missing_user() -> Outcome {
+        let site = Site::prepared("auth", vec![HostSpec::new(Release::Bookworm); 3])?;
+        // The newest version in the lab whose followers do not forward promotions while authentication
+        // is enabled.
+        site.write("main.tf", &site.with("version = \"3.5.21\"")?)?;
+        site.apply()?.expect_ok();
+        let first = site.member(1);
+        first.etcdctl(&["put", "key", "value"])?;
+        for words in [
+            &["user", "add", "root:secret"][..],
+            &["user", "grant-role", "root", "root"],
+            &["auth", "enable"],
+        ] {
+            first.etcdctl(words)?;
+        }
+        let as_root = |words: &[&str]| first.etcdctl(&[&["--user", "root:secret"], words].concat());
+        // Restarts need no user.
+        site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
+        let apply = site.apply()?;
+        apply.expect_ok();
+        apply.expect_output("etcd has no user demo.client.etcd.internal");
+        site.expect_no_change()?;
+        let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
+        site.hosts()[2].root_text(&["sh", "-ec", lose])?;
+        let add = ["user", "add", "demo.client.etcd.internal", "--no-password"];
+        let grant = ["user", "grant-role", "demo.client.etcd.internal", "root"];
+        for run in [site.plan()?, site.apply()?] {
+            run.expect_output(&format!("`etcdctl {}`", add.join(" ")));
+            run.expect_output(&format!("`etcdctl {}`", grant.join(" ")));
+        }
+        as_root(&add)?;
+        as_root(&grant)?;
+        // The first member gets the request only if it is the leader.
+        until("another member is the leader", || {
+            let list = as_root(&["member", "list"]).unwrap_or_default();
+            let line = list.lines().find(|line| line.contains("etcd-demo-2"));
+            let id = line
+                .and_then(|line| line.split(',').next())
+                .unwrap_or_default();
+            let status = as_root(&["endpoint", "status"]).unwrap_or_default();
+            as_root(&["move-leader", id]).is_ok() || status.contains(", false, false,")
+        })?;
+        site.apply()?.expect_ok();
+        assert_eq!(site.state(CLUSTER)?["status"], "ready");
+        site.expect_no_change()?;
+        site.down()
+    }
 
     #[test]
     fn a_firewall_that_resets_connections_is_reported_early() -> Outcome {

@@ -37,21 +37,21 @@ fn shows_every_step(name: &str, cli: Cli) -> Outcome {
     site.down()
 }
 
-#[test]
-fn repeated_steps_are_all_shown_in_the_plan() -> Outcome {
-    shows_every_step("steps", Cli::Tofu)
-}
-
-#[test]
-fn every_step_is_shown_by_terraform() -> Outcome {
-    if !lab::cli::has_terraform_or_skip() {
-        return Ok(());
-    }
-    shows_every_step("terraform", Cli::Terraform)
-}
-
 mod soak {
     use super::*;
+
+    #[test]
+    fn repeated_steps_are_all_shown_in_the_plan() -> Outcome {
+        shows_every_step("steps", Cli::Tofu)
+    }
+
+    #[test]
+    fn every_step_is_shown_by_terraform() -> Outcome {
+        if !lab::cli::has_terraform_or_skip() {
+            return Ok(());
+        }
+        shows_every_step("terraform", Cli::Terraform)
+    }
 
     #[test]
     fn a_cluster_on_a_lost_host_can_be_abandoned_and_recreated() -> Outcome {

@@ -94,18 +94,6 @@ fn creates_a_cluster_and_leaves_hosts_clean_after_destroy() -> Outcome {
     site.down()
 }
 
-#[test]
-fn quickstart_works_over_ipv6_only_with_sudo_on_three_releases() -> Outcome {
-    let spec = |release| {
-        HostSpec::new(release)
-            .v6()
-            .access(Access::Sudo("ops".to_owned()))
-    };
-    let site = Site::new("mixed6", Release::ALL.map(spec).into())?;
-    check_lifecycle(&site)?;
-    site.down()
-}
-
 fn check_lifecycle_with(cli: Cli) -> Outcome {
     if !lab::cli::has_terraform_or_skip() {
         return Ok(());
@@ -116,13 +104,25 @@ fn check_lifecycle_with(cli: Cli) -> Outcome {
     site.down()
 }
 
-#[test]
-fn quickstart_works_with_terraform() -> Outcome {
-    check_lifecycle_with(Cli::NewestTerraform)
-}
-
 mod soak {
     use super::*;
+
+    #[test]
+    fn quickstart_works_over_ipv6_only_with_sudo_on_three_releases() -> Outcome {
+        let spec = |release| {
+            HostSpec::new(release)
+                .v6()
+                .access(Access::Sudo("ops".to_owned()))
+        };
+        let site = Site::new("mixed6", Release::ALL.map(spec).into())?;
+        check_lifecycle(&site)?;
+        site.down()
+    }
+
+    #[test]
+    fn quickstart_works_with_terraform() -> Outcome {
+        check_lifecycle_with(Cli::NewestTerraform)
+    }
 
     #[test]
     fn quickstart_works_with_the_terraform_on_the_path() -> Outcome {

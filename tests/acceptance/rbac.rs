@@ -381,65 +381,69 @@ fn authentication_separates_clients_and_never_locks_out_the_provider() -> Outcom
     scene.site.down()
 }
 
-#[test]
-fn admin_user_regains_a_cluster_whose_authentication_was_enabled_by_hand() -> Outcome {
-    let site = Site::running("rbac-by-hand")?;
-    let member = site.member(1);
-    for words in [
-        "user add root:secret",
-        "user grant-role root root",
-        "auth enable",
-    ] {
-        member.etcdctl(&words.split(' ').collect::<Vec<_>>())?;
+mod soak {
+    use super::*;
+
+    #[test]
+    fn admin_user_regains_a_cluster_whose_authentication_was_enabled_by_hand() -> Outcome {
+        let site = Site::running("rbac-by-hand")?;
+        let member = site.member(1);
+        for words in [
+            "user add root:secret",
+            "user grant-role root root",
+            "auth enable",
+        ] {
+            member.etcdctl(&words.split(' ').collect::<Vec<_>>())?;
+        }
+        let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
+        site.hosts()[2].root_text(&["sh", "-ec", lose])?;
+        site.plan()?
+            .expect_output("set admin_user = \"root\" instead");
+        site.write("main.tf", &site.with("admin_user = \"root\"")?)?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        assert_eq!(
+            site.member(3)
+                .etcdctl(&["--user", "root:secret", "user", "list"])?
+                .trim(),
+            "root"
+        );
+        site.down()
     }
-    let lose = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
-    site.hosts()[2].root_text(&["sh", "-ec", lose])?;
-    site.plan()?
-        .expect_output("set admin_user = \"root\" instead");
-    site.write("main.tf", &site.with("admin_user = \"root\"")?)?;
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    assert_eq!(
-        site.member(3)
-            .etcdctl(&["--user", "root:secret", "user", "list"])?
-            .trim(),
-        "root"
-    );
-    site.down()
-}
 
-/// A follower cannot forward the identity of a certificate with a promotion.
-#[test]
-fn the_host_of_the_leader_is_replaced_while_authentication_is_enabled() -> Outcome {
-    let site = Site::prepared("rbac-leader", vec![HostSpec::new(Release::Bookworm); 4])?;
-    site.write("main.tf", &site.with("admin_user = \"root\"")?)?;
-    let rbac = "resource \"etcd_rbac\" \"demo\" {\n  cluster = etcd_cluster.demo.cluster\n}\n";
-    site.write("rbac.tf", rbac)?;
-    on(&site, &[1, 2, 3])?;
-    site.apply()?.expect_ok();
-    let enabled = site.member(1).etcdctl(&["auth", "status"])?;
-    assert!(enabled.contains("Status: true"), "{enabled}");
-    let status = || {
-        site.member(2)
-            .etcdctl(&["endpoint", "status", "--write-out=json"])
-    };
-    let before: serde_json::Value = serde_json::from_str(&status()?)?;
-    let id = before[0]["Status"]["header"]["member_id"]
-        .as_u64()
-        .ok_or("an ID")?;
-    until("node 2 is the leader", || {
-        // Only the leader accepts this.
-        let transfer = |number| {
-            site.member(number)
-                .etcdctl(&["move-leader", &format!("{id:x}")])
+    /// A follower cannot forward the identity of a certificate with a promotion.
+    #[test]
+    fn the_host_of_the_leader_is_replaced_while_authentication_is_enabled() -> Outcome {
+        let site = Site::prepared("rbac-leader", vec![HostSpec::new(Release::Bookworm); 4])?;
+        site.write("main.tf", &site.with("admin_user = \"root\"")?)?;
+        let rbac = "resource \"etcd_rbac\" \"demo\" {\n  cluster = etcd_cluster.demo.cluster\n}\n";
+        site.write("rbac.tf", rbac)?;
+        on(&site, &[1, 2, 3])?;
+        site.apply()?.expect_ok();
+        let enabled = site.member(1).etcdctl(&["auth", "status"])?;
+        assert!(enabled.contains("Status: true"), "{enabled}");
+        let status = || {
+            site.member(2)
+                .etcdctl(&["endpoint", "status", "--write-out=json"])
         };
-        (1..=3).any(|number| transfer(number).is_ok())
-    })?;
-    let after = status()?;
-    assert!(after.contains(&format!("\"leader\":{id}")), "{after}");
+        let before: serde_json::Value = serde_json::from_str(&status()?)?;
+        let id = before[0]["Status"]["header"]["member_id"]
+            .as_u64()
+            .ok_or("an ID")?;
+        until("node 2 is the leader", || {
+            // Only the leader accepts this.
+            let transfer = |number| {
+                site.member(number)
+                    .etcdctl(&["move-leader", &format!("{id:x}")])
+            };
+            (1..=3).any(|number| transfer(number).is_ok())
+        })?;
+        let after = status()?;
+        assert!(after.contains(&format!("\"leader\":{id}")), "{after}");
 
-    on(&site, &[1, 4, 3])?;
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    site.down()
+        on(&site, &[1, 4, 3])?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        site.down()
+    }
 }

@@ -61,58 +61,6 @@ fn calls(site: &Site) -> Result<Vec<(String, String)>, Box<dyn std::error::Error
 }
 
 #[test]
-fn removed_members_rejoin() -> Outcome {
-    let site = Site::running("rejoin")?;
-    site.member(1).etcdctl(&["put", "key", "value"])?;
-    // The first of two joins while the other is not in the member list.
-    for removed in [&[3][..], &[2, 3]] {
-        remove(&site, removed)?;
-        if removed.len() > 1 {
-            // A removed majority is indistinguishable from the other side of a `force-new-cluster`.
-            site.plan()?.expect_output("Split brain");
-            for key in removed {
-                let data = format!("/var/lib/etcd/etcd-demo-{key}");
-                let script = format!("systemctl stop etcd-demo-{key} && mv {data} {data}.before");
-                site.hosts()[key - 1].root_text(&["sh", "-ec", &script])?;
-            }
-        }
-        let plan = site.plan()?;
-        assert_eq!(plan.code, 2, "{plan}");
-        for key in removed {
-            plan.expect_output(&format!("etcd-demo-{key} is not in the member list"));
-        }
-        plan.expect_output(&format!("add node {} as a learner", removed[0]));
-        let created = calls(&site)?;
-        site.expect_no_change()?;
-        // The setting that lets a member start without data is removed before it becomes a voter.
-        for key in removed {
-            let of = |call: &str| {
-                let is_it =
-                    |(node, name): &(String, String)| *node == key.to_string() && name == call;
-                created.iter().rposition(is_it)
-            };
-            let promoted = created
-                .iter()
-                .rposition(|(_, name)| name == "PromoteLearner");
-            assert!(
-                of("ControlUnit").is_some() && of("ControlUnit") < of("Ensure"),
-                "{key}: {created:?}"
-            );
-            assert!(of("Ensure") < promoted, "{key}: {created:?}");
-        }
-        for key in removed {
-            let member = site.member(*key);
-            until("the member has the data", || {
-                member
-                    .etcdctl(&["get", "key"])
-                    .is_ok_and(|text| text.contains("value"))
-            })?;
-        }
-    }
-    site.down()
-}
-
-#[test]
 fn recovers_from_quorum_loss_with_the_last_member() -> Outcome {
     let site = Site::running("saved")?;
     let first = site.member(1);
@@ -150,6 +98,59 @@ fn recovers_from_quorum_loss_with_the_last_member() -> Outcome {
 
 mod soak {
     use super::*;
+
+    #[test]
+    fn removed_members_rejoin() -> Outcome {
+        let site = Site::running("rejoin")?;
+        site.member(1).etcdctl(&["put", "key", "value"])?;
+        // The first of two joins while the other is not in the member list.
+        for removed in [&[3][..], &[2, 3]] {
+            remove(&site, removed)?;
+            if removed.len() > 1 {
+                // A removed majority is indistinguishable from the other side of a `force-new-cluster`.
+                site.plan()?.expect_output("Split brain");
+                for key in removed {
+                    let data = format!("/var/lib/etcd/etcd-demo-{key}");
+                    let script =
+                        format!("systemctl stop etcd-demo-{key} && mv {data} {data}.before");
+                    site.hosts()[key - 1].root_text(&["sh", "-ec", &script])?;
+                }
+            }
+            let plan = site.plan()?;
+            assert_eq!(plan.code, 2, "{plan}");
+            for key in removed {
+                plan.expect_output(&format!("etcd-demo-{key} is not in the member list"));
+            }
+            plan.expect_output(&format!("add node {} as a learner", removed[0]));
+            let created = calls(&site)?;
+            site.expect_no_change()?;
+            // The setting that lets a member start without data is removed before it becomes a voter.
+            for key in removed {
+                let of = |call: &str| {
+                    let is_it =
+                        |(node, name): &(String, String)| *node == key.to_string() && name == call;
+                    created.iter().rposition(is_it)
+                };
+                let promoted = created
+                    .iter()
+                    .rposition(|(_, name)| name == "PromoteLearner");
+                assert!(
+                    of("ControlUnit").is_some() && of("ControlUnit") < of("Ensure"),
+                    "{key}: {created:?}"
+                );
+                assert!(of("Ensure") < promoted, "{key}: {created:?}");
+            }
+            for key in removed {
+                let member = site.member(*key);
+                until("the member has the data", || {
+                    member
+                        .etcdctl(&["get", "key"])
+                        .is_ok_and(|text| text.contains("value"))
+                })?;
+            }
+        }
+        site.down()
+    }
 
     #[test]
     fn a_reinstalled_host_rejoins_with_its_data_disk() -> Outcome {

@@ -10,58 +10,6 @@ const EXTENSIONS: &str = "  extensions = [\"siderolabs/qemu-guest-agent\"]\n";
 const ID: &str = "ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515";
 
 #[test]
-fn uploads_once_to_a_shared_storage_and_removes_on_destroy() -> Outcome {
-    let scene = Scene::new()?;
-    scene.artifact(&format!("{EXTENSIONS}{}", on_shared()))?;
-    scene.workdir.init()?;
-    let plan = scene.changes()?;
-    // The ID and the file name are known at plan time.
-    plan.expect_output(ID);
-    let name = format!("talos-v1.11.5-nocloud-amd64-{}.iso", &ID[..8]);
-    plan.expect_output(&format!("{SHARED}:iso/{name}"));
-    plan.expect_output(&format!("upload {SHARED}:iso/{name}"));
-    scene.workdir.apply()?.expect_ok();
-    assert_eq!(
-        scene.proxmox.count("POST", "/upload"),
-        1,
-        "once for all nodes"
-    );
-    assert_eq!(scene.proxmox.files().len(), 1);
-    let front = scene.factory.front();
-    let image = front.image(ID, "v1.11.5", "nocloud-amd64.iso");
-    assert_eq!(scene.state("sha256")?, image.digest().hex());
-    assert_eq!(scene.state("size_bytes")?, image.size_bytes());
-    assert_eq!(scene.state("status")?, "ready");
-    let ids = scene.state("talos_image_file_ids")?;
-    assert_eq!(ids["pve01"], ids["pve03"]);
-    for _ in 0..2 {
-        scene.workdir.expect_no_change()?;
-    }
-    // The factory built the image, and the installer whose digest was resolved.
-    assert_eq!(front.builds().len(), 2, "{:?}", front.builds());
-
-    // New content adds a file and keeps the old one, from which VMs still boot.
-    scene.artifact(&on_shared())?;
-    let plan = scene.changes()?;
-    assert!(!plan.text.contains("remove "), "{plan}");
-    scene.workdir.apply()?.expect_ok();
-    scene.workdir.expect_no_change()?;
-    assert_eq!(scene.proxmox.files().len(), 2);
-    // Turning `keep_previous` off removes the old file.
-    scene.artifact(&format!("  keep_previous = false\n{}", on_shared()))?;
-    let step = format!("remove {SHARED}:iso/{name} on pve01 (shared)");
-    scene.changes()?.expect_output(&step);
-    scene.workdir.apply()?.expect_ok();
-    scene.workdir.expect_no_change()?;
-    let files = scene.proxmox.files();
-    assert_eq!(files.len(), 1, "{files:?}");
-
-    scene.workdir.destroy()?.expect_ok();
-    assert!(scene.proxmox.files().is_empty());
-    Ok(())
-}
-
-#[test]
 fn uploads_to_each_local_storage_and_repairs_drift() -> Outcome {
     let scene = Scene::applied(&format!("{EXTENSIONS}{}", on_local()))?;
     assert_eq!(scene.proxmox.count("POST", "/upload"), 3);
@@ -183,4 +131,60 @@ fn nodes_download_the_image_with_its_checksum() -> Outcome {
     scene.workdir.expect_no_change()?;
     scene.workdir.destroy()?.expect_ok();
     Ok(())
+}
+
+mod soak {
+    use super::*;
+
+    #[test]
+    fn uploads_once_to_a_shared_storage_and_removes_on_destroy() -> Outcome {
+        let scene = Scene::new()?;
+        scene.artifact(&format!("{EXTENSIONS}{}", on_shared()))?;
+        scene.workdir.init()?;
+        let plan = scene.changes()?;
+        // The ID and the file name are known at plan time.
+        plan.expect_output(ID);
+        let name = format!("talos-v1.11.5-nocloud-amd64-{}.iso", &ID[..8]);
+        plan.expect_output(&format!("{SHARED}:iso/{name}"));
+        plan.expect_output(&format!("upload {SHARED}:iso/{name}"));
+        scene.workdir.apply()?.expect_ok();
+        assert_eq!(
+            scene.proxmox.count("POST", "/upload"),
+            1,
+            "once for all nodes"
+        );
+        assert_eq!(scene.proxmox.files().len(), 1);
+        let front = scene.factory.front();
+        let image = front.image(ID, "v1.11.5", "nocloud-amd64.iso");
+        assert_eq!(scene.state("sha256")?, image.digest().hex());
+        assert_eq!(scene.state("size_bytes")?, image.size_bytes());
+        assert_eq!(scene.state("status")?, "ready");
+        let ids = scene.state("talos_image_file_ids")?;
+        assert_eq!(ids["pve01"], ids["pve03"]);
+        for _ in 0..2 {
+            scene.workdir.expect_no_change()?;
+        }
+        // The factory built the image, and the installer whose digest was resolved.
+        assert_eq!(front.builds().len(), 2, "{:?}", front.builds());
+
+        // New content adds a file and keeps the old one, from which VMs still boot.
+        scene.artifact(&on_shared())?;
+        let plan = scene.changes()?;
+        assert!(!plan.text.contains("remove "), "{plan}");
+        scene.workdir.apply()?.expect_ok();
+        scene.workdir.expect_no_change()?;
+        assert_eq!(scene.proxmox.files().len(), 2);
+        // Turning `keep_previous` off removes the old file.
+        scene.artifact(&format!("  keep_previous = false\n{}", on_shared()))?;
+        let step = format!("remove {SHARED}:iso/{name} on pve01 (shared)");
+        scene.changes()?.expect_output(&step);
+        scene.workdir.apply()?.expect_ok();
+        scene.workdir.expect_no_change()?;
+        let files = scene.proxmox.files();
+        assert_eq!(files.len(), 1, "{files:?}");
+
+        scene.workdir.destroy()?.expect_ok();
+        assert!(scene.proxmox.files().is_empty());
+        Ok(())
+    }
 }

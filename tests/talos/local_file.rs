@@ -40,12 +40,16 @@ fn a_local_file_is_written_repaired_and_removed() -> Outcome {
     Ok(())
 }
 
-#[test]
-fn a_copy_reads_image_path_and_accepts_a_source_without_it() -> Outcome {
-    let scene = Scene::new()?;
-    let [original, copied] = ["a.iso", "b.iso"].map(|name| scene.workdir.directory().join(name));
-    scene.write(&format!(
-        r#"{RESOURCE}
+mod soak {
+    use super::*;
+
+    #[test]
+    fn a_copy_reads_image_path_and_accepts_a_source_without_it() -> Outcome {
+        let scene = Scene::new()?;
+        let [original, copied] =
+            ["a.iso", "b.iso"].map(|name| scene.workdir.directory().join(name));
+        scene.write(&format!(
+            r#"{RESOURCE}
   provider      = etcd
   talos_version = "v1.11.5"
   local_file    = "{}"
@@ -60,24 +64,25 @@ resource "talos_artifact_copy" "without_path" {{
   source   = {{ for name, value in talos_artifact.image.image : name => value if name != "path" }}
 {}}}
 "#,
-        original.display(),
-        copied.display(),
-        on_shared()
-    ))?;
-    scene.workdir.init()?;
-    scene.workdir.apply()?.expect_ok();
-    scene.workdir.expect_no_change()?;
-    let name = scene.state("talos_image_file_name")?;
-    let name = name.as_str().ok_or("the image has no file name")?;
-    let image = fs::read(&original)?;
-    assert!(fs::read(&copied)? == image);
-    assert!(fs::read(scene.proxmox.path("pve01", SHARED, "iso", name))? == image);
+            original.display(),
+            copied.display(),
+            on_shared()
+        ))?;
+        scene.workdir.init()?;
+        scene.workdir.apply()?.expect_ok();
+        scene.workdir.expect_no_change()?;
+        let name = scene.state("talos_image_file_name")?;
+        let name = name.as_str().ok_or("the image has no file name")?;
+        let image = fs::read(&original)?;
+        assert!(fs::read(&copied)? == image);
+        assert!(fs::read(scene.proxmox.path("pve01", SHARED, "iso", name))? == image);
 
-    fs::write(&copied, "not the image")?;
-    let destroyed = scene.workdir.destroy()?;
-    destroyed.expect_ok();
-    destroyed.expect_output("is no longer the file that this resource wrote");
-    assert_eq!(fs::read(&copied)?, b"not the image");
-    assert!(!original.exists());
-    Ok(())
+        fs::write(&copied, "not the image")?;
+        let destroyed = scene.workdir.destroy()?;
+        destroyed.expect_ok();
+        destroyed.expect_output("is no longer the file that this resource wrote");
+        assert_eq!(fs::read(&copied)?, b"not the image");
+        assert!(!original.exists());
+        Ok(())
+    }
 }

@@ -61,23 +61,6 @@ fn no_part_of_a_cluster_file_is_ignored() -> Outcome {
     Ok(())
 }
 
-#[test]
-fn two_clusters_with_the_same_listen_address_are_refused_at_plan() -> Outcome {
-    let tree = without_hosts()?;
-    copy(&tree.live("etcd/k8s"), &tree.live("etcd/other"))?;
-    tree.edit(
-        "etcd/other/cluster.hcl",
-        "client_port  = 2379",
-        "client_port  = 2979",
-    )?;
-    for unit in ["etcd/other", "etcd/k8s"] {
-        let plan = tree.terragrunt(unit, &["plan"])?;
-        assert_ne!(plan.code, 0, "{plan}");
-        plan.expect_output("also uses port 2380 on the same hosts");
-    }
-    Ok(())
-}
-
 /// Three hosts, and a tree that works on them.
 fn prepared(name: &str) -> Result<(Site, Tree), Box<dyn Error>> {
     let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 3])?;
@@ -224,6 +207,23 @@ mod soak {
     mod recovery;
 
     use super::*;
+
+    #[test]
+    fn two_clusters_with_the_same_listen_address_are_refused_at_plan() -> Outcome {
+        let tree = without_hosts()?;
+        copy(&tree.live("etcd/k8s"), &tree.live("etcd/other"))?;
+        tree.edit(
+            "etcd/other/cluster.hcl",
+            "client_port  = 2379",
+            "client_port  = 2979",
+        )?;
+        for unit in ["etcd/other", "etcd/k8s"] {
+            let plan = tree.terragrunt(unit, &["plan"])?;
+            assert_ne!(plan.code, 0, "{plan}");
+            plan.expect_output("also uses port 2380 on the same hosts");
+        }
+        Ok(())
+    }
 
     #[test]
     fn a_host_that_is_down_blocks_no_unit() -> Outcome {

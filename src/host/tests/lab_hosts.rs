@@ -282,79 +282,6 @@ async fn recognises_the_errors_of_sudo() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn recognises_missing_prerequisites() {
-    let lab = up(
-        "lacks",
-        vec![
-            with(Release::Bookworm, ops()),
-            with(Release::Bullseye, Access::Root),
-        ],
-    );
-    for host in lab.hosts() {
-        let target = plain(host);
-        root(host, "mount -t tmpfs -o size=1m tmpfs /opt");
-        assert_eq!(refusal(&target, helpers()).await, Refusal::DiskFull);
-        assert_eq!(
-            root(host, "find /opt -type f").trim(),
-            "",
-            "what was sent is removed"
-        );
-        root(host, "umount /opt; mount -t tmpfs -o ro tmpfs /opt");
-        assert_eq!(refusal(&target, helpers()).await, Refusal::ReadOnly);
-        root(host, "umount /opt; mount -t tmpfs -o noexec tmpfs /opt");
-        assert_eq!(refusal(&target, helpers()).await, Refusal::Noexec);
-        assert_eq!(
-            refusal(&target, helpers()).await,
-            Refusal::Noexec,
-            "and again with the file there"
-        );
-        root(host, "umount /opt; mv /usr/bin/sha256sum /usr/bin/away");
-        assert_eq!(refusal(&target, helpers()).await, Refusal::ToolMissing);
-        root(host, "mv /usr/bin/away /usr/bin/sha256sum");
-
-        let other = Helper::embedded(Architecture::Arm64, b"", &"0".repeat(64));
-        let error = Pool::new(HelperSource::new(vec![other]), "tests")
-            .node(&target)
-            .await;
-        let error = error.expect_err("no helper for this machine");
-        assert!(
-            matches!(&error, Error::NoHelper { machine, .. } if machine == "x86_64"),
-            "{error:?}"
-        );
-        pool().node(&target).await.expect("all is well again");
-    }
-    down(lab);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn sends_a_helper_that_was_damaged_again() {
-    let lab = up("damaged", vec![with(Release::Bookworm, ops())]);
-    let host = &lab.hosts()[0];
-    let target = plain(host);
-    pool().node(&target).await.expect("the helper is sent");
-    let helper = "/opt/etcd-node/cache/*/etcd-node";
-    let whole = root(host, &format!("sha256sum {helper}"));
-    for damage in [
-        "chmod 0644 $f",
-        "truncate -s 100000 $f",
-        "truncate -s 0 $f; truncate -s 10000000 $f",
-        "printf '#!/bin/sh\\nexit 0\\n' >$f",
-        "printf '#!/bin/sh\\nkill -9 $$\\n' >$f",
-        "rm $f; ln -s /nowhere $f",
-    ] {
-        // Not modified in place, because a session that is still ending keeps the binary busy.
-        let damage =
-            format!("f=$(echo {helper}); cp -p $f /root/new; mv -f /root/new $f; {damage}");
-        root(host, &damage);
-        let node = pool().node(&target).await;
-        node.unwrap_or_else(|error| panic!("after {damage}: {error:?}"));
-        let found = root(host, &format!("sha256sum {helper}"));
-        assert_eq!(found, whole, "after {damage}");
-    }
-    down(lab);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn recognises_logins_without_a_shell_and_talks_past_chatty_ones() {
     let lab = up("shells", vec![with(Release::Bookworm, ops())]);
     let host = &lab.hosts()[0];
@@ -510,4 +437,81 @@ async fn keeps_three_helpers_and_the_one_that_timers_use() {
         .collect();
     assert_eq!(left, ["a", "c", "d"], "b is the oldest unused helper");
     down(lab);
+}
+
+mod soak {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn recognises_missing_prerequisites() {
+        let lab = up(
+            "lacks",
+            vec![
+                with(Release::Bookworm, ops()),
+                with(Release::Bullseye, Access::Root),
+            ],
+        );
+        for host in lab.hosts() {
+            let target = plain(host);
+            root(host, "mount -t tmpfs -o size=1m tmpfs /opt");
+            assert_eq!(refusal(&target, helpers()).await, Refusal::DiskFull);
+            assert_eq!(
+                root(host, "find /opt -type f").trim(),
+                "",
+                "what was sent is removed"
+            );
+            root(host, "umount /opt; mount -t tmpfs -o ro tmpfs /opt");
+            assert_eq!(refusal(&target, helpers()).await, Refusal::ReadOnly);
+            root(host, "umount /opt; mount -t tmpfs -o noexec tmpfs /opt");
+            assert_eq!(refusal(&target, helpers()).await, Refusal::Noexec);
+            assert_eq!(
+                refusal(&target, helpers()).await,
+                Refusal::Noexec,
+                "and again with the file there"
+            );
+            root(host, "umount /opt; mv /usr/bin/sha256sum /usr/bin/away");
+            assert_eq!(refusal(&target, helpers()).await, Refusal::ToolMissing);
+            root(host, "mv /usr/bin/away /usr/bin/sha256sum");
+
+            let other = Helper::embedded(Architecture::Arm64, b"", &"0".repeat(64));
+            let error = Pool::new(HelperSource::new(vec![other]), "tests")
+                .node(&target)
+                .await;
+            let error = error.expect_err("no helper for this machine");
+            assert!(
+                matches!(&error, Error::NoHelper { machine, .. } if machine == "x86_64"),
+                "{error:?}"
+            );
+            pool().node(&target).await.expect("all is well again");
+        }
+        down(lab);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn sends_a_helper_that_was_damaged_again() {
+        let lab = up("damaged", vec![with(Release::Bookworm, ops())]);
+        let host = &lab.hosts()[0];
+        let target = plain(host);
+        pool().node(&target).await.expect("the helper is sent");
+        let helper = "/opt/etcd-node/cache/*/etcd-node";
+        let whole = root(host, &format!("sha256sum {helper}"));
+        for damage in [
+            "chmod 0644 $f",
+            "truncate -s 100000 $f",
+            "truncate -s 0 $f; truncate -s 10000000 $f",
+            "printf '#!/bin/sh\\nexit 0\\n' >$f",
+            "printf '#!/bin/sh\\nkill -9 $$\\n' >$f",
+            "rm $f; ln -s /nowhere $f",
+        ] {
+            // Not modified in place, because a session that is still ending keeps the binary busy.
+            let damage =
+                format!("f=$(echo {helper}); cp -p $f /root/new; mv -f /root/new $f; {damage}");
+            root(host, &damage);
+            let node = pool().node(&target).await;
+            node.unwrap_or_else(|error| panic!("after {damage}: {error:?}"));
+            let found = root(host, &format!("sha256sum {helper}"));
+            assert_eq!(found, whole, "after {damage}");
+        }
+        down(lab);
+    }
 }

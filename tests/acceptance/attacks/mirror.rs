@@ -37,60 +37,64 @@ fn poisoned(archives: &Path, directory: &Path) -> Result<PathBuf, Box<dyn Error>
     Ok(mirror)
 }
 
-#[test]
-fn a_malicious_mirror_cannot_install_its_own_binaries() -> Outcome {
-    let mut site = Site::prepared("mirror", vec![HostSpec::new(Release::Bookworm); 3])?;
-    let known = site.archives().join("SHA256SUMS");
-    let directory = site.directory().to_owned();
-    let bad = poisoned(site.archives(), &directory)?;
-    let mirror = Mirror::new(&bad)?;
-    site.environment
-        .push(("XDG_CACHE_HOME", directory.join("cache")));
-    let mut variables = site.quickstart();
-    variables["download_mirror"] = mirror.url().into();
-    site.set(&variables)?;
+mod soak {
+    use super::*;
 
-    let apply = site.apply()?;
-    assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_output(&format!(
-        "SHA-256 of {}/{RELEASE}/{NAME}.tar.gz is",
-        mirror.url()
-    ));
-    for host in site.hosts() {
-        let laid_down = host.root_text(&["ls", "/opt/etcd"]);
-        assert!(laid_down.is_err(), "on {}", host.host_name());
-    }
+    #[test]
+    fn a_malicious_mirror_cannot_install_its_own_binaries() -> Outcome {
+        let mut site = Site::prepared("mirror", vec![HostSpec::new(Release::Bookworm); 3])?;
+        let known = site.archives().join("SHA256SUMS");
+        let directory = site.directory().to_owned();
+        let bad = poisoned(site.archives(), &directory)?;
+        let mirror = Mirror::new(&bad)?;
+        site.environment
+            .push(("XDG_CACHE_HOME", directory.join("cache")));
+        let mut variables = site.quickstart();
+        variables["download_mirror"] = mirror.url().into();
+        site.set(&variables)?;
 
-    // A user trusted the mirror once.
-    let believed = directory.join("believed");
-    let sums = fs::read_to_string(bad.join(RELEASE).join("SHA256SUMS"))?;
-    fs::write(&believed, sums + &fs::read_to_string(&known)?)?;
-    site.environment
-        .push(("ETCD_DOWNLOAD_SHA256SUMS", believed));
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    let tail = |host: &lab::Host, path: &str| host.root_text(&["tail", "-c", "6", path]);
-    let first = &site.hosts()[0];
-    assert_eq!(tail(first, BINARY)?, POISON);
-
-    site.environment.push(("ETCD_DOWNLOAD_SHA256SUMS", known));
-    site.set(&site.quickstart())?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_output("/opt/etcd/3.5.35 was extracted from an archive with SHA-256");
-    for node in ["1", "2", "3"] {
-        plan.expect_output(&format!(
-            "restart node {node}; 0 further failures tolerated meanwhile"
+        let apply = site.apply()?;
+        assert_eq!(apply.code, 1, "{apply}");
+        apply.expect_output(&format!(
+            "SHA-256 of {}/{RELEASE}/{NAME}.tar.gz is",
+            mirror.url()
         ));
-    }
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    for (number, host) in (1..).zip(site.hosts()) {
-        let unit = format!("etcd-demo-{number}");
-        let running = host.root_text(&["systemctl", "show", "-P", "MainPID", &unit])?;
-        for path in [BINARY, &format!("/proc/{}/exe", running.trim())] {
-            assert_ne!(tail(host, path)?, POISON, "{path} on {}", host.host_name());
+        for host in site.hosts() {
+            let laid_down = host.root_text(&["ls", "/opt/etcd"]);
+            assert!(laid_down.is_err(), "on {}", host.host_name());
         }
+
+        // A user trusted the mirror once.
+        let believed = directory.join("believed");
+        let sums = fs::read_to_string(bad.join(RELEASE).join("SHA256SUMS"))?;
+        fs::write(&believed, sums + &fs::read_to_string(&known)?)?;
+        site.environment
+            .push(("ETCD_DOWNLOAD_SHA256SUMS", believed));
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        let tail = |host: &lab::Host, path: &str| host.root_text(&["tail", "-c", "6", path]);
+        let first = &site.hosts()[0];
+        assert_eq!(tail(first, BINARY)?, POISON);
+
+        site.environment.push(("ETCD_DOWNLOAD_SHA256SUMS", known));
+        site.set(&site.quickstart())?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        plan.expect_output("/opt/etcd/3.5.35 was extracted from an archive with SHA-256");
+        for node in ["1", "2", "3"] {
+            plan.expect_output(&format!(
+                "restart node {node}; 0 further failures tolerated meanwhile"
+            ));
+        }
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        for (number, host) in (1..).zip(site.hosts()) {
+            let unit = format!("etcd-demo-{number}");
+            let running = host.root_text(&["systemctl", "show", "-P", "MainPID", &unit])?;
+            for path in [BINARY, &format!("/proc/{}/exe", running.trim())] {
+                assert_ne!(tail(host, path)?, POISON, "{path} on {}", host.host_name());
+            }
+        }
+        site.down()
     }
-    site.down()
 }

@@ -88,70 +88,74 @@ fn expect_theirs(host: &Host) -> Outcome {
     Ok(())
 }
 
-#[test]
-fn the_service_user_cannot_redirect_root_to_other_users_files() -> Outcome {
-    let site = Site::prepared("break-in", vec![HostSpec::new(Release::Bookworm)])?;
-    let mut variables = site.quickstart();
-    variables["delete_data"] = json!(false);
-    site.set(&variables)?;
-    let host = &site.hosts()[0];
-    host.root_text(&["sh", "-ec", FORMER])?;
-    site.apply()?.expect_ok();
-    // Write access to any of these would allow replacing other users' binaries, keys and data.
-    let theirs = "find /opt /etc/etcd /var/lib/etcd -type d ( -user former -o -perm /022 )";
-    let theirs: Vec<&str> = theirs.split(' ').collect();
-    assert_eq!(host.root_text(&theirs)?, "");
-    site.expect_no_change()?;
-    host.root_text(&["chown", "former", "/opt/bin"])?;
-    site.plan()?
-        .expect_output("/opt/bin has mode 0755 and owner former:etcd: users other than root");
-    site.apply()?.expect_ok();
-    assert_eq!(host.root_text(&theirs)?, "");
-    let attacker = Attacker::on(host)?;
+mod soak {
+    use super::*;
 
-    // The next cluster's user may reuse the UID, so no process of this user may remain.
-    for unit in ["etcd-demo-1", "step-ca"] {
-        let shown = host.root_text(&["systemctl", "show", "-P", "RestrictSUIDSGID", unit])?;
-        assert_eq!(shown, "yes", "{unit}");
+    #[test]
+    fn the_service_user_cannot_redirect_root_to_other_users_files() -> Outcome {
+        let site = Site::prepared("break-in", vec![HostSpec::new(Release::Bookworm)])?;
+        let mut variables = site.quickstart();
+        variables["delete_data"] = json!(false);
+        site.set(&variables)?;
+        let host = &site.hosts()[0];
+        host.root_text(&["sh", "-ec", FORMER])?;
+        site.apply()?.expect_ok();
+        // Write access to any of these would allow replacing other users' binaries, keys and data.
+        let theirs = "find /opt /etc/etcd /var/lib/etcd -type d ( -user former -o -perm /022 )";
+        let theirs: Vec<&str> = theirs.split(' ').collect();
+        assert_eq!(host.root_text(&theirs)?, "");
+        site.expect_no_change()?;
+        host.root_text(&["chown", "former", "/opt/bin"])?;
+        site.plan()?
+            .expect_output("/opt/bin has mode 0755 and owner former:etcd: users other than root");
+        site.apply()?.expect_ok();
+        assert_eq!(host.root_text(&theirs)?, "");
+        let attacker = Attacker::on(host)?;
+
+        // The next cluster's user may reuse the UID, so no process of this user may remain.
+        for unit in ["etcd-demo-1", "step-ca"] {
+            let shown = host.root_text(&["systemctl", "show", "-P", "RestrictSUIDSGID", unit])?;
+            assert_eq!(shown, "yes", "{unit}");
+        }
+
+        // The member cannot plant files for root next to its data directory.
+        for script in [
+            "ln -s /etc/cron.daily /var/lib/etcd/deleted",
+            "ln -s /etc /var/lib/etcd/etcd-next-1",
+            "mv /var/lib/etcd/etcd-demo-1 /var/lib/etcd/etcd-next-1",
+            "touch /etc/etcd/ssl/x",
+        ] {
+            assert!(attacker.does(script).is_err(), "{script}");
+        }
+
+        // The attacker can make this apply fail, but the next one succeeds.
+        attacker.exchanges(|| {
+            site.apply()?;
+            Ok(())
+        })?;
+        expect_theirs(host)?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+
+        // Older builds let the member own the parent directory. Its leftovers are rejected and
+        // reported.
+        host.root_text(&["chown", &attacker.user, "/var/lib/etcd"])?;
+        attacker.does("ln -s /etc/cron.daily /var/lib/etcd/deleted")?;
+        let refused = site.destroy()?;
+        assert_eq!(refused.code, 1, "{refused}");
+        refused.expect_output("/var/lib/etcd/deleted");
+        expect_theirs(host)?;
+        host.root_text(&["rm", "/var/lib/etcd/deleted"])?;
+        attacker.does(DEEP)?;
+
+        attacker.exchanges(|| {
+            site.destroy()?;
+            Ok(())
+        })?;
+        expect_theirs(host)?;
+        site.destroy()?.expect_ok();
+        expect_theirs(host)?;
+        host.root_text(&["rm", "-r", "/var/lib/etcd/deleted"])?;
+        site.down()
     }
-
-    // The member cannot plant files for root next to its data directory.
-    for script in [
-        "ln -s /etc/cron.daily /var/lib/etcd/deleted",
-        "ln -s /etc /var/lib/etcd/etcd-next-1",
-        "mv /var/lib/etcd/etcd-demo-1 /var/lib/etcd/etcd-next-1",
-        "touch /etc/etcd/ssl/x",
-    ] {
-        assert!(attacker.does(script).is_err(), "{script}");
-    }
-
-    // The attacker can make this apply fail, but the next one succeeds.
-    attacker.exchanges(|| {
-        site.apply()?;
-        Ok(())
-    })?;
-    expect_theirs(host)?;
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-
-    // Older builds let the member own the parent directory. Its leftovers are rejected and
-    // reported.
-    host.root_text(&["chown", &attacker.user, "/var/lib/etcd"])?;
-    attacker.does("ln -s /etc/cron.daily /var/lib/etcd/deleted")?;
-    let refused = site.destroy()?;
-    assert_eq!(refused.code, 1, "{refused}");
-    refused.expect_output("/var/lib/etcd/deleted");
-    expect_theirs(host)?;
-    host.root_text(&["rm", "/var/lib/etcd/deleted"])?;
-    attacker.does(DEEP)?;
-
-    attacker.exchanges(|| {
-        site.destroy()?;
-        Ok(())
-    })?;
-    expect_theirs(host)?;
-    site.destroy()?.expect_ok();
-    expect_theirs(host)?;
-    host.root_text(&["rm", "-r", "/var/lib/etcd/deleted"])?;
-    site.down()
 }

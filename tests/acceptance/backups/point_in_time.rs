@@ -127,43 +127,6 @@ const PUT: &str = "cd /etc/etcd/ssl; put() {
 }";
 
 #[test]
-fn a_large_backlog_is_replaced_by_a_snapshot_and_reported_as_a_gap() -> Outcome {
-    let scene = Scene::new("backlog", 1, "# one member")?;
-    let (site, host) = (&scene.site, &scene.site.hosts()[0]);
-    site.write("schedule.tf", &scene.schedule("15m", "")?)?;
-    site.apply()?.expect_ok();
-    host.root_text(&[
-        "systemctl",
-        "stop",
-        "etcd-*.timer",
-        "etcd-delta-demo",
-        "etcd-backup-demo",
-    ])?;
-    // The unit's sandbox must let the helper read the member's database.
-    let save = |megabytes: u32| {
-        let script = format!(
-            "{PUT}; put {megabytes}; systemctl start etcd-delta-demo; cat /var/log/etcd-backups/demo.log"
-        );
-        host.root_text(&["sh", "-ec", &script])
-    };
-    let log = save(55)?;
-    assert!(
-        log.contains(
-            "a gap between revisions 1 and 56, because the changes since revision 1 exceed"
-        ),
-        "{log}"
-    );
-    save(2)?;
-    let windows = scene.windows()?;
-    let ends: Vec<&Json> = windows
-        .iter()
-        .map(|window| &window["to_revision"])
-        .collect();
-    assert_eq!(ends, [58, 1], "{windows:#?}");
-    scene.site.down()
-}
-
-#[test]
 fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
     let scene = Scene::new("pitr", 3, "admin_user = \"root\"")?;
     let (site, member) = (&scene.site, scene.site.member(1));
@@ -298,6 +261,43 @@ mod soak {
     use std::net::TcpListener;
 
     use super::*;
+
+    #[test]
+    fn a_large_backlog_is_replaced_by_a_snapshot_and_reported_as_a_gap() -> Outcome {
+        let scene = Scene::new("backlog", 1, "# one member")?;
+        let (site, host) = (&scene.site, &scene.site.hosts()[0]);
+        site.write("schedule.tf", &scene.schedule("15m", "")?)?;
+        site.apply()?.expect_ok();
+        host.root_text(&[
+            "systemctl",
+            "stop",
+            "etcd-*.timer",
+            "etcd-delta-demo",
+            "etcd-backup-demo",
+        ])?;
+        // The unit's sandbox must let the helper read the member's database.
+        let save = |megabytes: u32| {
+            let script = format!(
+                "{PUT}; put {megabytes}; systemctl start etcd-delta-demo; cat /var/log/etcd-backups/demo.log"
+            );
+            host.root_text(&["sh", "-ec", &script])
+        };
+        let log = save(55)?;
+        assert!(
+            log.contains(
+                "a gap between revisions 1 and 56, because the changes since revision 1 exceed"
+            ),
+            "{log}"
+        );
+        save(2)?;
+        let windows = scene.windows()?;
+        let ends: Vec<&Json> = windows
+            .iter()
+            .map(|window| &window["to_revision"])
+            .collect();
+        assert_eq!(ends, [58, 1], "{windows:#?}");
+        scene.site.down()
+    }
 
     /// The backup ends only after its ping, to which nothing responds until the writes are done.
     #[test]

@@ -133,40 +133,44 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     site.down()
 }
 
-#[test]
-fn a_creation_resumes_after_a_restore_that_left_only_the_wal() -> Outcome {
-    let site = Site::prepared("half", vec![HostSpec::new(Release::Bookworm)])?;
-    site.apply()?.expect_ok();
-    let (host, member) = (&site.hosts()[0], site.member(1));
-    member.etcdctl(&["put", "color", "green"])?;
-    member.etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
-    let snapshot = fs::read(host.root_directory().join("root/snapshot.db"))?;
-    let copy = "resource \"etcd_cluster\" \"copy\" {\n name = \"copy\"\n issuer = etcd_step_ca.main.issuer\n \
+mod soak {
+    use super::*;
+
+    #[test]
+    fn a_creation_resumes_after_a_restore_that_left_only_the_wal() -> Outcome {
+        let site = Site::prepared("half", vec![HostSpec::new(Release::Bookworm)])?;
+        site.apply()?.expect_ok();
+        let (host, member) = (&site.hosts()[0], site.member(1));
+        member.etcdctl(&["put", "color", "green"])?;
+        member.etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
+        let snapshot = fs::read(host.root_directory().join("root/snapshot.db"))?;
+        let copy = "resource \"etcd_cluster\" \"copy\" {\n name = \"copy\"\n issuer = etcd_step_ca.main.issuer\n \
                 nodes = local.nodes\n client_port = 2479\n peer_port = 2480\n wal_dir = \"/srv/wal\"\n \
                 restore {\n from = \"./snapshot.db\"\n }\n}\n";
-    site.write("copy.tf", copy)?;
+        site.write("copy.tf", copy)?;
 
-    // A truncated snapshot ends the creation on a host that has everything but the data.
-    let file = site.directory().join("snapshot.db");
-    fs::write(&file, &snapshot[..snapshot.len() / 2])?;
-    site.apply()?.expect_output("the snapshot is corrupt");
-    // The state after a power cut between the restore's two renames.
-    let reboot = "cd /srv/wal/etcd-copy-1.wal; mkdir wal; chown --reference=. wal; \
+        // A truncated snapshot ends the creation on a host that has everything but the data.
+        let file = site.directory().join("snapshot.db");
+        fs::write(&file, &snapshot[..snapshot.len() / 2])?;
+        site.apply()?.expect_output("the snapshot is corrupt");
+        // The state after a power cut between the restore's two renames.
+        let reboot = "cd /srv/wal/etcd-copy-1.wal; mkdir wal; chown --reference=. wal; \
                   systemctl start --no-block etcd-copy-1";
-    host.root_text(&["sh", "-ec", reboot])?;
-    until("systemd retries the unit", || {
-        host.root_text(&["systemctl", "show", "-P", "SubState", "etcd-copy-1"])
-            .is_ok_and(|state| state.contains("auto-restart"))
-    })?;
+        host.root_text(&["sh", "-ec", reboot])?;
+        until("systemd retries the unit", || {
+            host.root_text(&["systemctl", "show", "-P", "SubState", "etcd-copy-1"])
+                .is_ok_and(|state| state.contains("auto-restart"))
+        })?;
 
-    fs::write(&file, snapshot)?;
-    site.apply()?.expect_ok();
-    let restored = Member {
-        cluster: "copy",
-        port: 2479,
-        ..member
-    };
-    assert!(restored.etcdctl(&["get", "color"])?.ends_with("green"));
-    site.expect_no_change()?;
-    site.down()
+        fs::write(&file, snapshot)?;
+        site.apply()?.expect_ok();
+        let restored = Member {
+            cluster: "copy",
+            port: 2479,
+            ..member
+        };
+        assert!(restored.etcdctl(&["get", "color"])?.ends_with("green"));
+        site.expect_no_change()?;
+        site.down()
+    }
 }

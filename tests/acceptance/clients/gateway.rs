@@ -93,49 +93,6 @@ fn switching_the_gateway_and_tls_1_3_loses_no_write_and_admits_no_other_cluster(
     site.down()
 }
 
-#[test]
-fn the_gateway_survives_drift_another_user_and_a_ca_rotation() -> Outcome {
-    const NEXT: &str = r#"
-resource "etcd_step_ca" "next" {
-  name        = "next"
-  nodes       = { "1" = { host = "ADDRESS" } }
-  active_node = "1"
-}
-"#;
-    let site = Site::new("anchors", vec![HostSpec::new(Release::Bookworm); 2])?;
-    let (host, client) = (&site.hosts()[0], format!("{MEMBER}-client"));
-    let next = NEXT.replace("ADDRESS", &site.hosts()[1].address().to_string());
-    let apply = |ca: &str, lines: &str| -> Outcome {
-        site.write("main.tf", &(single(&site, ca, lines) + &next))?;
-        site.apply()?.expect_ok();
-        expect(&read(host, &client, "")?, "cluster_id");
-        site.expect_no_change()
-    };
-    site.write("main.tf", &site.head())?;
-    site.init()?;
-    apply("main", "")?;
-
-    let defragment = "/opt/etcd-node/current/etcd-node defragment /etc/etcd/etcd-demo-1-conf.yaml";
-    expect(&host.root_text(&["sh", "-ec", defragment])?, "not needed");
-
-    let damage =
-        format!("rm {MEMBER}-gateway.pem; cp /etc/etcd/ssl/root_ca.crt {MEMBER}-gateway-*.crt");
-    host.root_text(&["sh", "-ec", &damage])?;
-    let plan = site.plan()?;
-    plan.expect_output("etcd-demo-1-gateway.pem is missing");
-    plan.expect_output("-anchors.crt was edited");
-    apply("main", "")?;
-    expect_rejected(host, &format!("{MEMBER}-server"))?;
-
-    let user = r#"user = "etcd-renamed""#;
-    apply("main", user)?;
-    let keep = format!("cp {client}.crt /root/former.crt; cp {client}.key /root/former.key");
-    host.root_text(&["sh", "-ec", &keep])?;
-    apply("next", user)?;
-    expect(&read(host, "/root/former", "--tls-max 1.2")?, "alert");
-    site.down()
-}
-
 /// A CA and a cluster with the gateway on the first host. `ca` names the cluster's issuer.
 fn single(site: &Site, ca: &str, lines: &str) -> String {
     let (head, address) = (site.head(), site.hosts()[0].address());
@@ -171,59 +128,107 @@ resource "etcd_client_certificate" "http" {
 }
 "#;
 
-#[test]
-fn a_request_without_a_token_has_no_user_in_any_version() -> Outcome {
-    let site = Site::new("tokens", vec![HostSpec::new(Release::Bookworm)])?;
-    let (host, plain) = (&site.hosts()[0], "/etc/http/plain");
-    let enabled = single(&site, "main", "") + NAMELESS;
-    site.write("main.tf", &enabled.replace(ENABLED, ""))?;
-    site.init()?;
-    site.apply()?.expect_ok();
-    host.root_text(&["cp", "-r", "/etc/http", "/root/named"])?;
-    site.write("main.tf", &enabled)?;
-    let refused = site.plan()?;
-    assert_eq!(refused.code, 1, "{refused}");
-    refused.expect_output("sans cannot be used with http_gateway");
-    let certificates = NAMELESS.replace("each.value", "null");
-    // Whichever of the member's own certificates the gateway presented, it would be an administrator.
-    for user in [
-        "root",
-        "demo.client.etcd.internal",
-        "demo.server.etcd.internal",
-    ] {
-        let member = site.member(1);
-        member.etcdctl(&["user", "add", &format!("{user}:password")])?;
-        member.etcdctl(&["user", "grant-role", user, "root"])?;
-    }
-    site.member(1).etcdctl(&["auth", "enable"])?;
+mod soak {
+    use super::*;
 
-    for version in ["3.5.35", "3.6.16", "3.7.3"] {
-        let lines = format!("version = \"{version}\"");
-        site.write("main.tf", &(single(&site, "main", &lines) + &certificates))?;
-        site.apply()?.expect_ok();
-        // etcd ignores the common name of the gateway's certificate only if the request has this header.
-        expect(
-            &read(host, plain, "-H 'Accept: */*'")?,
-            "user name is empty",
-        );
-        expect(&read(host, plain, "-H Accept:")?, "permission denied");
-        let login = r#"-d '{"name":"root","password":"password"}'"#;
-        let login = curl(host, plain, "auth/authenticate", login)?;
-        let session: serde_json::Value = serde_json::from_str(&login)?;
-        let token = session["token"].as_str().ok_or(login.as_str())?;
-        let header = format!("-H 'Authorization: {token}'");
-        expect(&read(host, plain, &header)?, "cluster_id");
-        expect(
-            &read(host, &format!("{MEMBER}-client"), &header)?,
-            "CommonName",
-        );
-        for stem in [
-            "/root/named/dns",
-            "/root/named/ip",
-            &format!("{MEMBER}-server"),
-        ] {
-            expect_rejected(host, stem)?;
-        }
+    #[test]
+    fn the_gateway_survives_drift_another_user_and_a_ca_rotation() -> Outcome {
+        const NEXT: &str = r#"
+resource "etcd_step_ca" "next" {
+  name        = "next"
+  nodes       = { "1" = { host = "ADDRESS" } }
+  active_node = "1"
+}
+"#;
+        let site = Site::new("anchors", vec![HostSpec::new(Release::Bookworm); 2])?;
+        let (host, client) = (&site.hosts()[0], format!("{MEMBER}-client"));
+        let next = NEXT.replace("ADDRESS", &site.hosts()[1].address().to_string());
+        let apply = |ca: &str, lines: &str| -> Outcome {
+            site.write("main.tf", &(single(&site, ca, lines) + &next))?;
+            site.apply()?.expect_ok();
+            expect(&read(host, &client, "")?, "cluster_id");
+            site.expect_no_change()
+        };
+        site.write("main.tf", &site.head())?;
+        site.init()?;
+        apply("main", "")?;
+
+        let defragment =
+            "/opt/etcd-node/current/etcd-node defragment /etc/etcd/etcd-demo-1-conf.yaml";
+        expect(&host.root_text(&["sh", "-ec", defragment])?, "not needed");
+
+        let damage =
+            format!("rm {MEMBER}-gateway.pem; cp /etc/etcd/ssl/root_ca.crt {MEMBER}-gateway-*.crt");
+        host.root_text(&["sh", "-ec", &damage])?;
+        let plan = site.plan()?;
+        plan.expect_output("etcd-demo-1-gateway.pem is missing");
+        plan.expect_output("-anchors.crt was edited");
+        apply("main", "")?;
+        expect_rejected(host, &format!("{MEMBER}-server"))?;
+
+        let user = r#"user = "etcd-renamed""#;
+        apply("main", user)?;
+        let keep = format!("cp {client}.crt /root/former.crt; cp {client}.key /root/former.key");
+        host.root_text(&["sh", "-ec", &keep])?;
+        apply("next", user)?;
+        expect(&read(host, "/root/former", "--tls-max 1.2")?, "alert");
+        site.down()
     }
-    site.down()
+
+    #[test]
+    fn a_request_without_a_token_has_no_user_in_any_version() -> Outcome {
+        let site = Site::new("tokens", vec![HostSpec::new(Release::Bookworm)])?;
+        let (host, plain) = (&site.hosts()[0], "/etc/http/plain");
+        let enabled = single(&site, "main", "") + NAMELESS;
+        site.write("main.tf", &enabled.replace(ENABLED, ""))?;
+        site.init()?;
+        site.apply()?.expect_ok();
+        host.root_text(&["cp", "-r", "/etc/http", "/root/named"])?;
+        site.write("main.tf", &enabled)?;
+        let refused = site.plan()?;
+        assert_eq!(refused.code, 1, "{refused}");
+        refused.expect_output("sans cannot be used with http_gateway");
+        let certificates = NAMELESS.replace("each.value", "null");
+        // Whichever of the member's own certificates the gateway presented, it would be an administrator.
+        for user in [
+            "root",
+            "demo.client.etcd.internal",
+            "demo.server.etcd.internal",
+        ] {
+            let member = site.member(1);
+            member.etcdctl(&["user", "add", &format!("{user}:password")])?;
+            member.etcdctl(&["user", "grant-role", user, "root"])?;
+        }
+        site.member(1).etcdctl(&["auth", "enable"])?;
+
+        for version in ["3.5.35", "3.6.16", "3.7.3"] {
+            let lines = format!("version = \"{version}\"");
+            site.write("main.tf", &(single(&site, "main", &lines) + &certificates))?;
+            site.apply()?.expect_ok();
+            // etcd ignores the common name of the gateway's certificate only if the request has this header.
+            expect(
+                &read(host, plain, "-H 'Accept: */*'")?,
+                "user name is empty",
+            );
+            expect(&read(host, plain, "-H Accept:")?, "permission denied");
+            let login = r#"-d '{"name":"root","password":"password"}'"#;
+            let login = curl(host, plain, "auth/authenticate", login)?;
+            let session: serde_json::Value = serde_json::from_str(&login)?;
+            let token = session["token"].as_str().ok_or(login.as_str())?;
+            let header = format!("-H 'Authorization: {token}'");
+            expect(&read(host, plain, &header)?, "cluster_id");
+            expect(
+                &read(host, &format!("{MEMBER}-client"), &header)?,
+                "CommonName",
+            );
+            for stem in [
+                "/root/named/dns",
+                "/root/named/ip",
+                &format!("{MEMBER}-server"),
+            ] {
+                expect_rejected(host, stem)?;
+            }
+        }
+        site.down()
+    }
 }

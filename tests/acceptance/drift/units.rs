@@ -47,14 +47,18 @@ fn expect_setup_failure_names_the_drop_in(site: &Site) -> Outcome {
     run(site, &format!("rm -r {MEMBER_DROP_IN}"))
 }
 
-#[test]
-fn drop_ins_that_break_a_timer_or_a_member_are_named() -> Outcome {
-    let site = Site::prepared("drop-ins", vec![HostSpec::new(Release::Bookworm)])?;
-    site.apply()?.expect_ok();
-    // The last drop-in is removed without a daemon-reload, which the apply must make up for.
-    expect_timer_without_next_run_is_drift(&site)?;
-    expect_setup_failure_names_the_drop_in(&site)?;
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    site.down()
+mod soak {
+    use super::*;
+
+    #[test]
+    fn drop_ins_that_break_a_timer_or_a_member_are_named() -> Outcome {
+        let site = Site::prepared("drop-ins", vec![HostSpec::new(Release::Bookworm)])?;
+        site.apply()?.expect_ok();
+        // The last drop-in is removed without a daemon-reload, which the apply must make up for.
+        expect_timer_without_next_run_is_drift(&site)?;
+        expect_setup_failure_names_the_drop_in(&site)?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        site.down()
+    }
 }

@@ -1,10 +1,13 @@
 //! Scenarios that are slow to run or to build. `cargo lab soak` runs them.
 
 mod api_servers;
+mod backup_faults;
 mod cases;
 mod changes;
 mod distributions;
+mod faults;
 mod guides;
+mod joining;
 mod kms;
 mod new_vms;
 mod other_ca;
@@ -12,5 +15,8 @@ mod password_only;
 mod patroni;
 mod point_in_time;
 mod random;
+mod reboots;
 mod releases;
+mod slow_hosts;
+mod surroundings;
 mod vms;

@@ -94,42 +94,46 @@ impl Single {
     }
 }
 
-#[test]
-fn converging_protects_dependents_and_clients_and_detects_the_previous_unit() -> Outcome {
-    let single = Single::adopted("converge", UNSUPPORTED)?;
-    single.run(DEPENDENT)?;
-    single.configure(CONVERGE)?;
-    let plan = single.refused_plan()?;
-    plan.expect_output("app.service has Requires=etcd.service");
-    plan.expect_output(r#"accept_losses = ["enable-v2", "http://127.0.0.1:4001"]"#);
+mod soak {
+    use super::*;
 
-    let application = "systemctl show -P MainPID app";
-    let before = single.run(application)?;
-    single.run(
+    #[test]
+    fn converging_protects_dependents_and_clients_and_detects_the_previous_unit() -> Outcome {
+        let single = Single::adopted("converge", UNSUPPORTED)?;
+        single.run(DEPENDENT)?;
+        single.configure(CONVERGE)?;
+        let plan = single.refused_plan()?;
+        plan.expect_output("app.service has Requires=etcd.service");
+        plan.expect_output(r#"accept_losses = ["enable-v2", "http://127.0.0.1:4001"]"#);
+
+        let application = "systemctl show -P MainPID app";
+        let before = single.run(application)?;
+        single.run(
         "sed -i s/Requires=etcd/After=etcd-demo-1/ /etc/systemd/system/app.service; systemctl daemon-reload",
     )?;
-    single.configure(&format!(
-        "{CONVERGE}\naccept_losses = [\"enable-v2\", \"http://127.0.0.1:4001\"]"
-    ))?;
-    single.site.apply()?.expect_ok();
-    assert_eq!(single.run(application)?, before);
-    single.run(GATEWAY)?;
+        single.configure(&format!(
+            "{CONVERGE}\naccept_losses = [\"enable-v2\", \"http://127.0.0.1:4001\"]"
+        ))?;
+        single.site.apply()?.expect_ok();
+        assert_eq!(single.run(application)?, before);
+        single.run(GATEWAY)?;
 
-    single.expect_previous_unit_is_detected()?;
-    single.site.down()
-}
+        single.expect_previous_unit_is_detected()?;
+        single.site.down()
+    }
 
-#[test]
-fn the_gateway_outlasts_the_takeover() -> Outcome {
-    let single = Single::adopted("keeps-gateway", "")?;
-    single.configure(CONVERGE)?;
-    single.site.apply()?.expect_ok();
-    let text = single.configuration.replace("take_over", "http_gateway");
-    single.site.write("main.tf", &text)?;
-    single.site.apply()?.expect_ok();
-    let host = &single.site.hosts()[0];
-    let response = crate::clients::gateway::read(host, "/etc/etcd/ssl/etcd-demo-1-client", "")?;
-    assert!(response.contains("cluster_id"), "{response}");
-    single.site.expect_no_change()?;
-    single.site.down()
+    #[test]
+    fn the_gateway_outlasts_the_takeover() -> Outcome {
+        let single = Single::adopted("keeps-gateway", "")?;
+        single.configure(CONVERGE)?;
+        single.site.apply()?.expect_ok();
+        let text = single.configuration.replace("take_over", "http_gateway");
+        single.site.write("main.tf", &text)?;
+        single.site.apply()?.expect_ok();
+        let host = &single.site.hosts()[0];
+        let response = crate::clients::gateway::read(host, "/etc/etcd/ssl/etcd-demo-1-client", "")?;
+        assert!(response.contains("cluster_id"), "{response}");
+        single.site.expect_no_change()?;
+        single.site.down()
+    }
 }

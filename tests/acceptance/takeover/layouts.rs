@@ -99,142 +99,6 @@ fn expect_refusal(cluster: &Unmanaged, expected: &[&str]) -> Result<String, Box<
     Ok(configuration)
 }
 
-#[test]
-fn kubespray_is_adopted_and_the_rbac_hint_clears_the_warning() -> Outcome {
-    let cluster = Unmanaged::start(Layout::KUBESPRAY, 1)?;
-    for command in ENABLE_AUTHENTICATION {
-        cluster.etcdctl(command)?;
-    }
-    let expected = ["by Kubespray", "watch-progress-notify-interval", "\"5s\""];
-    let cluster = Adopted::new(cluster, &expected)?.cluster;
-    let plan = cluster.site.plan()?;
-    assert!(!plan.text.contains("Options that change"), "{plan}");
-    for command in [
-        "user add etcd-member-node1 --no-password",
-        "user grant-role etcd-member-node1 root",
-    ] {
-        plan.expect_output(&format!("`etcdctl {command}`"));
-        cluster.etcdctl(command)?;
-    }
-    let plan = cluster.site.plan()?;
-    assert!(
-        plan.is_ok() && !plan.text.contains("lacks permission"),
-        "{plan}"
-    );
-    cluster.site.down()
-}
-
-#[test]
-fn etcdadm_is_adopted() -> Outcome {
-    let adopted = Adopted::new(Unmanaged::start(Layout::ETCDADM, 1)?, &["by etcdadm"])?;
-    // The provider links its own binaries there if the names are free.
-    adopted
-        .cluster
-        .run(1, "test ! -L /opt/bin/etcd; cmp etcd /opt/bin/etcd")?;
-    adopted.cluster.site.down()
-}
-
-#[test]
-fn pigsty_is_adopted_once_certificates_authenticate() -> Outcome {
-    let cluster = Unmanaged::start(Layout::PIGSTY, 1)?;
-    for command in ENABLE_AUTHENTICATION {
-        cluster.etcdctl(command)?;
-    }
-    let reason = "authentication is enabled but client-cert-auth is not";
-    expect_refusal(&cluster, &[reason, "Patroni"])?;
-    expect_all(&cluster.discover()?, &[reason]);
-    cluster.run(1, CLIENT_CERT_AUTH)?;
-    let expected = ["by Pigsty", "quota_backend_bytes = 8589934592"];
-    Adopted::new(cluster, &expected)?.cluster.site.down()
-}
-
-#[test]
-fn autobase_is_adopted_without_client_cert_auth() -> Outcome {
-    let cluster = Unmanaged::start(Layout::AUTOBASE, 1)?;
-    let adopted = Adopted::new(cluster, &["by autobase", "heartbeat_interval"])?;
-    adopted.cluster.site.down()
-}
-
-#[test]
-fn kubeasz_is_adopted_and_its_plain_listener_is_a_loss() -> Outcome {
-    let cluster = Unmanaged::start(Layout::KUBEASZ, 1)?;
-    let adopted = Adopted::new(cluster, &["by kubeasz", "\"10485760\""])?;
-    adopted.add(CONVERGE)?;
-    let plan = adopted.cluster.site.plan()?;
-    plan.expect_output(r#"accept_losses = ["http://127.0.0.1:2379"]"#);
-    adopted.cluster.site.down()
-}
-
-#[test]
-fn a_server_only_certificate_is_adopted_and_its_last_backup_job_needs_a_schedule() -> Outcome {
-    let cluster = Unmanaged::start(Layout::RPM, 1)?;
-    cluster.run(
-        1,
-        "install -D /dev/stdin /etc/cron.daily/save <<END\netcdctl snapshot save /srv/etcd.db\nEND",
-    )?;
-    let adopted = Adopted::new(cluster, &["by the RPM package"])?;
-    let (site, warning) = (&adopted.cluster.site, "retire disables the last backup job");
-    let retire = r#"retire = ["1: /etc/cron.daily/save"]"#;
-    adopted.add(retire)?;
-    site.plan()?.expect_output(warning);
-
-    // The first backup of a schedule also shows that the timers have a certificate that the member accepts.
-    adopted.add("")?;
-    site.write("schedule.tf", SCHEDULE)?;
-    site.apply()?.expect_ok();
-    adopted.add(retire)?;
-    let plan = site.plan()?;
-    assert!(plan.code == 2 && !plan.text.contains(warning), "{plan}");
-    adopted.cluster.site.down()
-}
-
-#[test]
-fn credentials_can_be_named() -> Outcome {
-    let cluster = Unmanaged::start(Layout::RPM, 1)?;
-    cluster.run(1, SEPARATE_CA)?;
-    let configuration = expect_refusal(&cluster, &["set take_over_credentials"])?;
-    let discovered = cluster.discover()?;
-    expect_all(
-        &discovered,
-        &["in take_over_credentials", "resource \"etcd_cluster\""],
-    );
-    assert!(!discovered.contains("UnknownIssuer"), "{discovered}");
-    let site = &cluster.site;
-    let configure = |lines: &str| {
-        let text = configuration.replace("take_over = true", &format!("take_over = true\n{lines}"));
-        site.write("main.tf", &text)
-    };
-    site.set(&site.quickstart())?;
-    configure(CREDENTIALS)?;
-    apply(&cluster)?;
-
-    configure(&CREDENTIALS.replace("/root/fixture/app", "/etc/pki/etcd/peer"))?;
-    site.plan()?
-        .expect_output("cannot be queried with /etc/pki/etcd/peer.crt");
-
-    configure(&format!("{CREDENTIALS}\n{CONVERGE}"))?;
-    apply(&cluster)?;
-    cluster.run(1, "systemctl is-active etcd-demo-1")?;
-    cluster.etcdctl("put key value")?;
-    cluster.site.down()
-}
-
-#[test]
-fn kubeadm_and_a_package_without_tls_are_refused() -> Outcome {
-    for (layout, reason, tool) in [
-        (Layout::KUBEADM, "runs as a static pod", "by kubeadm"),
-        (Layout::DEBIAN, "without TLS", "by the Debian package"),
-    ] {
-        let cluster = Unmanaged::start(layout, 1)?;
-        expect_refusal(&cluster, &[reason, GUIDE])?;
-        let configuration = cluster.discover()?;
-        expect_all(&configuration, &[tool, GUIDE]);
-        assert!(!configuration.contains("resource \""), "{configuration}");
-        cluster.site.down()?;
-    }
-    Ok(())
-}
-
 mod soak {
     use super::*;
 
@@ -264,6 +128,143 @@ mod soak {
         );
         cluster.run(1, "! ls /etc/etcd/ssl | grep kept")?;
         adopted.cluster.site.down()
+    }
+
+    #[test]
+    fn kubespray_is_adopted_and_the_rbac_hint_clears_the_warning() -> Outcome {
+        let cluster = Unmanaged::start(Layout::KUBESPRAY, 1)?;
+        for command in ENABLE_AUTHENTICATION {
+            cluster.etcdctl(command)?;
+        }
+        let expected = ["by Kubespray", "watch-progress-notify-interval", "\"5s\""];
+        let cluster = Adopted::new(cluster, &expected)?.cluster;
+        let plan = cluster.site.plan()?;
+        assert!(!plan.text.contains("Options that change"), "{plan}");
+        for command in [
+            "user add etcd-member-node1 --no-password",
+            "user grant-role etcd-member-node1 root",
+        ] {
+            plan.expect_output(&format!("`etcdctl {command}`"));
+            cluster.etcdctl(command)?;
+        }
+        let plan = cluster.site.plan()?;
+        assert!(
+            plan.is_ok() && !plan.text.contains("lacks permission"),
+            "{plan}"
+        );
+        cluster.site.down()
+    }
+
+    #[test]
+    fn etcdadm_is_adopted() -> Outcome {
+        let adopted = Adopted::new(Unmanaged::start(Layout::ETCDADM, 1)?, &["by etcdadm"])?;
+        // The provider links its own binaries there if the names are free.
+        adopted
+            .cluster
+            .run(1, "test ! -L /opt/bin/etcd; cmp etcd /opt/bin/etcd")?;
+        adopted.cluster.site.down()
+    }
+
+    #[test]
+    fn pigsty_is_adopted_once_certificates_authenticate() -> Outcome {
+        let cluster = Unmanaged::start(Layout::PIGSTY, 1)?;
+        for command in ENABLE_AUTHENTICATION {
+            cluster.etcdctl(command)?;
+        }
+        let reason = "authentication is enabled but client-cert-auth is not";
+        expect_refusal(&cluster, &[reason, "Patroni"])?;
+        expect_all(&cluster.discover()?, &[reason]);
+        cluster.run(1, CLIENT_CERT_AUTH)?;
+        let expected = ["by Pigsty", "quota_backend_bytes = 8589934592"];
+        Adopted::new(cluster, &expected)?.cluster.site.down()
+    }
+
+    #[test]
+    fn autobase_is_adopted_without_client_cert_auth() -> Outcome {
+        let cluster = Unmanaged::start(Layout::AUTOBASE, 1)?;
+        let adopted = Adopted::new(cluster, &["by autobase", "heartbeat_interval"])?;
+        adopted.cluster.site.down()
+    }
+
+    #[test]
+    fn kubeasz_is_adopted_and_its_plain_listener_is_a_loss() -> Outcome {
+        let cluster = Unmanaged::start(Layout::KUBEASZ, 1)?;
+        let adopted = Adopted::new(cluster, &["by kubeasz", "\"10485760\""])?;
+        adopted.add(CONVERGE)?;
+        let plan = adopted.cluster.site.plan()?;
+        plan.expect_output(r#"accept_losses = ["http://127.0.0.1:2379"]"#);
+        adopted.cluster.site.down()
+    }
+
+    #[test]
+    fn a_server_only_certificate_is_adopted_and_its_last_backup_job_needs_a_schedule() -> Outcome {
+        let cluster = Unmanaged::start(Layout::RPM, 1)?;
+        cluster.run(
+        1,
+        "install -D /dev/stdin /etc/cron.daily/save <<END\netcdctl snapshot save /srv/etcd.db\nEND",
+    )?;
+        let adopted = Adopted::new(cluster, &["by the RPM package"])?;
+        let (site, warning) = (&adopted.cluster.site, "retire disables the last backup job");
+        let retire = r#"retire = ["1: /etc/cron.daily/save"]"#;
+        adopted.add(retire)?;
+        site.plan()?.expect_output(warning);
+
+        // The first backup of a schedule also shows that the timers have a certificate that the member accepts.
+        adopted.add("")?;
+        site.write("schedule.tf", SCHEDULE)?;
+        site.apply()?.expect_ok();
+        adopted.add(retire)?;
+        let plan = site.plan()?;
+        assert!(plan.code == 2 && !plan.text.contains(warning), "{plan}");
+        adopted.cluster.site.down()
+    }
+
+    #[test]
+    fn credentials_can_be_named() -> Outcome {
+        let cluster = Unmanaged::start(Layout::RPM, 1)?;
+        cluster.run(1, SEPARATE_CA)?;
+        let configuration = expect_refusal(&cluster, &["set take_over_credentials"])?;
+        let discovered = cluster.discover()?;
+        expect_all(
+            &discovered,
+            &["in take_over_credentials", "resource \"etcd_cluster\""],
+        );
+        assert!(!discovered.contains("UnknownIssuer"), "{discovered}");
+        let site = &cluster.site;
+        let configure = |lines: &str| {
+            let text =
+                configuration.replace("take_over = true", &format!("take_over = true\n{lines}"));
+            site.write("main.tf", &text)
+        };
+        site.set(&site.quickstart())?;
+        configure(CREDENTIALS)?;
+        apply(&cluster)?;
+
+        configure(&CREDENTIALS.replace("/root/fixture/app", "/etc/pki/etcd/peer"))?;
+        site.plan()?
+            .expect_output("cannot be queried with /etc/pki/etcd/peer.crt");
+
+        configure(&format!("{CREDENTIALS}\n{CONVERGE}"))?;
+        apply(&cluster)?;
+        cluster.run(1, "systemctl is-active etcd-demo-1")?;
+        cluster.etcdctl("put key value")?;
+        cluster.site.down()
+    }
+
+    #[test]
+    fn kubeadm_and_a_package_without_tls_are_refused() -> Outcome {
+        for (layout, reason, tool) in [
+            (Layout::KUBEADM, "runs as a static pod", "by kubeadm"),
+            (Layout::DEBIAN, "without TLS", "by the Debian package"),
+        ] {
+            let cluster = Unmanaged::start(layout, 1)?;
+            expect_refusal(&cluster, &[reason, GUIDE])?;
+            let configuration = cluster.discover()?;
+            expect_all(&configuration, &[tool, GUIDE]);
+            assert!(!configuration.contains("resource \""), "{configuration}");
+            cluster.site.down()?;
+        }
+        Ok(())
     }
 
     #[test]

@@ -139,88 +139,92 @@ async fn builds_and_streams_an_image() {
     harness.down();
 }
 
-#[tokio::test]
-async fn reports_engine_and_builder_failures() {
-    let mut harness = up("refusing", Release::Trixie).await;
-    let arguments = |words: &[&str]| BuildImageRequest {
-        arguments: words.iter().map(|word| (*word).to_owned()).collect(),
-        ..request()
-    };
-    let failed = fails(
-        &mut harness,
-        arguments(&["iso", "--system-extension-image", "ghcr.io/absent/frr:v1"]),
-        Kind::BuildFailed,
-    )
-    .await;
-    // podman 5 first prints a warning about cgroup v1.
-    assert_eq!(
-        failed.output.last().map(String::as_str),
-        Some("Error: error pulling ghcr.io/absent/frr:v1: no route to host")
-    );
-    let failed = fails(&mut harness, arguments(&["iso"]), Kind::OutputMissing).await;
-    assert!(
-        failed.message.ends_with("it produced metal-amd64.iso"),
-        "{failed:?}"
-    );
-    assert_missing_image_fails(&mut harness).await;
+mod soak {
+    use super::*;
 
-    // The same build, with a profile on standard input and a layout.
-    let profile = BuildImageRequest {
+    #[tokio::test]
+    async fn reports_engine_and_builder_failures() {
+        let mut harness = up("refusing", Release::Trixie).await;
+        let arguments = |words: &[&str]| BuildImageRequest {
+            arguments: words.iter().map(|word| (*word).to_owned()).collect(),
+            ..request()
+        };
+        let failed = fails(
+            &mut harness,
+            arguments(&["iso", "--system-extension-image", "ghcr.io/absent/frr:v1"]),
+            Kind::BuildFailed,
+        )
+        .await;
+        // podman 5 first prints a warning about cgroup v1.
+        assert_eq!(
+            failed.output.last().map(String::as_str),
+            Some("Error: error pulling ghcr.io/absent/frr:v1: no route to host")
+        );
+        let failed = fails(&mut harness, arguments(&["iso"]), Kind::OutputMissing).await;
+        assert!(
+            failed.message.ends_with("it produced metal-amd64.iso"),
+            "{failed:?}"
+        );
+        assert_missing_image_fails(&mut harness).await;
+
+        // The same build, with a profile on standard input and a layout.
+        let profile = BuildImageRequest {
         arguments: vec!["-".to_owned()],
         standard_input: br#"{"baseProfileName":"iso","platform":"nocloud","arch":"amd64","input":{"systemExtensions":[{"ociPath":"/layouts/gate"}]}}"#.to_vec(),
         ..gated()
     };
-    let (_, bytes) = build(&mut harness.node, profile).await.expect("built");
-    assert_eq!(bytes, SIZE);
-    let missing = ProbeEngineRequest {
-        engine: "docker".to_owned(),
-    };
-    refused(
-        Kind::EngineUnavailable,
-        harness.node.probe_engine(missing).await,
-    );
-    harness.down();
-}
+        let (_, bytes) = build(&mut harness.node, profile).await.expect("built");
+        assert_eq!(bytes, SIZE);
+        let missing = ProbeEngineRequest {
+            engine: "docker".to_owned(),
+        };
+        refused(
+            Kind::EngineUnavailable,
+            harness.node.probe_engine(missing).await,
+        );
+        harness.down();
+    }
 
-#[tokio::test]
-async fn an_interrupted_build_is_cleaned_up() {
-    let mut harness = up("cutting", Release::Bookworm).await;
-    assert_missing_image_fails(&mut harness).await;
-    hold(&harness, true);
+    #[tokio::test]
+    async fn an_interrupted_build_is_cleaned_up() {
+        let mut harness = up("cutting", Release::Bookworm).await;
+        assert_missing_image_fails(&mut harness).await;
+        hold(&harness, true);
 
-    // The connection drops.
-    let stream = half_way(&mut harness.node).await;
-    harness.reconnect().await;
-    drop(stream);
-    until("the build has ended", async || {
-        containers(&harness).is_empty().then_some(())
-    })
-    .await;
+        // The connection drops.
+        let stream = half_way(&mut harness.node).await;
+        harness.reconnect().await;
+        drop(stream);
+        until("the build has ended", async || {
+            containers(&harness).is_empty().then_some(())
+        })
+        .await;
 
-    // The container is killed.
-    let stream = half_way(&mut harness.node).await;
-    harness.root(&["podman", "kill", "--all"]);
-    let failed = failure(&end(stream).await.expect_err("killed"));
-    assert_eq!(failed.kind(), Kind::Killed, "{failed:?}");
-    assert_clean(&harness);
+        // The container is killed.
+        let stream = half_way(&mut harness.node).await;
+        harness.root(&["podman", "kill", "--all"]);
+        let failed = failure(&end(stream).await.expect_err("killed"));
+        assert_eq!(failed.kind(), Kind::Killed, "{failed:?}");
+        assert_clean(&harness);
 
-    // The helper is killed. Its container keeps running until the next build removes it.
-    let stream = half_way(&mut harness.node).await;
-    harness.root(&["sh", "-c", "kill -9 $(pidof etcd-node)"]);
-    assert!(end(stream).await.is_err());
-    harness.reconnect().await;
-    let before = containers(&harness);
-    assert_eq!(before.len(), 1);
-    let stream = half_way(&mut harness.node).await;
-    let after = containers(&harness);
-    assert!(after.len() == 1 && after != before, "{before:?} {after:?}");
+        // The helper is killed. Its container keeps running until the next build removes it.
+        let stream = half_way(&mut harness.node).await;
+        harness.root(&["sh", "-c", "kill -9 $(pidof etcd-node)"]);
+        assert!(end(stream).await.is_err());
+        harness.reconnect().await;
+        let before = containers(&harness);
+        assert_eq!(before.len(), 1);
+        let stream = half_way(&mut harness.node).await;
+        let after = containers(&harness);
+        assert!(after.len() == 1 && after != before, "{before:?} {after:?}");
 
-    // The host loses power.
-    harness.power_cycle().await;
-    drop(stream);
-    hold(&harness, false);
-    let (_, bytes) = build(&mut harness.node, gated()).await.expect("built");
-    assert_eq!(bytes, SIZE);
-    assert_clean(&harness);
-    harness.down();
+        // The host loses power.
+        harness.power_cycle().await;
+        drop(stream);
+        hold(&harness, false);
+        let (_, bytes) = build(&mut harness.node, gated()).await.expect("built");
+        assert_eq!(bytes, SIZE);
+        assert_clean(&harness);
+        harness.down();
+    }
 }

@@ -90,46 +90,6 @@ const LARGE: u64 = 1 << 30;
 /// The allowed growth of this process's peak memory.
 const MORE_MEMORY: u64 = 32 << 20;
 
-#[tokio::test]
-async fn a_large_file_takes_no_memory() {
-    if !is_alone("artifacts::a_large_file_takes_no_memory") {
-        return;
-    }
-    let server = open().await;
-    let registries = anonymous();
-    let directory = tempfile::tempdir().expect("a directory");
-    let path = directory.path().join("large.raw");
-    let file = fs::File::create(&path).expect("a file");
-    file.set_len(LARGE).expect("a sparse file");
-    let to = tag(server.host(), "x/talos-images:large");
-    let silent = Progress::silent();
-    let known = hash(&path, &silent).await.expect("read");
-    assert_eq!(known.1, LARGE);
-    let before = peak_memory();
-    let furthest = Arc::new(AtomicU64::new(0));
-    let shared = furthest.clone();
-    let progress = Progress::to(move |at| {
-        assert_eq!(at.total, LARGE + 2);
-        shared.fetch_max(at.done, Ordering::Relaxed);
-    });
-    registries
-        .push_artifact(&artifact(&path, Some(known)), &to, false, &progress)
-        .await
-        .expect("the push succeeds");
-    assert_eq!(furthest.load(Ordering::Relaxed), LARGE + 2);
-    let found = registries.find_artifact(&to).await.expect("a response");
-    let found = found.expect("it exists");
-    assert_eq!((found.file.digest, found.file.size), known);
-    let mut sink = Sink(Hasher::new());
-    registries
-        .pull_blob(to.repository(), &found.file, &mut sink, &silent)
-        .await
-        .expect("it comes back");
-    assert_eq!(sink.0.finish(), known.0);
-    let more = peak_memory() - before;
-    assert!(more < MORE_MEMORY, "{more} bytes more");
-}
-
 /// A writer that only hashes its input.
 struct Sink(Hasher);
 
@@ -155,5 +115,49 @@ impl AsyncWrite for Sink {
         _: &mut std::task::Context<'_>,
     ) -> std::task::Poll<std::io::Result<()>> {
         std::task::Poll::Ready(Ok(()))
+    }
+}
+
+mod soak {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_large_file_takes_no_memory() {
+        if !is_alone("artifacts::a_large_file_takes_no_memory") {
+            return;
+        }
+        let server = open().await;
+        let registries = anonymous();
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("large.raw");
+        let file = fs::File::create(&path).expect("a file");
+        file.set_len(LARGE).expect("a sparse file");
+        let to = tag(server.host(), "x/talos-images:large");
+        let silent = Progress::silent();
+        let known = hash(&path, &silent).await.expect("read");
+        assert_eq!(known.1, LARGE);
+        let before = peak_memory();
+        let furthest = Arc::new(AtomicU64::new(0));
+        let shared = furthest.clone();
+        let progress = Progress::to(move |at| {
+            assert_eq!(at.total, LARGE + 2);
+            shared.fetch_max(at.done, Ordering::Relaxed);
+        });
+        registries
+            .push_artifact(&artifact(&path, Some(known)), &to, false, &progress)
+            .await
+            .expect("the push succeeds");
+        assert_eq!(furthest.load(Ordering::Relaxed), LARGE + 2);
+        let found = registries.find_artifact(&to).await.expect("a response");
+        let found = found.expect("it exists");
+        assert_eq!((found.file.digest, found.file.size), known);
+        let mut sink = Sink(Hasher::new());
+        registries
+            .pull_blob(to.repository(), &found.file, &mut sink, &silent)
+            .await
+            .expect("it comes back");
+        assert_eq!(sink.0.finish(), known.0);
+        let more = peak_memory() - before;
+        assert!(more < MORE_MEMORY, "{more} bytes more");
     }
 }

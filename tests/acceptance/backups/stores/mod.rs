@@ -171,53 +171,11 @@ fn newest(store: &Client) -> Result<String, Box<dyn Error>> {
     Ok(newest.ok_or("a backup")?)
 }
 
-#[test]
-fn minio_with_server_side_encryption_versions_and_a_key_in_another_kms() -> Outcome {
-    if !Server::Minio.is_available_or_skip() {
-        return Ok(());
-    }
-    let mut scene = Scene::new("minio", &[])?;
-    let (bucket, kms) = (
-        Bucket::start_on(Server::Minio, scene.gateway)?,
-        Cloud::start_at(scene.gateway),
-    );
-    let as_user = |user: &str| {
-        format!(
-            "kms_endpoint = \"{}\"\n kms_credentials {{\n access_key_id = \"{user}\"\n \
-             secret_access_key = \"secret\"\n }}",
-            kms.endpoint()
-        )
-    };
-    let key = "kms_key_id = \"alias/backups\"\n kms_region = \"eu-west-1\"";
-    scene.encryption = format!("{key}\n {}", as_user("host"));
-    let sse =
-        format!("server_side_encryption = \"aws:kms\"\n sse_kms_key_id = \"{MINIO_KMS_KEY}\"");
-    let store = bucket.client();
-    scene.exercise(&store, &sse, &as_user("operator"))?;
-    for key in store.keys()? {
-        let head = store.request("HEAD", &format!("/{key}"), &["--head"])?;
-        let head = head.to_lowercase();
-        assert!(
-            head.contains("server-side-encryption: aws:kms"),
-            "{key}: {head}"
-        );
-    }
-    let mut requests = kms.kms_log();
-    requests.sort();
-    requests.dedup();
-    assert_eq!(
-        requests,
-        ["Decrypt operator eu-central-1", "Encrypt host eu-west-1"]
-    );
-    scene.expire_versions(&store, &sse)?;
-    scene.site.down()
-}
-
 mod soak {
     use lab::bucket::{KEY, SECRET};
     use tests::cluster::until;
 
-    use super::{Bucket, Client, Outcome, Scene, Server};
+    use super::*;
 
     const IDENTITY: &str = "identity = file(\"identity.txt\")";
 
@@ -232,6 +190,48 @@ mod soak {
         if server != Server::Garage {
             scene.expire_versions(&bucket.client(), "")?;
         }
+        scene.site.down()
+    }
+
+    #[test]
+    fn minio_with_server_side_encryption_versions_and_a_key_in_another_kms() -> Outcome {
+        if !Server::Minio.is_available_or_skip() {
+            return Ok(());
+        }
+        let mut scene = Scene::new("minio", &[])?;
+        let (bucket, kms) = (
+            Bucket::start_on(Server::Minio, scene.gateway)?,
+            Cloud::start_at(scene.gateway),
+        );
+        let as_user = |user: &str| {
+            format!(
+                "kms_endpoint = \"{}\"\n kms_credentials {{\n access_key_id = \"{user}\"\n \
+             secret_access_key = \"secret\"\n }}",
+                kms.endpoint()
+            )
+        };
+        let key = "kms_key_id = \"alias/backups\"\n kms_region = \"eu-west-1\"";
+        scene.encryption = format!("{key}\n {}", as_user("host"));
+        let sse =
+            format!("server_side_encryption = \"aws:kms\"\n sse_kms_key_id = \"{MINIO_KMS_KEY}\"");
+        let store = bucket.client();
+        scene.exercise(&store, &sse, &as_user("operator"))?;
+        for key in store.keys()? {
+            let head = store.request("HEAD", &format!("/{key}"), &["--head"])?;
+            let head = head.to_lowercase();
+            assert!(
+                head.contains("server-side-encryption: aws:kms"),
+                "{key}: {head}"
+            );
+        }
+        let mut requests = kms.kms_log();
+        requests.sort();
+        requests.dedup();
+        assert_eq!(
+            requests,
+            ["Decrypt operator eu-central-1", "Encrypt host eu-west-1"]
+        );
+        scene.expire_versions(&store, &sse)?;
         scene.site.down()
     }
 
