@@ -162,7 +162,8 @@ fn every_action_has_its_effect_and_no_other() -> Outcome {
     if !lab::cli::has_newest_terraform_or_skip() {
         return Ok(());
     }
-    let mut site = Site::new("actions", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let mut site =
+        Site::new("actions", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     site.cli = Cli::NewestTerraform;
     site.example("quickstart")?;
     let age = Age::new(site.directory())?;

@@ -196,7 +196,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     let watched = host
         .clone()
         .with_packages(&["prometheus", "prometheus-node-exporter"]);
-    let mut site = Site::prepared("backup", vec![watched, host.clone(), host])?;
+    let mut site = Site::prepared("backup", vec![watched, host.clone(), host])?.with_helper()?;
     log_in(&mut site);
     let network = site.lab.network().ok_or("a network")?;
     let bucket = Bucket::start_at(network.gateway(lab::Family::V4))?;

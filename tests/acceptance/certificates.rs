@@ -24,7 +24,8 @@ fn expect_refused(host: &Host, user: &str, script: &str, words: &str) {
 
 #[test]
 fn client_certificates_are_valid_for_one_cluster_only() -> Outcome {
-    let mut site = Site::prepared("people", vec![HostSpec::new(Release::Bookworm)])?;
+    let mut site =
+        Site::prepared("people", vec![HostSpec::new(Release::Bookworm)])?.with_helper()?;
     let programs = lab::program::Program::newest("etcd")?.ensure(&lab::Home::open()?)?;
     site.environment.push((
         "PATH",

@@ -104,7 +104,7 @@ fn reloads(host: &Host) -> usize {
 
 #[test]
 fn a_client_host_keeps_a_renewed_certificate() -> Outcome {
-    let site = Site::new("client", vec![HostSpec::new(Release::Bookworm); 2])?;
+    let site = Site::new("client", vec![HostSpec::new(Release::Bookworm); 2])?.with_helper()?;
     let client = &site.hosts()[1];
     client.root_text(&["sh", "-ec", SERVICE])?;
     site.write("main.tf", &configuration(&site))?;

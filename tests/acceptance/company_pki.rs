@@ -62,7 +62,7 @@ fn verify(host: &Host, cluster: &str, roots: [&str; 2]) -> Outcome {
 
 #[test]
 fn a_company_root_certifies_the_ca_but_not_its_clients() -> Outcome {
-    let site = Site::new("company", vec![HostSpec::new(Release::Bookworm); 2])?;
+    let site = Site::new("company", vec![HostSpec::new(Release::Bookworm); 2])?.with_helper()?;
     let [first, second] = site.hosts() else {
         return Err("two hosts".into());
     };

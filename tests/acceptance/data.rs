@@ -10,7 +10,7 @@ use tests::{
 };
 
 fn rebuild(name: &str, version: &str) -> Outcome {
-    let site = Site::prepared(name, vec![HostSpec::new(Release::Bookworm); 3])?;
+    let site = Site::prepared(name, vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     site.write(
         "main.tf",
         &site.with(&format!(

@@ -172,7 +172,7 @@ cat /root/late.crt > etcd-demo-1-$role.crt
 
 #[test]
 fn an_overdue_certificate_is_reported_and_reissued() -> Outcome {
-    let site = Site::prepared("late", vec![HostSpec::new(Release::Bookworm)])?;
+    let site = Site::prepared("late", vec![HostSpec::new(Release::Bookworm)])?.with_helper()?;
     site.apply()?.expect_ok();
     let host = &site.hosts()[0];
     let address = host.address().to_string();

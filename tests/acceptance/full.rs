@@ -5,7 +5,7 @@ use tests::{Outcome, Site};
 
 #[test]
 fn a_cluster_accepts_writes_again_after_its_database_was_full() -> Outcome {
-    let site = Site::prepared("full", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let site = Site::prepared("full", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     let quota = "quota_backend_bytes = 16777216";
     site.write("main.tf", &site.with(quota)?)?;
     site.apply()?.expect_ok();

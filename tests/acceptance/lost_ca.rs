@@ -187,7 +187,7 @@ fn without_ca(
     name: &str,
     before: impl FnOnce(&Site) -> Outcome,
 ) -> Result<Site, Box<dyn std::error::Error>> {
-    let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 3])?;
+    let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     site.write("main.tf", &under(&site, "main", 1))?;
     site.init()?;
     site.apply()?.expect_ok();
@@ -212,7 +212,7 @@ fn a_ca_is_restored_on_another_host_from_its_backup() -> Outcome {
 
 /// Loses a CA, and unpacks its backup on the second host. `apply` gets the CA with that host as active node, and its schedule.
 fn restore_ca_backup(name: &str, apply: impl FnOnce(&Site, &str, &str) -> Outcome) -> Outcome {
-    let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 2])?;
+    let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 2])?.with_helper()?;
     let [first, second] = site.hosts() else {
         return Err("two hosts".into());
     };

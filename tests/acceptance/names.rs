@@ -83,7 +83,7 @@ fn processes(site: &Site) -> Result<Vec<String>, Box<dyn Error>> {
 
 #[test]
 fn listen_and_advertise_addresses_differ_over_ipv4_and_ipv6() -> Outcome {
-    let site = Site::new("names", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let site = Site::new("names", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     for (host, number) in site.hosts().iter().zip(1..) {
         readdress(host, number)?;
     }

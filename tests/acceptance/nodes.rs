@@ -31,7 +31,7 @@ fn voters(site: &Site) -> Result<usize, Box<dyn std::error::Error>> {
 
 #[test]
 fn members_are_replaced_removed_and_added() -> Outcome {
-    let site = Site::prepared("nodes", vec![HostSpec::new(Release::Bookworm); 4])?;
+    let site = Site::prepared("nodes", vec![HostSpec::new(Release::Bookworm); 4])?.with_helper()?;
     on(&site, &[1, 2, 3])?;
     site.apply()?.expect_ok();
     let first = [site.member(1)];

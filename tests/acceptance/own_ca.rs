@@ -18,7 +18,7 @@ step certificate fingerprint /root/corp/certs/root_ca.crt
 
 #[test]
 fn a_cluster_uses_an_external_ca() -> Outcome {
-    let site = Site::new("own-ca", vec![HostSpec::new(Release::Bookworm); 2])?;
+    let site = Site::new("own-ca", vec![HostSpec::new(Release::Bookworm); 2])?.with_helper()?;
     let [first, second] = site.hosts() else {
         return Err("two hosts".into());
     };

@@ -358,7 +358,7 @@ impl Scene {
 
 #[test]
 fn authentication_separates_clients_and_never_locks_out_the_provider() -> Outcome {
-    let site = Site::prepared("rbac", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let site = Site::prepared("rbac", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     let recipient = Age::new(site.directory())?.recipient;
     let clients = format!("{CLIENTS}locals {{\n recipient = \"{recipient}\"\n}}\n");
     site.write("clients.tf", &clients.replace(" key_file", "# key_file"))?;

@@ -83,7 +83,7 @@ fn expect_revoked(site: &Site, member: usize) -> Outcome {
 
 #[test]
 fn a_destroyed_certificate_is_refused_by_every_member() -> Outcome {
-    let site = Site::new("revoke", vec![HostSpec::new(Release::Bookworm); 4])?;
+    let site = Site::new("revoke", vec![HostSpec::new(Release::Bookworm); 4])?.with_helper()?;
     let [first, _, third, _] = site.hosts() else {
         return Err("four hosts".into());
     };

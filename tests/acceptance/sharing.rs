@@ -56,7 +56,7 @@ fn lifetime_s(host: &Host, path: &str) -> Result<i64, Box<dyn Error>> {
 
 #[test]
 fn three_clusters_share_hosts_and_reject_each_others_certificates() -> Outcome {
-    let site = Site::new("three", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let site = Site::new("three", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     site.example("three-clusters")?;
     let quickstart = site.quickstart();
     site.set(&json!({

@@ -30,7 +30,7 @@ fn add_unmanaged_units(host: &Host) -> Outcome {
 
 #[test]
 fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
-    let site = Site::new("sight", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let site = Site::new("sight", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     let newcomer = Newcomer::new(&site)?;
     get_started(&newcomer, |text| text)?;
     let commands = |section: &str| code(SEE, section, "shell");
@@ -147,7 +147,7 @@ fn terraform_query_generates_a_configuration_that_only_imports() -> Outcome {
     if !lab::cli::has_newest_terraform_or_skip() {
         return Ok(());
     }
-    let mut site = Site::new("query", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let mut site = Site::new("query", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     site.cli = Cli::NewestTerraform;
     site.example("quickstart")?;
     // Terraform's own generator would write null for it.

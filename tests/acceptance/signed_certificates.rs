@@ -25,7 +25,7 @@ pub(crate) fn deliver(site: &Site, host: &Host) -> Result<Json, Box<dyn Error>> 
 
 #[test]
 fn signs_only_the_key_of_a_request_and_reissues_in_time() -> Outcome {
-    let site = Site::prepared("signed", vec![HostSpec::new(Release::Bookworm)])?;
+    let site = Site::prepared("signed", vec![HostSpec::new(Release::Bookworm)])?.with_helper()?;
     let host = &site.hosts()[0];
     let request = code(GUIDE, "## Sign a request", "shell")?.concat().replace(
         "/CN=any",

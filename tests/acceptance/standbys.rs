@@ -60,7 +60,7 @@ fn renew(host: &Host) -> Result<String, Box<dyn std::error::Error>> {
 
 #[test]
 fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
-    let site = Site::new("standby", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let site = Site::new("standby", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     let [first, second, third] = site.hosts() else {
         return Err("three hosts".into());
     };

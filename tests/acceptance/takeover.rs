@@ -259,7 +259,7 @@ impl Older {
     fn new(name: &str) -> Result<Self, Box<dyn Error>> {
         let mut hosts = vec![HostSpec::new(Release::Bookworm); 3];
         hosts[1] = HostSpec::new(Release::Trixie).with_packages(&["etcd-server"]);
-        let site = Site::prepared(name, hosts)?;
+        let site = Site::prepared(name, hosts)?.with_helper()?;
         let programs = Program::named("etcd")?.into_iter();
         let mut programs = programs.filter(|program| program.version == OLDER);
         let programs = programs.next().ok_or("an older etcd")?;

@@ -20,7 +20,8 @@ fn versions(site: &Site) -> Result<Vec<String>, Box<dyn std::error::Error>> {
 
 #[test]
 fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
-    let site = Site::prepared("upgrade", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let site =
+        Site::prepared("upgrade", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     let newest = fs::read_to_string(site.directory().join("main.tf"))?;
     let at = |version: &str| {
         site.write("main.tf", &newest)?;

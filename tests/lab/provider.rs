@@ -14,6 +14,7 @@ use crate::archive::{self, architecture};
 pub use crate::cli::Cli;
 use crate::command::command;
 use crate::home::{self, Home};
+use crate::host::Host;
 use crate::platform::Architecture;
 use crate::prerequisite;
 use crate::program;
@@ -25,6 +26,8 @@ use crate::workspace;
 const HELPER_VARIABLE: &str = "ETCD_NODE_PATH";
 /// Environment variable that names the installed provider for tests.
 const PROVIDER_VARIABLE: &str = "ETCD_PROVIDER_PATH";
+/// Of the file beside the helper that holds its SHA-256.
+const CHECKSUM_EXTENSION: &str = "sha256";
 /// The CLI configuration file in a mirror.
 const CLI_CONFIG: &str = "cli.tfrc";
 /// Part of the provider's source address that the user writes.
@@ -100,9 +103,12 @@ impl Provider {
         // A copy, because a later build replaces the original under a running test.
         let copy = provider.cli_config.with_file_name(workspace::HELPER);
         let _lock = home.lock("providers")?;
-        if !copy.exists() {
+        let checksum = copy.with_extension(CHECKSUM_EXTENSION);
+        if !copy.exists() || !checksum.exists() {
             let unfinished = copy.with_extension("new");
-            fs::copy(helper, &unfinished)
+            fs::read(helper)
+                .and_then(|bytes| fs::write(checksum, hex::encode(Sha256::digest(bytes))))
+                .and_then(|()| fs::copy(helper, &unfinished))
                 .and_then(|_| fs::rename(&unfinished, &copy))
                 .map_err(|source| Error::File {
                     path: helper.to_owned(),
@@ -112,6 +118,22 @@ impl Provider {
         Ok(Self {
             helper: copy,
             ..provider
+        })
+    }
+
+    /// Copies the helper into the cache of a host.
+    pub fn preload_helper(&self, host: &Host) -> Result<(), Error> {
+        let cache = host.root_directory().join("opt/etcd-node/cache");
+        let copy = || {
+            let directory = cache.join(fs::read_to_string(
+                self.helper.with_extension(CHECKSUM_EXTENSION),
+            )?);
+            fs::create_dir_all(&directory)?;
+            fs::copy(&self.helper, directory.join(workspace::HELPER))
+        };
+        copy().map(drop).map_err(|source| Error::File {
+            path: cache,
+            source,
         })
     }
 

@@ -48,6 +48,15 @@ impl Site {
         })
     }
 
+    /// Puts the helper into the cache of each host, as a first plan would. Uploading and verifying the unoptimised helper takes
+    /// seconds per host, which only the scenarios about its delivery or about a host's footprint need to spend.
+    pub fn with_helper(self) -> Result<Self, Box<dyn Error>> {
+        for host in self.hosts() {
+            self.workdir.provider.preload_helper(host)?;
+        }
+        Ok(self)
+    }
+
     /// The hosts.
     pub fn hosts(&self) -> &[Host] {
         self.lab.hosts()
@@ -99,7 +108,8 @@ impl Site {
 
     /// Three hosts on which the quickstart runs.
     pub fn running(name: &str) -> Result<Self, Box<dyn Error>> {
-        let site = Self::prepared(name, vec![HostSpec::new(Release::Bookworm); 3])?;
+        let site =
+            Self::prepared(name, vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
         site.apply()?.expect_ok();
         Ok(site)
     }

@@ -17,7 +17,7 @@ use serde_json::Value as Json;
 /// A working directory and a CLI.
 pub struct Workdir {
     pub(crate) home: Home,
-    provider: Provider,
+    pub(crate) provider: Provider,
     /// A private directory, removed on drop.
     directory: tempfile::TempDir,
     /// The CLI that runs.

@@ -63,7 +63,7 @@ fn no_part_of_a_cluster_file_is_ignored() -> Outcome {
 
 /// Three hosts, and a tree that works on them.
 fn prepared(name: &str) -> Result<(Site, Tree), Box<dyn Error>> {
-    let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 3])?;
+    let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     let mut tree = Tree::new()?;
     let addresses = site.hosts().iter().map(|host| host.address().to_string());
     tree.set("ETCD_HOSTS", &addresses.collect::<Vec<_>>().join(","));

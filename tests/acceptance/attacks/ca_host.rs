@@ -102,7 +102,7 @@ fn step_ca_is_confined(host: &Host) -> Outcome {
 
 #[test]
 fn local_users_and_observed_tokens_cannot_impersonate_the_ca_or_get_certificates() -> Outcome {
-    let site = Site::prepared("posing", vec![HostSpec::new(Release::Bookworm)])?;
+    let site = Site::prepared("posing", vec![HostSpec::new(Release::Bookworm)])?.with_helper()?;
     site.apply()?.expect_ok();
     let host = &site.hosts()[0];
 

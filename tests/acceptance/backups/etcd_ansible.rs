@@ -22,7 +22,8 @@ openssl enc -aes-256-cbc -salt -pbkdf2 -iter 100000 -pass pass:sesame -in db -ou
 
 #[test]
 fn lists_and_restores_the_backups_of_etcd_ansible() -> Outcome {
-    let mut site = Site::prepared("ansible-backups", vec![HostSpec::new(Release::Bookworm)])?;
+    let mut site =
+        Site::prepared("ansible-backups", vec![HostSpec::new(Release::Bookworm)])?.with_helper()?;
     log_in(&mut site);
     let (bucket, kms) = (Bucket::start()?, Cloud::start());
     assert_eq!(kms.encrypt(&[3; 32]), b"0");

@@ -84,7 +84,8 @@ fn unlock(age: &Age, manifest: &Path, directory: &Path) -> Outcome {
 
 #[test]
 fn the_cli_takes_and_lists_backups_that_a_passphrase_restores() -> Outcome {
-    let mut site = Site::prepared("passphrase", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let mut site =
+        Site::prepared("passphrase", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     let lines = r#"directory = "/srv/backups"
         rehearsal {
           node     = "3"

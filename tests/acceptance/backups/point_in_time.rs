@@ -42,7 +42,8 @@ pub(crate) struct Scene {
 
 impl Scene {
     pub(crate) fn new(name: &str, hosts: usize, cluster: &str) -> Result<Self, Box<dyn Error>> {
-        let mut site = Site::prepared(name, vec![HostSpec::new(Release::Bookworm); hosts])?;
+        let mut site =
+            Site::prepared(name, vec![HostSpec::new(Release::Bookworm); hosts])?.with_helper()?;
         log_in(&mut site);
         let network = site.lab.network().ok_or("a network")?;
         let bucket = Bucket::start_at(network.gateway(lab::Family::V4))?;

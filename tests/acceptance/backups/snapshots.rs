@@ -4,7 +4,8 @@ use super::*;
 
 #[test]
 fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
-    let mut site = Site::prepared("snapshot", vec![HostSpec::new(Release::Bookworm)])?;
+    let mut site =
+        Site::prepared("snapshot", vec![HostSpec::new(Release::Bookworm)])?.with_helper()?;
     log_in(&mut site);
     let (bucket, age, kms) = (
         Bucket::start()?,

@@ -55,7 +55,8 @@ fn expect_rejected(host: &Host, stem: &str) -> Outcome {
 
 #[test]
 fn switching_the_gateway_and_tls_1_3_loses_no_write_and_admits_no_other_cluster() -> Outcome {
-    let site = Site::prepared("gateway", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let site =
+        Site::prepared("gateway", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
     let certificate = code(GUIDE, "## Use curl", "terraform")?.concat();
     site.write("clients.tf", &(certificate + SIBLING))?;
     let (on, off) = (site.with(ENABLED)?, site.with(TLS_1_3)?);

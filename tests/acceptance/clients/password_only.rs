@@ -224,7 +224,7 @@ impl Scene {
 #[test]
 fn clients_log_in_without_a_certificate_and_the_port_stays_protected() -> Outcome {
     let hosts = vec![HostSpec::new(Release::Bookworm); 3];
-    let scene = Scene::new(Site::prepared("password-only", hosts)?)?;
+    let scene = Scene::new(Site::prepared("password-only", hosts)?.with_helper()?)?;
     let backups = scene.needs_authentication_first()?;
     scene.converge_under_a_writer(
         ON,

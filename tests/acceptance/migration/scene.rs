@@ -54,7 +54,7 @@ impl Scene {
         scheme: &'static str,
         old: usize,
     ) -> Result<Self, Box<dyn Error>> {
-        let site = Site::new(name, hosts)?;
+        let site = Site::new(name, hosts)?.with_helper()?;
         let scene = Self { site, scheme, old };
         scene.configure(None)?;
         scene.init()?;
