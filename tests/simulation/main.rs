@@ -60,7 +60,7 @@ fn run_seeds_from(first: u64, runs: u64, run: fn(u64) -> Result<(), String>) {
 /// A sample. The soak runs these seeds and all up to 10,000.
 #[test]
 fn cluster_survives_random_faults() {
-    run_seeds(50, cluster::random_faults);
+    run_seeds(12, cluster::random_faults);
 }
 
 /// The names and contents of the scenario files in a directory.
@@ -98,47 +98,47 @@ fn replaying_the_events_of_a_run_repeats_it() {
 
 #[test]
 fn ca_rotation_survives_random_faults() {
-    run_seeds(8, cluster::rotate_ca);
+    run_seeds(4, cluster::rotate_ca);
 }
 
 #[test]
 fn interrupted_ca_rotation_is_resumed() {
-    run_seeds(2, cluster::interrupt_rotation);
+    run_seeds(1, cluster::interrupt_rotation);
 }
 
 #[test]
 fn takeover_survives_random_faults() {
-    run_seeds(8, cluster::take_over);
+    run_seeds(4, cluster::take_over);
 }
 
 #[test]
 fn interrupted_takeover_is_resumed() {
-    run_seeds(2, cluster::interrupt_takeover);
+    run_seeds(1, cluster::interrupt_takeover);
 }
 
 #[test]
 fn migration_survives_random_faults() {
-    run_seeds(12, cluster::migrate);
+    run_seeds(6, cluster::migrate);
 }
 
 #[test]
 fn interrupted_changes_are_resumed() {
-    run_seeds(4, cluster::interrupt_changes);
+    run_seeds(1, cluster::interrupt_changes);
 }
 
 #[test]
 fn interrupted_actions_can_be_invoked_again() {
-    run_seeds(6, cluster::interrupt_actions);
+    run_seeds(2, cluster::interrupt_actions);
 }
 
 #[test]
 fn actions_repair_no_drift() {
-    run_seeds(16, cluster::actions_meet_drift);
+    run_seeds(4, cluster::actions_meet_drift);
 }
 
 #[test]
 fn interrupted_scale_up_can_be_reverted() {
-    run_seeds(10, cluster::revert_new_nodes);
+    run_seeds(3, cluster::revert_new_nodes);
 }
 
 #[test]
@@ -156,53 +156,76 @@ mod soak {
     use super::{cluster, run_seeds, run_seeds_from};
 
     #[test]
+    #[ignore = "runs in `cargo lab soak`"]
     fn seeds_from_0_pass() {
         run_seeds_from(0, 2000, cluster::random_faults);
     }
 
     #[test]
+    #[ignore = "runs in `cargo lab soak`"]
     fn seeds_from_2000_pass() {
         run_seeds_from(2000, 2000, cluster::random_faults);
     }
 
     #[test]
+    #[ignore = "runs in `cargo lab soak`"]
     fn seeds_from_4000_pass() {
         run_seeds_from(4000, 2000, cluster::random_faults);
     }
 
     #[test]
+    #[ignore = "runs in `cargo lab soak`"]
     fn seeds_from_6000_pass() {
         run_seeds_from(6000, 2000, cluster::random_faults);
     }
 
     #[test]
+    #[ignore = "runs in `cargo lab soak`"]
     fn seeds_from_8000_pass() {
         run_seeds_from(8000, 2000, cluster::random_faults);
     }
 
     #[test]
+    #[ignore = "runs in `cargo lab soak`"]
     fn more_ca_rotations_survive_random_faults() {
         run_seeds(300, cluster::rotate_ca);
     }
 
     #[test]
+    #[ignore = "runs in `cargo lab soak`"]
     fn more_takeovers_survive_random_faults() {
         run_seeds(300, cluster::take_over);
     }
 
     #[test]
+    #[ignore = "runs in `cargo lab soak`"]
     fn more_migrations_survive_random_faults() {
         run_seeds(300, cluster::migrate);
     }
 
     #[test]
+    #[ignore = "runs in `cargo lab soak`"]
     fn more_interrupted_rotations_and_takeovers_are_resumed() {
         run_seeds(20, cluster::interrupt_rotation);
         run_seeds(20, cluster::interrupt_takeover);
     }
 
     #[test]
+    #[ignore = "runs in `cargo lab soak`"]
     fn more_interrupted_changes_are_resumed() {
         run_seeds(10, cluster::interrupt_changes);
+    }
+
+    #[test]
+    #[ignore = "runs in `cargo lab soak`"]
+    fn more_actions_are_interrupted_or_meet_drift() {
+        run_seeds(20, cluster::interrupt_actions);
+        run_seeds(50, cluster::actions_meet_drift);
+    }
+
+    #[test]
+    #[ignore = "runs in `cargo lab soak`"]
+    fn more_interrupted_scale_ups_can_be_reverted() {
+        run_seeds(30, cluster::revert_new_nodes);
     }
 }

@@ -176,7 +176,15 @@ pub(crate) fn run_together(
     if tests.is_empty() || selection.is_out_of_time() {
         return Ok(Vec::new());
     }
-    let mut command = start(program, &["-Zunstable-options", "--report-time", "--exact"]);
+    let mut command = start(
+        program,
+        &[
+            "-Zunstable-options",
+            "--report-time",
+            "--include-ignored",
+            "--exact",
+        ],
+    );
     // libtest reports the time of each test only with this variable. `rust-toolchain.toml` pins the format.
     command
         .args(tests.iter().map(|test| &test.path))
