@@ -41,6 +41,10 @@ jobs:
           rustup toolchain install
           cargo build --locked --package provider --bin terraform-provider-etcd
           tests/smoke/run target/debug/terraform-provider-etcd tofu
+      - name: Check that the tests without hosts compile
+        run: |
+          brew install protobuf
+          cargo check --locked --tests
 
   workflows:
     runs-on: ubuntu-24.04

@@ -127,9 +127,7 @@ fn shown(bytes: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::path::PathBuf;
-
-    use rustix::fs::{CWD, FileType, Mode, mknodat};
+    use std::{path::PathBuf, process::Command};
 
     use super::*;
 
@@ -140,9 +138,11 @@ mod tests {
         )
     }
 
+    #[expect(clippy::disallowed_methods, reason = "these tests have no runtime")]
     fn pipe(directory: &Path) -> PathBuf {
         let path = directory.join("pipe");
-        mknodat(CWD, &path, FileType::Fifo, Mode::RWXU, 0).expect("a pipe");
+        let created = Command::new("mkfifo").arg(&path).status();
+        assert!(created.expect("mkfifo").success());
         path
     }
 

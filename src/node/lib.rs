@@ -8,6 +8,9 @@
 //! It must never decide what an apply does, use SSH or the plugin protocol, or send an unencrypted
 //! private key anywhere.
 
+// Its unit tests need Linux.
+#![cfg(any(target_os = "linux", not(test)))]
+
 mod backup;
 mod client;
 mod clock;

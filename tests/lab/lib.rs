@@ -8,6 +8,8 @@
 //!
 //! The lab knows nothing about the provider's behaviour: all expectations are in the tests.
 
+// Its unit tests need Linux.
+#![cfg(any(target_os = "linux", not(test)))]
 #![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
 
 pub mod alone;

@@ -2,11 +2,8 @@
 
 use std::fs;
 use std::io;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::io::Errno;
-use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use serde::{Deserialize, Serialize};
 
 /// A signal could not be sent, or the process did not exit.
@@ -72,7 +69,14 @@ impl Process {
     ///
     /// # Errors
     /// [`Error::Signal`] if the kernel refuses, [`Error::StillThere`] after `deadline`.
+    #[cfg(target_os = "linux")]
     pub fn kill(&self, deadline: Duration) -> Result<(), Error> {
+        use std::time::Instant;
+
+        use rustix::event::{PollFd, PollFlags, Timespec, poll};
+        use rustix::io::Errno;
+        use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
+
         let failed = |source: Errno| Error::Signal {
             pid: self.pid,
             source: source.into(),
@@ -112,6 +116,15 @@ impl Process {
         Err(Error::StillThere {
             pid: self.pid,
             deadline,
+        })
+    }
+
+    /// Always fails: only Linux can signal a process without the risk that its PID was reused.
+    #[cfg(not(target_os = "linux"))]
+    pub fn kill(&self, _deadline: Duration) -> Result<(), Error> {
+        Err(Error::Signal {
+            pid: self.pid,
+            source: io::ErrorKind::Unsupported.into(),
         })
     }
 }

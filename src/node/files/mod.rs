@@ -3,6 +3,7 @@
 pub(crate) mod atomic;
 pub(crate) mod bounded;
 pub(crate) mod digest;
+pub(crate) mod flags;
 pub(crate) mod ownership;
 pub(crate) mod record;
 pub(crate) mod root;

@@ -23,7 +23,7 @@ use rustix::{
 };
 
 use super::{atomic, bounded, ownership::Ids, record, root::Root};
-use crate::{failure::Failed, proto::failure::Kind, secret::Secret};
+use crate::{failure::Failed, files::flags, proto::failure::Kind, secret::Secret};
 
 /// The empty path, which refers to the file descriptor itself.
 const ITSELF: &str = "";
@@ -56,6 +56,11 @@ struct Entry {
 }
 
 impl Entry {
+    /// The type of `st_dev` differs between systems.
+    fn is_on(&self, device: u64) -> bool {
+        i128::from(self.found.st_dev) == i128::from(device)
+    }
+
     fn is_directory(&self) -> bool {
         FileType::from_raw_mode(self.found.st_mode) == FileType::Directory
     }
@@ -183,7 +188,7 @@ impl Tree {
 
     /// Opens an entry. Returns `None` if it no longer exists: a running etcd deletes old WAL files.
     fn entry(&self, name: &OsStr) -> Option<Entry> {
-        let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let flags = flags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let held = openat(&self.directory, name, flags, Mode::empty()).ok()?;
         let found = rustix::fs::fstat(&held).ok()?;
         Some(Entry {
@@ -232,7 +237,7 @@ impl Tree {
                 continue;
             };
             visit(&entry)?;
-            if entry.is_directory() && entry.found.st_dev == own && levels > 0 {
+            if entry.is_directory() && entry.is_on(own) && levels > 0 {
                 let below = Self::at(&entry.held, OsStr::new("."), &entry.path);
                 below
                     .map_err(|error| Failed::io("opening the directory", &entry.path, &error))?
@@ -280,7 +285,7 @@ impl Tree {
             }
             changed = true;
             let (user, group) = (Uid::from_raw(ids.uid), Gid::from_raw(ids.gid));
-            let flags = AtFlags::EMPTY_PATH;
+            let flags = flags::EMPTY_PATH;
             chownat(&entry.held, ITSELF, Some(user), Some(group), flags)
                 .map_err(|error| Failed::io("changing the owner of", &entry.path, &error.into()))
         })?;
@@ -295,7 +300,7 @@ impl Tree {
             .dev();
         self.walk(&mut |entry| {
             // Compare only directories: on overlayfs, files may report the device of their layer.
-            if entry.is_directory() && entry.found.st_dev != own {
+            if entry.is_directory() && !entry.is_on(own) {
                 return Err(mount_error(&entry.path));
             }
             Ok(())

@@ -6,6 +6,7 @@ use rustix::fs::StatVfsMountFlags;
 
 use crate::{
     disk_space::{free_bytes, nearest},
+    files::flags::NOEXEC,
     files::root::Root,
     proto::SpaceFact,
 };
@@ -18,7 +19,7 @@ pub(super) fn fact(root: &Root, path: &str) -> SpaceFact {
         device: existing.map_or(0, |found| found.dev()),
         path: path.to_owned(),
         free_bytes: free_bytes(&place),
-        noexec: flags.contains(StatVfsMountFlags::NOEXEC),
+        noexec: flags.contains(NOEXEC),
         read_only: flags.contains(StatVfsMountFlags::RDONLY),
     }
 }

@@ -15,7 +15,7 @@ use std::{
 
 use rustix::{
     fs::{FileType, fstat},
-    net::{AddressFamily, sockopt::socket_domain},
+    net::{AddressFamily, getsockname},
 };
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
@@ -37,7 +37,9 @@ fn kind(descriptor: impl AsFd) -> io::Result<Kind> {
     let found = fstat(&descriptor)?;
     Ok(match FileType::from_raw_mode(found.st_mode) {
         FileType::Fifo => Kind::Pipe,
-        FileType::Socket if socket_domain(&descriptor)? == AddressFamily::UNIX => Kind::Socket,
+        FileType::Socket if getsockname(&descriptor)?.address_family() == AddressFamily::UNIX => {
+            Kind::Socket
+        }
         _ => Kind::Other,
     })
 }
