@@ -37,4 +37,5 @@ mod provider;
 mod remote;
 mod talos_artifact;
 
+pub use clock::simulate_clock;
 pub use provider::EtcdProvider;

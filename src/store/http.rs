@@ -24,7 +24,7 @@ use rustls::{
 
 use crate::{
     error::{Error, Kind},
-    proxy,
+    in_process, proxy,
     resolver::Resolver,
     web,
 };
@@ -44,6 +44,9 @@ pub(crate) fn client(
     ca_pem: Option<&str>,
     proxy: Option<&Proxy>,
 ) -> Result<SharedHttpClient, Error> {
+    if let Some(client) = in_process::client() {
+        return Ok(client);
+    }
     let mut roots = TrustStore::empty().with_native_roots(*HAS_SYSTEM_ROOTS);
     if !*HAS_SYSTEM_ROOTS {
         roots.add_pem_certificate(to_pem(webpki_root_certs::TLS_SERVER_ROOT_CERTS));

@@ -14,6 +14,7 @@ mod envelope;
 mod error;
 mod http;
 mod identity;
+pub mod in_process;
 mod kms;
 mod passphrase;
 mod proxy;

@@ -10,25 +10,46 @@ use std::{
 
 /// A request with its complete body.
 #[derive(Debug, Default)]
-pub(crate) struct Request {
-    pub(crate) method: String,
+pub struct Request {
+    pub method: String,
     /// Without the query, decoded.
-    pub(crate) path: String,
+    pub path: String,
     /// Decoded.
-    pub(crate) query: BTreeMap<String, String>,
+    pub query: BTreeMap<String, String>,
     /// By name in lower case.
-    pub(crate) headers: BTreeMap<String, String>,
-    pub(crate) body: Vec<u8>,
+    pub headers: BTreeMap<String, String>,
+    pub body: Vec<u8>,
+}
+
+impl Request {
+    /// A request without headers or a body. `target` is the path with the query.
+    pub fn new(method: &str, target: &str) -> Self {
+        let (path, query) = target.split_once('?').unwrap_or((target, ""));
+        let pair = |pair: &str| {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            (decoded(name), decoded(value))
+        };
+        Self {
+            method: method.to_owned(),
+            path: decoded(path),
+            query: query
+                .split('&')
+                .filter(|pair| !pair.is_empty())
+                .map(pair)
+                .collect(),
+            ..Self::default()
+        }
+    }
 }
 
 /// What is answered.
 #[derive(Debug)]
-pub(crate) struct Reply {
-    pub(crate) status: u16,
-    pub(crate) headers: Vec<(&'static str, String)>,
+pub struct Reply {
+    pub status: u16,
+    pub headers: Vec<(&'static str, String)>,
     /// The time between the headers and the body.
-    pub(crate) pause: Duration,
-    pub(crate) body: Vec<u8>,
+    pub pause: Duration,
+    pub body: Vec<u8>,
 }
 
 impl Reply {
@@ -71,21 +92,7 @@ pub(crate) fn read(stream: &mut BufReader<TcpStream>) -> io::Result<Option<Reque
     }
     let mut words = line.split_whitespace();
     let (method, target) = (words.next(), words.next().unwrap_or_default());
-    let (path, query) = target.split_once('?').unwrap_or((target, ""));
-    let pair = |pair: &str| {
-        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-        (decoded(name), decoded(value))
-    };
-    let mut request = Request {
-        method: method.unwrap_or_default().to_owned(),
-        path: decoded(path),
-        query: query
-            .split('&')
-            .filter(|pair| !pair.is_empty())
-            .map(pair)
-            .collect(),
-        ..Request::default()
-    };
+    let mut request = Request::new(method.unwrap_or_default(), target);
     loop {
         let mut line = String::new();
         stream.read_line(&mut line)?;

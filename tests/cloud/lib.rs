@@ -20,7 +20,9 @@ use std::{
     time::Duration,
 };
 
+pub use http::{Reply, Request};
 pub use kms::KEY;
+pub use s3::Objects;
 
 /// An injectable fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +43,7 @@ pub enum Fault {
 
 #[derive(Debug, Default)]
 struct State {
-    objects: s3::Objects,
+    objects: Objects,
     secrets: kms::Secrets,
     /// Operations that fail, and how many more times.
     faults: Vec<(&'static str, Fault, usize)>,
@@ -54,7 +56,7 @@ struct State {
 
 impl State {
     /// The fault for a request, which is then counted.
-    fn take_fault(&mut self, operation: &str, request: &http::Request) -> Option<Fault> {
+    fn take_fault(&mut self, operation: &str, request: &Request) -> Option<Fault> {
         let has = |start: &str| request.headers.keys().any(|name| name.starts_with(start));
         let (_, fault, times) = self.faults.iter_mut().find(|(failing, fault, times)| {
             let is_exempt = matches!(fault, Fault::Header(start, ..) if !has(start));
@@ -200,7 +202,7 @@ fn serve(state: &Mutex<State>, stream: TcpStream) {
                         .objects
                         .answer(request)
                 }
-                Some(Fault::LateBody(pause)) => http::Reply {
+                Some(Fault::LateBody(pause)) => Reply {
                     pause,
                     ..state.objects.answer(request)
                 },
@@ -210,7 +212,7 @@ fn serve(state: &Mutex<State>, stream: TcpStream) {
                 }
                 Some(Fault::Damage) => {
                     let other = s3::checksum(b"something else");
-                    http::Reply::new(200, "").with("x-amz-checksum-sha256", other)
+                    Reply::new(200, "").with("x-amz-checksum-sha256", other)
                 }
             }
         };

@@ -8,9 +8,9 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use crate::http::{Reply, Request};
 
 /// The bucket's objects and unfinished uploads.
-#[derive(Debug, Default)]
-pub(crate) struct Objects {
-    pub(crate) whole: BTreeMap<String, Vec<u8>>,
+#[derive(Clone, Debug, Default)]
+pub struct Objects {
+    pub whole: BTreeMap<String, Vec<u8>>,
     uploads: BTreeMap<String, BTreeMap<usize, Vec<u8>>>,
     uploads_started: usize,
 }
@@ -45,7 +45,7 @@ pub(crate) fn error(status: u16, code: &str) -> Reply {
 }
 
 impl Objects {
-    pub(crate) fn answer(&mut self, request: Request) -> Reply {
+    pub fn answer(&mut self, request: Request) -> Reply {
         let path = &request.path[1..];
         let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
         let key = key.to_owned();
