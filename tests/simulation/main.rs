@@ -4,6 +4,7 @@
 //! `SIMULATION_SEED=n` repeats one run. `SIMULATION_RUNS=n` sets the number of runs of each test.
 
 mod cluster;
+mod model;
 
 use tests::random;
 

@@ -6,10 +6,12 @@ use formats::{name::NodeKey, role::Role};
 use tokio::time::sleep;
 
 use super::{
-    fault::{Fault, MINOR},
     generate::{after_apply, ensure_created, verify},
-    names,
     terraform::{ApplyError, Terraform},
+};
+use crate::model::{
+    fault::{Fault, MINOR},
+    names,
     world::{World, locked},
 };
 

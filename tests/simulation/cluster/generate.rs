@@ -5,12 +5,12 @@ use std::{pin::pin, time::Duration};
 use formats::name::NodeKey;
 use tokio::time::sleep;
 
-use super::{
+use super::terraform::{ApplyError, Terraform};
+use crate::model::{
     config::Takeover,
     event::Action,
     fault::{CHANGES, Fault, MAJOR, MINOR, TAKEOVER},
     names,
-    terraform::{ApplyError, Terraform},
     world::{World, locked},
 };
 

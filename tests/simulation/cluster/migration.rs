@@ -5,16 +5,17 @@
 use std::{mem, pin::pin, time::Duration};
 
 use formats::name::NodeKey;
-use node::proto::{EtcdQuery, failure::Kind};
 use tokio::time::sleep;
 
 use super::{
+    generate::{after_apply, repair, verify},
+    terraform::{ApplyError, Terraform},
+};
+use crate::model::{
     config::Node,
     fault::{Fault, MINOR},
-    generate::{after_apply, repair, verify},
     pki::Authority,
-    terraform::{ApplyError, Terraform},
-    world::{CallResult, Host, World, failed, locked},
+    world::{Host, World, locked},
 };
 
 /// What can happen to a host that the provider does not manage.
@@ -53,30 +54,6 @@ impl World {
         self.desired.nodes = nodes;
         let endpoints = old.values().map(|node| self.desired.client_url(node));
         self.desired.join_endpoints = endpoints.collect();
-    }
-
-    /// The node whose member receives a request from the helper on `from`: its own, or an old member.
-    pub(super) fn receiver(
-        &self,
-        from: &NodeKey,
-        query: Option<&EtcdQuery>,
-    ) -> CallResult<NodeKey> {
-        let endpoint = query.map_or("", |query| query.endpoint.as_str());
-        let is_there = |key: &&NodeKey| {
-            self.is_unmanaged(key)
-                && !self.desired.nodes.contains_key(*key)
-                && self.desired.client_url(&self.nodes[*key]) == endpoint
-        };
-        let Some((key, query)) = self.hosts.keys().find(is_there).zip(query) else {
-            self.require_connection(from, query)?;
-            return Ok(from.clone());
-        };
-        match self.process(key) {
-            Some(process) if self.hosts[from].can_handshake(query, &self.hosts[key], process) => {
-                Ok(key.clone())
-            }
-            _ => failed(Kind::NotYet, "transport error"),
-        }
     }
 
     fn disturb(&mut self) {

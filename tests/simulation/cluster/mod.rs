@@ -1,32 +1,20 @@
-//! Simulation runs: the real provider talks to modelled helpers, on a clock that jumps to the next timer.
+//! Runs of `etcd_cluster` alone, with faults at any moment of an apply.
 
 mod action;
-mod change;
-mod config;
-mod effects;
-mod etcd;
-mod event;
-mod fault;
 mod generate;
-mod helper;
-mod latency;
 mod migration;
-mod names;
-mod network;
-mod observe;
-mod pki;
 mod replay;
-mod restore;
-mod takeover;
 mod terraform;
-mod world;
 
 use std::sync::{Arc, Mutex};
 
-use event::{Scenario, Setup};
 use terraform::Terraform;
 use tests::random::Random;
-use world::{World, locked};
+
+use crate::model::{
+    event::{Scenario, Setup},
+    world::{World, locked},
+};
 
 /// Creates a cluster, then injects random faults and configuration changes.
 pub(crate) fn random_faults(seed: u64) -> Result<(), String> {

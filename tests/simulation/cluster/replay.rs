@@ -6,9 +6,11 @@ use tests::random::Random;
 use tokio::time::sleep;
 
 use super::{
-    event::{Action, Event},
     generate::{after_apply, ensure_created, repair, verify},
     terraform::{ApplyError, Terraform},
+};
+use crate::model::{
+    event::{Action, Event},
     world::{Shared, locked},
 };
 

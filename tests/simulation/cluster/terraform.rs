@@ -23,7 +23,7 @@ use tf_plugin::{
 };
 use tokio::time::timeout;
 
-use super::{
+use crate::model::{
     network::Network,
     world::{Shared, locked},
 };

@@ -4,7 +4,7 @@ use node::proto as wire;
 use tonic::{Response, Status, Streaming};
 
 use super::{Answer, Helper};
-use crate::cluster::{effects::outcome, world::File};
+use crate::model::{effects::outcome, world::File};
 
 pub(super) async fn set_data_aside(
     helper: &Helper,

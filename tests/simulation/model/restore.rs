@@ -16,10 +16,10 @@ use super::{
 };
 
 /// The option that makes a member drop all others from the member list.
-pub(super) const FORCE_NEW_CLUSTER: &str = "force-new-cluster";
+pub(crate) const FORCE_NEW_CLUSTER: &str = "force-new-cluster";
 
 /// Writes a backup with the entries up to `index`, and returns its path. Like a snapshot of etcd, it ends with its checksum.
-pub(super) fn backup(index: u64) -> String {
+pub(crate) fn backup(index: u64) -> String {
     let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("backups");
     let path = directory.join(format!("{index}.db"));
     if !path.exists() {
@@ -51,7 +51,7 @@ fn id(text: &str) -> u64 {
 
 impl World {
     /// Configures a restore from a backup.
-    pub(super) fn restore_backup(&mut self) -> &'static str {
+    pub(crate) fn restore_backup(&mut self) -> &'static str {
         // A member whose node is removed in the same apply would keep running with the old data.
         let removes = self
             .possible_states()
@@ -81,12 +81,12 @@ impl World {
         }
     }
 
-    pub(super) fn is_recovering(&self) -> bool {
+    pub(crate) fn is_recovering(&self) -> bool {
         self.recovery != Recovery::None
     }
 
     /// Wipes all hosts but one, and configures a recovery from the remaining member.
-    pub(super) fn lose_quorum(&mut self) -> &'static str {
+    pub(crate) fn lose_quorum(&mut self) -> &'static str {
         let is_voter = |host: &Host| host.data.is_some_and(|data| self.votes(data.member_id));
         let of_voters = self.hosts.iter().filter(|(_, host)| is_voter(host));
         let voters: Vec<NodeKey> = of_voters.map(|(key, _)| key.clone()).collect();
@@ -108,7 +108,7 @@ impl World {
     }
 
     /// A member starts with `force-new-cluster`.
-    pub(super) fn force_new_cluster(&mut self, key: &NodeKey, data: Data) -> CallResult {
+    pub(crate) fn force_new_cluster(&mut self, key: &NodeKey, data: Data) -> CallResult {
         let voters_with_data = self.voters_with_data();
         if voters_with_data > 1 && voters_with_data >= quorum(self.voters()) {
             return violation(format!(
@@ -129,7 +129,7 @@ impl World {
     }
 
     /// Models `etcdutl snapshot restore`.
-    pub(super) fn restore(
+    pub(crate) fn restore(
         &mut self,
         key: &NodeKey,
         request: &RestoreDataRequest,
@@ -218,7 +218,7 @@ impl World {
     }
 
     /// A replaced cluster must never regain quorum.
-    pub(super) fn check_single_cluster(&self) -> CallResult {
+    pub(crate) fn check_single_cluster(&self) -> CallResult {
         for replaced in &self.replaced_clusters {
             let runs = |key: &&NodeKey| {
                 let data = self.hosts[*key]
@@ -238,7 +238,7 @@ impl World {
     }
 
     /// Stores a snapshot that the provider has uploaded.
-    pub(super) fn stage_snapshot(&mut self, key: &NodeKey, path: &str, snapshot: &[u8]) -> bool {
+    pub(crate) fn stage_snapshot(&mut self, key: &NodeKey, path: &str, snapshot: &[u8]) -> bool {
         let content = String::from_utf8_lossy(&snapshot[..32]).into_owned();
         let staged = File {
             content,

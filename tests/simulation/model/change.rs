@@ -15,7 +15,7 @@ const VERSIONS: [Version; 3] = [
 ];
 
 impl World {
-    pub(super) fn change_version(&mut self) -> &'static str {
+    pub(crate) fn change_version(&mut self) -> &'static str {
         // A cluster of two cannot restart a member.
         if self.desired.nodes.len() == 2 || self.has_pending_relocation() {
             return "version cannot change now";
@@ -25,7 +25,7 @@ impl World {
     }
 
     /// Adds, removes or replaces nodes.
-    pub(super) fn change_nodes(&mut self) -> &'static str {
+    pub(crate) fn change_nodes(&mut self) -> &'static str {
         // The plan refuses to change nodes until the last restore is in the state.
         let restores = self
             .applied
@@ -79,12 +79,12 @@ impl World {
     }
 
     /// The configurations from which the next plan may start: that of the state, and that of an apply in progress.
-    pub(super) fn possible_states(&self) -> impl Iterator<Item = &Config> {
+    pub(crate) fn possible_states(&self) -> impl Iterator<Item = &Config> {
         self.applied.iter().chain(&self.planned)
     }
 
     /// Whether a change of ports, addresses or disks is pending. No other change that restarts all members is made meanwhile.
-    pub(super) fn has_pending_relocation(&self) -> bool {
+    pub(crate) fn has_pending_relocation(&self) -> bool {
         self.possible_states().any(|applied| {
             let mut nodes = applied.nodes.iter().filter_map(|(key, was)| {
                 let now = self.desired.nodes.get(key)?;
@@ -97,7 +97,7 @@ impl World {
     }
 
     /// Changes the ports, or moves the members to the other addresses of their hosts.
-    pub(super) fn change_addresses(&mut self) -> &'static str {
+    pub(crate) fn change_addresses(&mut self) -> &'static str {
         let is_only_change = self.applied.as_ref().is_some_and(|applied| {
             let hosts = |desired: &Config| {
                 let nodes = desired.nodes.iter();
@@ -126,7 +126,7 @@ impl World {
     }
 
     /// Changes `data_dir` and `wal_dir`, even if an earlier change of them is still in progress.
-    pub(super) fn change_disks(&mut self) -> &'static str {
+    pub(crate) fn change_disks(&mut self) -> &'static str {
         let is_only_change = self.applied.as_ref().is_some_and(|applied| {
             applied.version == self.desired.version
                 && applied.restore == self.desired.restore
@@ -144,7 +144,7 @@ impl World {
     }
 
     /// Adds a node with the lowest unused number as its key.
-    pub(super) fn add_node(&mut self) {
+    pub(crate) fn add_node(&mut self) {
         let mut keys = (1..).map(|number: u8| NodeKey::parse(&number.to_string()).expect("a key"));
         let key = keys.find(|key| !self.desired.nodes.contains_key(key));
         let key = key.expect("an unused number");

@@ -3,7 +3,7 @@
 use formats::name::NodeKey;
 use semver::Version;
 
-use crate::cluster::world::{CallResult, World, violation};
+use crate::model::world::{CallResult, World, violation};
 
 impl World {
     /// A member can read only data of its own minor version or of the one before. The data of a removed member has not

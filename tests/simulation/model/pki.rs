@@ -281,14 +281,14 @@ impl World {
     }
 
     /// The number of nodes that lack a usable certificate.
-    pub(super) fn nodes_without_certificates(&self) -> usize {
+    pub(crate) fn nodes_without_certificates(&self) -> usize {
         let keys = self.desired.nodes.keys();
         keys.filter(|key| self.lacks_certificate(key)).count()
     }
 
     /// Reads the steps of a plan as its user would. A rotation may stop a serving cluster only if it says so, and only if too
     /// few members were left with usable certificates.
-    pub(super) fn review_plan(&mut self, steps: &str) {
+    pub(crate) fn review_plan(&mut self, steps: &str) {
         let is_equipped = |key: &&NodeKey| {
             let host = &self.hosts[*key];
             host.is_reachable && host.is_powered && !self.lacks_certificate(key)
@@ -346,7 +346,7 @@ impl World {
     }
 
     /// Changes `issuer` to the next CA. The old one keeps running, or is permanently lost.
-    pub(super) fn rotate_ca(&mut self) -> &'static str {
+    pub(crate) fn rotate_ca(&mut self) -> &'static str {
         let old = self.desired.ca;
         let next = Authority::ISSUERS.into_iter().find(|ca| *ca > old);
         let is_allowed = self.is_applied() && self.desired.takeover == Takeover::Off;
@@ -364,7 +364,7 @@ impl World {
     }
 
     /// Moves the CA to its other address.
-    pub(super) fn move_ca(&mut self) -> &'static str {
+    pub(crate) fn move_ca(&mut self) -> &'static str {
         if self.is_rotating_ca() {
             return "the CA is being rotated";
         }
@@ -374,7 +374,7 @@ impl World {
     }
 
     /// Whether `key` has the last copy of the old root. A rotation reads it from a member, and the user must supply it otherwise.
-    pub(super) fn has_last_old_root(&self, key: &NodeKey) -> Option<String> {
+    pub(crate) fn has_last_old_root(&self, key: &NodeKey) -> Option<String> {
         let applied = self.applied.as_ref().filter(|_| self.is_rotating_ca())?;
         let path = applied.ca.root_path();
         let mut others = self.hosts.iter().filter(|(other, _)| *other != key);

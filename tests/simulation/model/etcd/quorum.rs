@@ -2,7 +2,7 @@
 
 use formats::name::NodeKey;
 
-use crate::cluster::world::{Host, Process, World, quorum};
+use crate::model::world::{Host, Process, World, quorum};
 
 impl World {
     pub(crate) fn voters(&self) -> usize {

@@ -2,7 +2,7 @@
 
 use formats::name::NodeKey;
 
-use crate::cluster::world::{CallResult, Data, Host, Recovery, World, quorum, violation};
+use crate::model::world::{CallResult, Data, Host, Recovery, World, quorum, violation};
 
 impl World {
     /// Elects a leader whose log is as recent as those of a quorum. Entries that it lacks are lost.

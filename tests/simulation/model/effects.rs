@@ -8,7 +8,7 @@ use super::{
     world::{self, CallResult, Data, File, Host, Member, World, failed, quorum, violation},
 };
 
-pub(super) fn outcome(is_changed: bool) -> i32 {
+pub(crate) fn outcome(is_changed: bool) -> i32 {
     if is_changed {
         Outcome::Updated
     } else {
@@ -18,7 +18,7 @@ pub(super) fn outcome(is_changed: bool) -> i32 {
 }
 
 /// The cluster's manifest in the ledger. An entry with another ID is a conflict.
-pub(super) fn owner<'a>(host: &'a mut Host, id: &str) -> CallResult<&'a mut String> {
+pub(crate) fn owner<'a>(host: &'a mut Host, id: &str) -> CallResult<&'a mut String> {
     let (known, manifest) = host
         .owner
         .get_or_insert_with(|| (id.to_owned(), String::new()));
@@ -32,7 +32,7 @@ pub(super) fn owner<'a>(host: &'a mut Host, id: &str) -> CallResult<&'a mut Stri
     }
 }
 
-pub(super) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallResult<bool> {
+pub(crate) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallResult<bool> {
     let now_ms = world.now_ms;
     let host = world.host(key);
     let needs = |host: &Host, user: &str| {
@@ -128,7 +128,7 @@ pub(super) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallR
     })
 }
 
-pub(super) fn link_to(target: String) -> File {
+pub(crate) fn link_to(target: String) -> File {
     File {
         kind: world::Kind::Link,
         content: target,
@@ -141,7 +141,7 @@ pub(super) fn link_to(target: String) -> File {
 
 impl World {
     /// Whether a fault has occurred that the provider has not observed yet. It cannot be blamed for the consequences.
-    pub(super) fn is_excused(&self) -> bool {
+    pub(crate) fn is_excused(&self) -> bool {
         self.hosts.values().any(|host| host.has_unobserved_fault)
     }
 
@@ -170,7 +170,7 @@ impl World {
     }
 
     /// Checks that the member may be stopped now, and remembers that the provider has stopped it.
-    pub(super) fn disrupt(&mut self, key: &NodeKey, what: &str) -> CallResult {
+    pub(crate) fn disrupt(&mut self, key: &NodeKey, what: &str) -> CallResult {
         self.check_can_disrupt(key, what)?;
         let process = self.process(key).map(|process| process.member_id);
         if process.is_some_and(|id| self.votes(id)) {
@@ -190,7 +190,7 @@ impl World {
     }
 
     /// The data and keys of a running member must keep their owner.
-    pub(super) fn check_ownership(&self) -> CallResult {
+    pub(crate) fn check_ownership(&self) -> CallResult {
         match self.member_without_access() {
             Some(key) => violation(format!(
                 "{key} runs, but its data or keys belong to another user"
@@ -199,7 +199,7 @@ impl World {
         }
     }
 
-    pub(super) fn control(
+    pub(crate) fn control(
         &mut self,
         key: &NodeKey,
         request: &node::proto::ControlUnitRequest,
@@ -239,7 +239,7 @@ impl World {
     }
 
     /// Whether the member has notified systemd that it is ready. Fails if it has exited or cannot start.
-    pub(super) fn has_started(&self, key: &NodeKey) -> CallResult<bool> {
+    pub(crate) fn has_started(&self, key: &NodeKey) -> CallResult<bool> {
         // The unit is gone if the host was wiped during the wait.
         let unit = self.hosts[key].units.get(&self.unit_name(key));
         match unit.and_then(|unit| unit.process.as_ref()) {
@@ -250,7 +250,7 @@ impl World {
     }
 
     /// Only a member that is connected to a quorum can change the member list.
-    pub(super) fn require_quorum(&self, key: &NodeKey) -> CallResult {
+    pub(crate) fn require_quorum(&self, key: &NodeKey) -> CallResult {
         if self.serves(key) {
             Ok(())
         } else {
@@ -259,7 +259,7 @@ impl World {
     }
 
     /// The helper must get through the TLS handshake with its local member.
-    pub(super) fn require_connection(
+    pub(crate) fn require_connection(
         &self,
         key: &NodeKey,
         query: Option<&EtcdQuery>,
@@ -274,6 +274,30 @@ impl World {
         }
     }
 
+    /// The node whose member receives a request from the helper on `from`: its own, or an old member.
+    pub(crate) fn receiver(
+        &self,
+        from: &NodeKey,
+        query: Option<&EtcdQuery>,
+    ) -> CallResult<NodeKey> {
+        let endpoint = query.map_or("", |query| query.endpoint.as_str());
+        let is_there = |key: &&NodeKey| {
+            self.is_unmanaged(key)
+                && !self.desired.nodes.contains_key(*key)
+                && self.desired.client_url(&self.nodes[*key]) == endpoint
+        };
+        let Some((key, query)) = self.hosts.keys().find(is_there).zip(query) else {
+            self.require_connection(from, query)?;
+            return Ok(from.clone());
+        };
+        match self.process(key) {
+            Some(process) if self.hosts[from].can_handshake(query, &self.hosts[key], process) => {
+                Ok(key.clone())
+            }
+            _ => failed(Kind::NotYet, "transport error"),
+        }
+    }
+
     /// A membership change is an entry that a quorum of the new member list must confirm.
     fn commit_membership_change(&mut self) -> CallResult {
         if self.commit() || self.is_excused() {
@@ -283,7 +307,7 @@ impl World {
         }
     }
 
-    pub(super) fn remove_member(&mut self, via: &NodeKey, id: u64) -> CallResult<bool> {
+    pub(crate) fn remove_member(&mut self, via: &NodeKey, id: u64) -> CallResult<bool> {
         self.require_quorum(via)?;
         let keys = self.keys();
         let owner_key = keys.iter().find(|key| {
@@ -306,7 +330,7 @@ impl World {
         Ok(self.member_list.len() < before)
     }
 
-    pub(super) fn add_learner(&mut self, via: &NodeKey, url: &str) -> CallResult<u64> {
+    pub(crate) fn add_learner(&mut self, via: &NodeKey, url: &str) -> CallResult<u64> {
         self.require_quorum(via)?;
         if let Some(member) = self
             .member_list
@@ -330,7 +354,7 @@ impl World {
         Ok(id)
     }
 
-    pub(super) fn promote(&mut self, via: &NodeKey, id: u64) -> CallResult<bool> {
+    pub(crate) fn promote(&mut self, via: &NodeKey, id: u64) -> CallResult<bool> {
         self.require_quorum(via)?;
         if self.votes(id) {
             return Ok(false);
@@ -347,7 +371,7 @@ impl World {
     }
 
     /// Changes a member's peer URL. Existing connections stay open until the member restarts.
-    pub(super) fn update_member(&mut self, via: &NodeKey, id: u64, url: &str) -> CallResult<bool> {
+    pub(crate) fn update_member(&mut self, via: &NodeKey, id: u64, url: &str) -> CallResult<bool> {
         self.require_quorum(via)?;
         if self
             .member_list
@@ -380,7 +404,7 @@ impl World {
         Ok(true)
     }
 
-    pub(super) fn move_leader(&mut self, from: &NodeKey, id: u64) -> CallResult<bool> {
+    pub(crate) fn move_leader(&mut self, from: &NodeKey, id: u64) -> CallResult<bool> {
         self.require_quorum(from)?;
         let keys = self.keys();
         let to = keys.iter().find(|key| {
@@ -395,7 +419,7 @@ impl World {
     }
 
     /// Enables a downgrade to the minor version `minor`, or cancels it.
-    pub(super) fn set_downgrade(&mut self, via: &NodeKey, minor: Option<u64>) -> CallResult<bool> {
+    pub(crate) fn set_downgrade(&mut self, via: &NodeKey, minor: Option<u64>) -> CallResult<bool> {
         self.require_quorum(via)?;
         if minor.is_some_and(|minor| minor + 1 != self.cluster_minor)
             && self.downgrade_target != minor
@@ -405,7 +429,7 @@ impl World {
         Ok(std::mem::replace(&mut self.downgrade_target, minor) != minor)
     }
 
-    pub(super) fn set_aside(&mut self, key: &NodeKey, path: &str) -> CallResult {
+    pub(crate) fn set_aside(&mut self, key: &NodeKey, path: &str) -> CallResult {
         if self.unit(key).is_up {
             return failed(Kind::Conflict, "the unit is not stopped");
         }
@@ -423,7 +447,7 @@ impl World {
     }
 
     /// Removes everything that the provider created on a host.
-    pub(super) fn remove(&mut self, key: &NodeKey, id: &str) -> CallResult<bool> {
+    pub(crate) fn remove(&mut self, key: &NodeKey, id: &str) -> CallResult<bool> {
         let host = self.host(key);
         if host.owner.as_ref().is_some_and(|(known, _)| known != id) {
             return failed(Kind::Conflict, "it was created with another ID");

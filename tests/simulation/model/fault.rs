@@ -75,7 +75,7 @@ faults! {
 }
 
 /// Faults that an apply can repair at any time, also while it creates the cluster.
-pub(super) const MINOR: &[Fault] = &[
+pub(crate) const MINOR: &[Fault] = &[
     Fault::StopUnit,
     Fault::DisableUnit,
     Fault::Crash,
@@ -91,7 +91,7 @@ pub(super) const MINOR: &[Fault] = &[
 ];
 
 /// Faults that need an existing cluster.
-pub(super) const MAJOR: &[Fault] = &[
+pub(crate) const MAJOR: &[Fault] = &[
     Fault::EditHeartbeat,
     Fault::EditPeerUrl,
     Fault::LoseData,
@@ -102,7 +102,7 @@ pub(super) const MAJOR: &[Fault] = &[
 ];
 
 /// Changes of the configuration of an existing cluster.
-pub(super) const CHANGES: &[Fault] = &[
+pub(crate) const CHANGES: &[Fault] = &[
     Fault::ChangeVersion,
     Fault::ChangeNodes,
     Fault::RestoreBackup,
@@ -113,7 +113,7 @@ pub(super) const CHANGES: &[Fault] = &[
 ];
 
 /// What can happen only while `take_over` is set.
-pub(super) const TAKEOVER: &[Fault] = &[
+pub(crate) const TAKEOVER: &[Fault] = &[
     Fault::RetireJob,
     Fault::RenewUnmanagedCertificates,
     Fault::RemoveKeptCertificate,
@@ -121,7 +121,7 @@ pub(super) const TAKEOVER: &[Fault] = &[
 
 impl World {
     /// How many more voters the cluster can lose permanently.
-    pub(super) fn spare_voters(&self) -> usize {
+    pub(crate) fn spare_voters(&self) -> usize {
         let healthy = self.hosts.iter().filter(|(key, host)| {
             let votes = host.data.is_some_and(|data| self.votes(data.member_id));
             votes && !self.is_isolated(key)
@@ -234,7 +234,7 @@ impl World {
     }
 
     /// Picks one of `options` for the current fault: the recorded one if it is among them, otherwise a random one.
-    pub(super) fn choose<T: Clone + Display>(&mut self, options: &[T]) -> T {
+    pub(crate) fn choose<T: Clone + Display>(&mut self, options: &[T]) -> T {
         let mut chosen = self.random.pick(options);
         if let Some(recorded) = self.replayed_choices.pop_front() {
             match options.iter().find(|option| option.to_string() == recorded) {
@@ -473,7 +473,7 @@ impl World {
     }
 
     /// Reinstalls the operating system.
-    pub(super) fn reinstall(&mut self, key: &NodeKey) {
+    pub(crate) fn reinstall(&mut self, key: &NodeKey) {
         let host = self.host(key);
         host.online.send_replace(false);
         let latency = host.latency;

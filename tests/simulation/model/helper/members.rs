@@ -3,7 +3,7 @@
 use node::proto::{self as wire, failure::Kind, maintain_request::Work};
 
 use super::{Answer, Helper};
-use crate::cluster::{
+use crate::model::{
     effects::outcome,
     names,
     world::{failed, violation},

@@ -222,7 +222,7 @@ impl World {
     }
 
     /// The previous tool renews the certificates of a member that it runs.
-    pub(super) fn renew_unmanaged_certificates(&mut self, key: &NodeKey) -> &'static str {
+    pub(crate) fn renew_unmanaged_certificates(&mut self, key: &NodeKey) -> &'static str {
         if !self.is_unmanaged(key) {
             return "the previous tool does not run this member";
         }
@@ -247,7 +247,7 @@ impl World {
         "the previous tool renews its certificates"
     }
 
-    pub(super) fn remove_kept_certificate(&mut self, key: &NodeKey) -> &'static str {
+    pub(crate) fn remove_kept_certificate(&mut self, key: &NodeKey) -> &'static str {
         let path = names::kept_certificate(key, self.choose(&[Role::Peer, Role::Server]));
         let Some(certificate) = self.host(key).certificates.get_mut(&path) else {
             return "no kept certificate to remove";
@@ -256,7 +256,7 @@ impl World {
         "a kept certificate is removed"
     }
 
-    pub(super) fn converge(&mut self) -> &'static str {
+    pub(crate) fn converge(&mut self) -> &'static str {
         if self.desired.takeover != Takeover::Adopt {
             return "the cluster is not adopted";
         }
@@ -264,7 +264,7 @@ impl World {
         "converge is set"
     }
 
-    pub(super) fn retire_job(&mut self, key: &NodeKey) -> &'static str {
+    pub(crate) fn retire_job(&mut self, key: &NodeKey) -> &'static str {
         let entry = format!("{key}: {JOB}");
         if self.desired.takeover == Takeover::Off || self.desired.retire.contains(&entry) {
             return "no job to retire";
@@ -274,7 +274,7 @@ impl World {
     }
 
     /// Removes `take_over`, which moves the members to the certificates of the issuer.
-    pub(super) fn end_takeover(&mut self) -> &'static str {
+    pub(crate) fn end_takeover(&mut self) -> &'static str {
         if self.desired.takeover != Takeover::Converge || !self.is_applied() {
             return "the cluster has not converged";
         }

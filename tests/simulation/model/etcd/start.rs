@@ -7,7 +7,7 @@ use planner::host::rendered_file::sha256;
 use semver::Version;
 
 use super::options::{data_paths, parse};
-use crate::cluster::{
+use crate::model::{
     names,
     restore::FORCE_NEW_CLUSTER,
     world::{CallResult, Data, Member, Process, World, violation},

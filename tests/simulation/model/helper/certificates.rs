@@ -3,7 +3,7 @@
 use node::proto::{self as wire, Outcome, failure::Kind};
 
 use super::{Answer, Helper};
-use crate::cluster::{
+use crate::model::{
     effects::{outcome, owner},
     pki::{Authority, Certificate},
     world::failed,

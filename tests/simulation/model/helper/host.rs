@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use tonic::{Response, Status, Streaming};
 
 use super::{Answer, Helper, Location, status};
-use crate::cluster::{
+use crate::model::{
     effects::{ensure_item, link_to, outcome, owner},
     world::{self, CallError, File, Lock},
 };

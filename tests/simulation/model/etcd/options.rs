@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::cluster::restore::FORCE_NEW_CLUSTER;
+use crate::model::restore::FORCE_NEW_CLUSTER;
 
 /// Parses a configuration file. A nested option is named `section.option`.
 pub(super) fn parse(text: &str) -> BTreeMap<String, String> {

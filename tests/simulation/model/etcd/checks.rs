@@ -3,7 +3,7 @@
 use formats::name::NodeKey;
 
 use super::options::{parse, without_bootstrap_options};
-use crate::cluster::{
+use crate::model::{
     config::Takeover,
     names,
     pki::Tls,
