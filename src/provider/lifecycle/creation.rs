@@ -4,7 +4,7 @@
 use planner::{
     lifecycle::on_hosts::{self, OnHosts},
     name::Name,
-    observation::facts::Fact,
+    observation::{facts::Fact, observed::Observed},
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
@@ -25,6 +25,20 @@ pub(crate) fn note<D: OnHosts>(setup: &Setup, state: &Value) {
     if let (Ok(context), Some(name)) = (ready(setup), name) {
         context.in_state.note(on_hosts::owner::<D>(&name), state);
     }
+}
+
+/// Refuses to replace a protected object. Core plans the new object with the private state of the old one, so this works
+/// even if the new one has other hosts, or values that are not known yet.
+pub(crate) fn check_replacement<D: OnHosts>(setup: &Setup, private: &[u8]) -> Diagnostics {
+    let known = Observed::load(private).ok().flatten().unwrap_or_default();
+    let mut owners = known
+        .hosts
+        .values()
+        .filter_map(|host| host.known()?.owner.as_ref());
+    let replaced = ready(setup)
+        .ok()
+        .and_then(|context| owners.find_map(|owner| context.in_state.get(&owner.id)));
+    replaced.map_or_else(Diagnostics::new, |state| protected(&state, D::WHAT))
 }
 
 /// Reserves the name of a planned creation, and returns the ID of the object that it replaces.

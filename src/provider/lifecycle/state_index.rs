@@ -1,4 +1,4 @@
-//! The objects in this run's state, by owner.
+//! The objects in this run's state.
 //!
 //! Core plans a replacement as a creation and does not say what it replaces. This record
 //! distinguishes a replacement, where the name is expected to exist on the hosts, from a lost
@@ -22,10 +22,11 @@ const KEPT_DATA_NOTE: [&str; 3] = ["id", "name", "deletion_protection"];
 /// How long a planned removal waits for other removals that Core may be planning concurrently.
 const CONCURRENT_PLANS: Duration = Duration::from_secs(10);
 
-/// The objects in the state, by owner name.
+/// The objects in the state.
 #[derive(Debug, Default)]
 pub(crate) struct InState {
-    objects: Mutex<BTreeMap<String, Value>>,
+    /// The owner name and the state, by ID. Objects on different hosts can have the same name.
+    objects: Mutex<BTreeMap<String, (String, Value)>>,
     /// The IDs of the objects whose removal is planned.
     leaving: watch::Sender<BTreeSet<String>>,
 }
@@ -34,16 +35,19 @@ impl InState {
     /// Records an object that Core has in its state.
     pub(crate) fn note(&self, owner: String, state: &Value) {
         let kept = KEPT_DATA_NOTE.map(|name| (name, state.get(name).clone()));
-        let mut objects = held(&self.objects);
-        objects.insert(owner, Value::object(kept));
+        if let Some(id) = state.get("id").as_str() {
+            held(&self.objects).insert(id.to_owned(), (owner, Value::object(kept)));
+        }
     }
 
     /// Whether an object in the state has this ID.
     pub(crate) fn has(&self, id: &str) -> bool {
-        let objects = held(&self.objects);
-        objects
-            .values()
-            .any(|state| state.get("id").as_str() == Some(id))
+        self.get(id).is_some()
+    }
+
+    /// The object with this ID.
+    pub(crate) fn get(&self, id: &str) -> Option<Value> {
+        Some(held(&self.objects).get(id)?.1.clone())
     }
 
     /// Records that an object's removal is planned.
@@ -70,12 +74,10 @@ impl InState {
     /// The ID and state of the object with this owner name, if that same object is on these hosts.
     pub(crate) fn on(&self, owner: &str, facts: &Facts) -> Option<(String, Value)> {
         let objects = held(&self.objects);
-        let state = objects.get(owner)?;
-        let id = state.get("id").as_str()?;
-        let hosts = facts.values().filter_map(Fact::known);
-        let mut owners = hosts.filter_map(|host| host.owner.as_ref());
-        let is_there = owners.any(|owner| owner.id == id);
-        is_there.then(|| (id.to_owned(), state.clone()))
+        facts.values().filter_map(Fact::known).find_map(|host| {
+            let (id, (name, state)) = objects.get_key_value(&host.owner.as_ref()?.id)?;
+            (name == owner).then(|| (id.clone(), state.clone()))
+        })
     }
 }
 

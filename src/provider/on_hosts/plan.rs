@@ -48,7 +48,12 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
     creation::note::<K::Desired>(setup, &change.prior);
     let mut private = change.private.clone();
     if change.prior.is_null() {
-        plan_creation::<K>(setup, &change.config, &mut planned, &read, &mut diagnostics).await;
+        let protected = creation::check_replacement::<K::Desired>(setup, &change.private);
+        if protected.has_errors() {
+            diagnostics.extend(protected);
+        } else {
+            plan_creation::<K>(setup, &change.config, &mut planned, &read, &mut diagnostics).await;
+        }
     } else {
         match Observed::load(&change.private) {
             Ok(known) => {
