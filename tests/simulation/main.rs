@@ -3,6 +3,10 @@
 //!
 //! `SIMULATION_SEED=n` repeats one run. `SIMULATION_RUNS=n` sets the number of runs of each test.
 
+#[macro_use]
+mod named;
+
+mod cli;
 mod cluster;
 mod model;
 
@@ -20,6 +24,31 @@ fn env_number<T: FromStr>(name: &str) -> Option<T> {
     std::env::var(name).ok()?.parse().ok()
 }
 
+/// Uses all cores. The results are in no particular order.
+fn in_parallel<T: Sync, R: Send>(inputs: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    let (threads, work) = (
+        thread::available_parallelism().map_or(1, NonZero::get),
+        &work,
+    );
+    thread::scope(|scope| {
+        let lane = |first| {
+            scope.spawn(move || {
+                inputs
+                    .iter()
+                    .skip(first)
+                    .step_by(threads)
+                    .map(work)
+                    .collect::<Vec<_>>()
+            })
+        };
+        let lanes: Vec<_> = (0..threads).map(lane).collect();
+        lanes
+            .into_iter()
+            .flat_map(|lane| lane.join().expect("every run passes"))
+            .collect()
+    })
+}
+
 fn run_seeds(runs: u64, run: fn(u64) -> Result<(), String>) {
     run_seeds_from(0, runs, run);
 }
@@ -31,21 +60,11 @@ fn run_seeds_from(first: u64, runs: u64, run: fn(u64) -> Result<(), String>) {
         return;
     }
     let runs = env_number("SIMULATION_RUNS").unwrap_or(runs);
-    let threads = thread::available_parallelism().map_or(1, NonZero::get) as u64;
-    let failures = thread::scope(|scope| {
-        let lanes: Vec<_> = (0..threads)
-            .map(|lane| {
-                let seeds =
-                    (first + lane..first + runs).step_by(usize::try_from(threads).unwrap_or(1));
-                scope.spawn(move || seeds.map(run).filter_map(Result::err).collect::<Vec<_>>())
-            })
-            .collect();
-        let results = lanes.into_iter().flat_map(|lane| {
-            lane.join()
-                .expect("a run reports violations without panicking")
-        });
-        results.collect::<Vec<_>>()
-    });
+    let seeds = Vec::from_iter(first..first + runs);
+    let failures: Vec<String> = in_parallel(&seeds, |seed| run(*seed).err())
+        .into_iter()
+        .flatten()
+        .collect();
     if let Some(reason) = failures.first() {
         let each: Vec<&str> = failures
             .iter()
@@ -75,7 +94,7 @@ fn scenarios(directory: &str) -> Vec<(String, String)> {
     assert!(!paths.is_empty());
     let read = |path: &PathBuf| {
         (
-            path.display().to_string(),
+            path.file_stem().expect("a name").display().to_string(),
             fs::read_to_string(path).expect("a scenario"),
         )
     };
@@ -85,9 +104,9 @@ fn scenarios(directory: &str) -> Vec<(String, String)> {
 /// Each file in `regressions` holds the events of a run that exposed a bug in the provider.
 #[test]
 fn recorded_regressions_pass() {
-    for (name, text) in scenarios("regressions") {
-        cluster::replay(&text).unwrap_or_else(|report| panic!("{name}: {report}"));
-    }
+    in_parallel(&scenarios("regressions"), |(name, text)| {
+        cluster::replay(text).unwrap_or_else(|report| panic!("{name}: {report}"));
+    });
 }
 
 #[test]

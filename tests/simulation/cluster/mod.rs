@@ -6,14 +6,12 @@ mod migration;
 mod replay;
 mod terraform;
 
-use std::sync::{Arc, Mutex};
-
 use terraform::Terraform;
 use tests::random::Random;
 
 use crate::model::{
     event::{Scenario, Setup},
-    world::{World, locked},
+    world::locked,
 };
 
 /// Creates a cluster, then injects random faults and configuration changes.
@@ -144,13 +142,7 @@ fn simulate<T>(
     random: Random,
     run: &impl AsyncFn(&mut Terraform) -> Result<T, String>,
 ) -> Result<T, String> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .start_paused(true)
-        .build()
-        .expect("a runtime");
-    runtime.block_on(async {
-        let world = Arc::new(Mutex::new(World::new(setup, random)));
+    crate::model::run(setup, random, async |world| {
         let mut terraform = Terraform::new(&world);
         let result = run(&mut terraform).await;
         let world = locked(&world);

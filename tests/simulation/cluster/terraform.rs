@@ -1,40 +1,28 @@
-//! Plays the part of Terraform Core: refresh, plan and apply, each with a new provider instance.
+//! Refreshes, plans and applies a single `etcd_cluster`, and invokes its actions.
+//!
+//! The recorded regressions depend on the exact calls and times of this driver. [`crate::cli`] runs whole configurations.
 
-use std::{
-    fs,
-    path::PathBuf,
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
-use planner::{
-    host::rendered_file::sha256,
-    release::{
-        archive::{Architecture, Project, Release},
-        version,
-    },
-};
 use provider::EtcdProvider;
-use semver::Version;
 use tests::client::conforms_to_plan;
 use tf_plugin::{
-    Diagnostics, Severity, Type, Value,
+    Type, Value,
     provider::{Change, Current, Outcome, Progress, Provider, Resource},
 };
 use tokio::time::timeout;
 
-use crate::model::{
-    network::Network,
-    world::{Shared, locked},
+pub(crate) use crate::cli::process::ApplyError;
+use crate::{
+    cli::{
+        process::{errors, start},
+        values::proposed,
+    },
+    model::{
+        network::Network,
+        world::{Shared, locked},
+    },
 };
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum ApplyError {
-    /// The provider process was killed.
-    Killed,
-    /// The provider returned these errors.
-    Refused(String),
-}
 
 /// The resource's entry in the state file, and the network to its hosts.
 pub(crate) struct Terraform {
@@ -43,62 +31,6 @@ pub(crate) struct Terraform {
     /// Null until the resource is created.
     pub(crate) state: Value,
     private: Vec<u8>,
-}
-
-/// A mirror of placeholder archives. The modelled helper never unpacks them.
-fn archives() -> &'static PathBuf {
-    static ARCHIVES: OnceLock<PathBuf> = OnceLock::new();
-    ARCHIVES.get_or_init(|| {
-        let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("simulation");
-        let versions =
-            ["3.5.35", "3.6.16", "3.7.3"].map(|text| Version::parse(text).expect("a version"));
-        let etcd = versions.map(|version| (Project::Etcd, version));
-        let mut sums = String::new();
-        for (project, version) in etcd.into_iter().chain([(Project::Step, version::STEP)]) {
-            let release = Release {
-                project,
-                version,
-                architecture: Architecture::Amd64,
-            };
-            let (name, path) = (release.file_name(), directory.join(release.mirror_path()));
-            fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
-            // Do not rewrite a file that a parallel run may be reading.
-            if fs::read(&path).ok().as_deref() != Some(name.as_bytes()) {
-                fs::write(path, &name).expect("an archive");
-            }
-            sums.extend([&sha256(name.as_bytes()), "  ", &name, "\n"]);
-        }
-        let path = directory.join("SHA256SUMS");
-        if fs::read_to_string(&path).ok().as_ref() != Some(&sums) {
-            fs::write(path, sums).expect("checksums");
-        }
-        directory
-    })
-}
-
-/// Fails with the error diagnostics, one per line.
-fn errors(diagnostics: &Diagnostics) -> Result<(), ApplyError> {
-    let errors = diagnostics.iter();
-    let errors = errors.filter(|found| found.severity == Severity::Error);
-    let errors: Vec<String> = errors
-        .map(|found| format!("{}: {}", found.summary, found.detail))
-        .collect();
-    if errors.is_empty() {
-        Ok(())
-    } else {
-        Err(ApplyError::Refused(errors.join("\n")))
-    }
-}
-
-/// The proposed new state: the configuration, with the prior values of computed attributes that it does not set.
-fn proposed(resource: &dyn Resource, prior: &Value, config: &Value) -> Value {
-    let mut proposed = config.clone();
-    for attribute in resource.schema().block.attributes {
-        if attribute.is_computed() && config.get(attribute.name).is_null() {
-            proposed.set(attribute.name, prior.get(attribute.name).clone());
-        }
-    }
-    proposed
 }
 
 impl Terraform {
@@ -113,17 +45,7 @@ impl Terraform {
 
     /// Starts and configures a provider instance.
     async fn start(&self) -> (EtcdProvider, Arc<dyn Resource>) {
-        let provider = EtcdProvider::over(self.network.clone());
-        let directory = archives();
-        let path = |path: PathBuf| Value::string(path.display().to_string());
-        let download = Value::object([
-            ("mirror", path(directory.clone())),
-            ("sha256sums", path(directory.join("SHA256SUMS"))),
-        ]);
-        let diagnostics = provider
-            .configure(Value::object([("download", download)]))
-            .await;
-        assert_eq!(errors(&diagnostics), Ok(()));
+        let provider = start(&self.network).await;
         let mut resources = provider.resources().into_iter();
         let resource = resources.find(|resource| resource.type_name() == "etcd_cluster");
         (provider, resource.expect("the resource"))
@@ -159,7 +81,7 @@ impl Terraform {
         };
         let change = Change {
             prior: self.state.clone(),
-            planned: proposed(resource, &self.state, &config),
+            planned: proposed(&resource.schema().block, &self.state, &config),
             config,
             private: self.private.clone(),
             identity: Value::Null,

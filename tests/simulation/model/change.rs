@@ -3,12 +3,9 @@
 use formats::name::NodeKey;
 use semver::Version;
 
-use super::{
-    config::{Config, Node},
-    world::{Host, World},
-};
+use super::{config::Config, world::World};
 
-const VERSIONS: [Version; 3] = [
+pub(crate) const VERSIONS: [Version; 3] = [
     Version::new(3, 5, 35),
     Version::new(3, 6, 16),
     Version::new(3, 7, 3),
@@ -156,28 +153,16 @@ impl World {
             .insert(key.clone(), self.nodes[&key].clone());
     }
 
-    /// Gives a node a new, empty host.
-    fn assign_new_host(&mut self, key: &NodeKey) {
-        self.added_hosts += 1;
-        let address = format!("10.0.2.{}", self.added_hosts);
-        self.nodes.insert(key.clone(), Node::at(address));
-        self.hosts.insert(key.clone(), Host::empty(key));
-    }
-
     /// Destroys the host of a node and gives the node a new one. Returns false if the cluster would not survive that.
-    fn replace_host(&mut self, key: &NodeKey) -> bool {
+    pub(crate) fn replace_host(&mut self, key: &NodeKey) -> bool {
         let votes = self.hosts[key]
             .data
             .is_some_and(|data| self.votes(data.member_id));
-        let owners = self.hosts.values().filter(|host| host.owner.is_some());
+        let owners = self.hosts.values().filter(|host| host.has_cluster());
         if (votes && self.spare_voters() == 0) || owners.count() < 2 {
             return false;
         }
-        self.hosts[key].online.send_replace(false);
         self.assign_new_host(key);
-        self.desired
-            .nodes
-            .insert(key.clone(), self.nodes[key].clone());
         true
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use formats::name::NodeKey;
+use planner::host::rendered_file::sha256;
 use semver::Version;
 use tf_plugin::{Value, provider::Resource};
 
@@ -12,14 +13,24 @@ use super::{event::Setup, names, pki::Authority, restore::backup};
 pub(crate) struct Node {
     pub(crate) host: String,
     pub(crate) address: String,
+    /// The ID of the virtual machine, from which its host key follows.
+    pub(crate) machine: String,
+    /// The content of /etc/machine-id, which a clone shares with its original.
+    pub(crate) machine_id: String,
 }
 
 impl Node {
     pub(crate) fn at(host: String) -> Self {
         Self {
             address: host.clone(),
+            machine: format!("vm-{host}"),
+            machine_id: format!("machine-{host}"),
             host,
         }
+    }
+
+    pub(crate) fn host_key(&self) -> String {
+        format!("SHA256:{}", &sha256(self.machine.as_bytes())[..43])
     }
 
     /// Every host has two addresses.

@@ -1,11 +1,14 @@
 //! The effects of helper calls on hosts and on the cluster, and the invariants that they must keep.
 
-use formats::name::NodeKey;
+use formats::{
+    name::{Name, NodeKey},
+    revocation,
+};
 use node::proto::{EtcdQuery, Outcome, control_unit_request::Verb, failure::Kind, item::Item};
 
 use super::{
     names,
-    world::{self, CallResult, Data, File, Host, Member, World, failed, quorum, violation},
+    world::{self, CallResult, Data, Effect, File, Host, Member, World, failed, quorum, violation},
 };
 
 pub(crate) fn outcome(is_changed: bool) -> i32 {
@@ -17,22 +20,12 @@ pub(crate) fn outcome(is_changed: bool) -> i32 {
     .into()
 }
 
-/// The cluster's manifest in the ledger. An entry with another ID is a conflict.
-pub(crate) fn owner<'a>(host: &'a mut Host, id: &str) -> CallResult<&'a mut String> {
-    let (known, manifest) = host
-        .owner
-        .get_or_insert_with(|| (id.to_owned(), String::new()));
-    if known == id {
-        Ok(manifest)
-    } else {
-        failed(
-            Kind::Conflict,
-            format!("it was created with the ID {known}"),
-        )
-    }
-}
-
-pub(crate) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallResult<bool> {
+pub(crate) fn ensure_item(
+    world: &mut World,
+    key: &NodeKey,
+    owner: &str,
+    item: Item,
+) -> CallResult<bool> {
     let now_ms = world.now_ms;
     let host = world.host(key);
     let needs = |host: &Host, user: &str| {
@@ -44,7 +37,7 @@ pub(crate) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallR
     };
     Ok(match item {
         Item::User(user) => host.users.insert(user.name),
-        Item::Directory(directory) if directory.data => {
+        Item::Directory(directory) if directory.data && owner == names::OWNER => {
             needs(host, &directory.user)?;
             let before = host.directories.insert(directory.path, directory.mode);
             let is_right = before == Some(directory.mode) && host.data_user == directory.user;
@@ -59,7 +52,7 @@ pub(crate) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallR
                 group: directory.group,
                 ..File::default()
             };
-            host.write(&directory.path, file)
+            host.write(owner, &directory.path, file)
         }
         Item::File(file) => {
             needs(host, &file.user)?;
@@ -72,7 +65,7 @@ pub(crate) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallR
                 modified_ms: now_ms,
                 ..File::default()
             };
-            host.write(&file.path, written)
+            host.write(owner, &file.path, written)
         }
         // A link in a `.wants` directory enables the unit.
         Item::Link(link) if link.path.contains(".wants/") => {
@@ -81,7 +74,7 @@ pub(crate) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallR
             let unit = world.host(key).units.entry(unit.to_owned()).or_default();
             !std::mem::replace(&mut unit.is_enabled, true)
         }
-        Item::Link(link) => host.write(&link.path, link_to(link.target)),
+        Item::Link(link) => host.write(owner, &link.path, link_to(link.target)),
         Item::TimerHelper(_) => !std::mem::replace(&mut host.has_timer_helper, true),
         // Anchors admit the same CAs as the roots that they are derived from.
         Item::GatewayTrust(trust) => {
@@ -95,13 +88,46 @@ pub(crate) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallR
                 group: trust.group,
                 ..File::default()
             };
-            host.write(&trust.anchors_path, roots) | host.write(&trust.identity_path, identity)
+            host.write(owner, &trust.anchors_path, roots)
+                | host.write(owner, &trust.identity_path, identity)
         }
-        Item::Revocations(_) | Item::TokenKey(_) => {
-            return failed(
-                Kind::InvalidRequest,
-                "the model has no revocation lists or token keys".to_owned(),
-            );
+        Item::Revocations(item) => {
+            let cluster = Name::parse(&item.cluster).expect("a name");
+            let paths = [
+                revocation::list_path,
+                revocation::copy_path,
+                revocation::crl_path,
+            ]
+            .map(|path| path(&cluster));
+            let known = paths.iter().filter_map(|path| host.files.get(path));
+            let serials = known
+                .flat_map(|file| revocation::parse(&file.content))
+                .chain(item.serials)
+                .collect();
+            let file = File::public(revocation::render(&serials));
+            paths
+                .map(|path| host.write(owner, &path, file.clone()))
+                .contains(&true)
+        }
+        Item::TokenKey(item) => {
+            needs(host, &item.user)?;
+            let content = if item.sealed.is_empty() {
+                format!("token key of {key} at {now_ms}\n")
+            } else {
+                String::from_utf8(item.sealed).expect("a key of this model")
+            };
+            host.write(
+                owner,
+                &item.path,
+                File {
+                    content,
+                    mode: 0o400,
+                    user: item.user,
+                    group: item.group,
+                    modified_ms: now_ms,
+                    ..File::default()
+                },
+            )
         }
         Item::Reload(_) => false,
         Item::Absent(absent) => {
@@ -109,19 +135,19 @@ pub(crate) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallR
             host.files.remove(&absent.path).is_some()
                 || host.certificates.remove(&absent.path).is_some()
         }
-        Item::Owned(owned) => {
-            needs(host, &owned.user)?;
-            let (stem, end) = owned.path.rsplit_once('.').unwrap_or_default();
+        Item::Owned(item) => {
+            needs(host, &item.user)?;
+            let (stem, end) = item.path.rsplit_once('.').unwrap_or_default();
             let Some(certificate) = host.certificates.get_mut(&format!("{stem}.crt")) else {
                 return Ok(false);
             };
             let fact = &mut certificate.fact;
             if end == "key" {
-                fact.key_user.clone_from(&owned.user);
-                fact.key_mode = owned.mode;
+                fact.key_user.clone_from(&item.user);
+                fact.key_mode = item.mode;
             } else {
-                fact.user.clone_from(&owned.user);
-                fact.mode = owned.mode;
+                fact.user.clone_from(&item.user);
+                fact.mode = item.mode;
             }
             true
         }
@@ -175,6 +201,7 @@ impl World {
         let process = self.process(key).map(|process| process.member_id);
         if process.is_some_and(|id| self.votes(id)) {
             self.disrupted = Some(key.clone());
+            self.effects.push(Effect::Disruption(key.clone()));
         }
         Ok(())
     }
@@ -210,13 +237,23 @@ impl World {
         if !self.hosts[key].files.contains_key(&path) && verb != Verb::Stop {
             return failed(Kind::NotFound, format!("there is no unit {name}"));
         }
+        let unit_file = self.hosts[key].files.get(&path);
+        if let Some(file) =
+            unit_file.filter(|file| verb == Verb::Start && file.content.contains("Type=oneshot"))
+        {
+            return self.run_service(key, &file.content.clone()).map(|()| true);
+        }
         match verb {
             Verb::Stop if is_member => self.disrupt(key, "stop")?,
             Verb::Restart if is_member => self.disrupt(key, "restart")?,
             Verb::Start | Verb::Restart | Verb::Enable => self.check_single_unit(key, name)?,
             _ => {}
         }
+        let stops_at_ms = self.now_ms + self.stop_ms;
         let unit = self.host(key).units.entry(name.clone()).or_default();
+        if unit.process.is_some() && matches!(verb, Verb::Stop | Verb::Restart) {
+            unit.stops_at_ms = stops_at_ms;
+        }
         let before = (unit.is_up, unit.is_enabled);
         match verb {
             Verb::Enable => unit.is_enabled = true,
@@ -269,22 +306,26 @@ impl World {
             query.expect("a query for the local member"),
         );
         match self.process(key) {
-            Some(process) if host.can_handshake(query, host, process) => Ok(()),
+            Some(process) if host.can_handshake(query, host, process) => {
+                self.authorise(key, key, query)
+            }
             _ => failed(Kind::NotYet, "transport error"),
         }
     }
 
-    /// The node whose member receives a request from the helper on `from`: its own, or an old member.
+    /// The node whose member receives a request from the helper on `from`: its own, or one that is leaving.
     pub(crate) fn receiver(
         &self,
         from: &NodeKey,
         query: Option<&EtcdQuery>,
     ) -> CallResult<NodeKey> {
-        let endpoint = query.map_or("", |query| query.endpoint.as_str());
+        let endpoint = names::resolve(query.map_or("", |query| &query.endpoint));
         let is_there = |key: &&NodeKey| {
-            self.is_unmanaged(key)
-                && !self.desired.nodes.contains_key(*key)
-                && self.desired.client_url(&self.nodes[*key]) == endpoint
+            *key != from
+                && self.nodes[*key]
+                    .addresses()
+                    .iter()
+                    .any(|address| endpoint.contains(&format!("//{address}:")))
         };
         let Some((key, query)) = self.hosts.keys().find(is_there).zip(query) else {
             self.require_connection(from, query)?;
@@ -292,7 +333,7 @@ impl World {
         };
         match self.process(key) {
             Some(process) if self.hosts[from].can_handshake(query, &self.hosts[key], process) => {
-                Ok(key.clone())
+                self.authorise(from, key, query).map(|()| key.clone())
             }
             _ => failed(Kind::NotYet, "transport error"),
         }
@@ -340,7 +381,7 @@ impl World {
             return Ok(member.id);
         }
         if self.member_list.iter().any(|member| member.is_learner) {
-            return failed(Kind::Etcd, "too many learner members in cluster");
+            return failed(Kind::NotYet, "too many learner members in cluster");
         }
         let id = self.next_id;
         self.next_id += 1;
@@ -411,7 +452,8 @@ impl World {
             let process = self.process(key);
             process.is_some_and(|process| process.member_id == id) && self.serves(key)
         });
-        let Some(to) = to else {
+        let leads = self.process(from).map(|process| process.member_id) == self.leader;
+        let Some(to) = to.filter(|_| leads || self.leader == Some(id)) else {
             return failed(Kind::Etcd, "etcdserver: not leader");
         };
         self.catch_up(to);
@@ -431,7 +473,7 @@ impl World {
 
     pub(crate) fn set_aside(&mut self, key: &NodeKey, path: &str) -> CallResult {
         if self.unit(key).is_up {
-            return failed(Kind::Conflict, "the unit is not stopped");
+            return failed(Kind::InvalidRequest, "the unit is not stopped");
         }
         if let Some(Data { member_id, .. }) = self.hosts[key].data
             && self.member_list.iter().any(|member| member.id == member_id)
@@ -444,26 +486,5 @@ impl World {
             self.host(key).data = None;
         }
         Ok(())
-    }
-
-    /// Removes everything that the provider created on a host.
-    pub(crate) fn remove(&mut self, key: &NodeKey, id: &str) -> CallResult<bool> {
-        let host = self.host(key);
-        if host.owner.as_ref().is_some_and(|(known, _)| known != id) {
-            return failed(Kind::Conflict, "it was created with another ID");
-        }
-        let was_there = host.owner.is_some();
-        let member_id = host.data.map(|data| data.member_id);
-        let (online, latency, lock) = (host.online.clone(), host.latency, host.lock.clone());
-        *host = Host {
-            online,
-            latency,
-            lock,
-            ..Host::empty(key)
-        };
-        if member_id.is_some_and(|id| self.votes(id)) && self.acknowledged > 0 {
-            return violation(format!("{key} is uninstalled while its member is a voter"));
-        }
-        Ok(was_there)
     }
 }

@@ -28,6 +28,18 @@ pub(crate) struct Setup {
 }
 
 impl Setup {
+    pub(crate) fn of_three(version: &str, latency_seed: u64) -> Self {
+        Self {
+            members: 3,
+            version: version.to_owned(),
+            latency_seed,
+            from_backup: false,
+            clock_skew: false,
+            slow_etcd: false,
+            unmanaged: false,
+        }
+    }
+
     pub(crate) fn generate(seed: u64, random: &mut Random) -> Self {
         Self {
             members: random.pick(&[1, 1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 7]),

@@ -11,33 +11,9 @@ use super::{
     world::{Host, Kind, Process, WRONG_PEER_URL, World, quorum},
 };
 
-macro_rules! faults {
-    ($($variant:ident = $name:literal,)*) => {
-        /// Something that happens to a host, to the cluster or to its configuration.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub(crate) enum Fault {
-            $($variant,)*
-        }
-
-        impl Fault {
-            /// Its name in scenario files.
-            pub(crate) fn name(self) -> &'static str {
-                match self {
-                    $(Self::$variant => $name,)*
-                }
-            }
-
-            pub(crate) fn named(name: &str) -> Option<Self> {
-                match name {
-                    $($name => Some(Self::$variant),)*
-                    _ => None,
-                }
-            }
-        }
-    };
-}
-
-faults! {
+named_enum! {
+    /// Something that happens to a host, to the cluster or to its configuration.
+    Fault:
     StopUnit = "stop-unit",
     DisableUnit = "disable-unit",
     Crash = "crash",
@@ -124,7 +100,10 @@ impl World {
     pub(crate) fn spare_voters(&self) -> usize {
         let healthy = self.hosts.iter().filter(|(key, host)| {
             let votes = host.data.is_some_and(|data| self.votes(data.member_id));
-            votes && !self.is_isolated(key)
+            let file = host.files.get(&names::configuration(key));
+            let listens_at =
+                |address| file.is_some_and(|file| file.content.contains(&format!("//{address}:")));
+            votes && !self.is_isolated(key) && !host.former_addresses.iter().any(listens_at)
         });
         // While data moves to other disks, the announced removal of a healthy member may be in progress.
         let moves = self
@@ -166,6 +145,15 @@ impl World {
         let random_state = Some(self.random.state());
         self.choices.clear();
         self.replayed_choices = choices.iter().cloned().collect();
+        self.cause(fault, key);
+        let action = Action::Inject(fault, key.clone(), std::mem::take(&mut self.choices));
+        self.scenario.events.push(Event {
+            action,
+            random_state,
+        });
+    }
+
+    pub(crate) fn cause(&mut self, fault: Fault, key: &NodeKey) {
         if self.disrupted.as_ref() == Some(key) {
             self.disrupted = None;
         }
@@ -184,7 +172,7 @@ impl World {
             }
             Fault::PowerOff => {
                 self.host(key).is_powered = false;
-                self.host(key).lock = None;
+                self.host(key).locks.clear();
                 self.unit(key).process = None;
                 "powered off"
             }
@@ -226,11 +214,6 @@ impl World {
             host.has_unobserved_fault = true;
         }
         self.log(format!("fault on {key}: {what}"));
-        let action = Action::Inject(fault, key.clone(), std::mem::take(&mut self.choices));
-        self.scenario.events.push(Event {
-            action,
-            random_state,
-        });
     }
 
     /// Picks one of `options` for the current fault: the recorded one if it is among them, otherwise a random one.
@@ -461,7 +444,7 @@ impl World {
             .data
             .is_none_or(|data| !self.votes(data.member_id));
         // The last ledger entry is the only record of the cluster.
-        let owners = self.hosts.values().filter(|host| host.owner.is_some());
+        let owners = self.hosts.values().filter(|host| host.has_cluster());
         if (!is_spare && self.spare_voters() == 0)
             || owners.count() < 2
             || self.has_last_old_root(key).is_some()

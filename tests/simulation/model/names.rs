@@ -8,6 +8,9 @@ pub(crate) const OWNER: &str = "etcd_cluster/k8s";
 /// The default user of the members.
 pub(crate) const USER: &str = "etcd-k8s";
 pub(crate) const GROUP: &str = "etcd";
+pub(crate) const CA_UNIT: &str = "step-ca.service";
+pub(crate) const CA_PORT: &str = "9000";
+pub(crate) const REVOKED: &str = "/etc/etcd/etcd-k8s-revoked-serials";
 
 pub(crate) fn member(key: &NodeKey) -> String {
     format!("etcd-{CLUSTER}-{key}")
@@ -37,4 +40,20 @@ pub(crate) fn certificate(key: &NodeKey, role: Role) -> String {
 /// The provider's copy of a certificate of the previous tool.
 pub(crate) fn kept_certificate(key: &NodeKey, role: Role) -> String {
     format!("/etc/etcd/ssl/{}-kept-{role}.crt", member(key))
+}
+
+/// The DNS name of an address.
+pub(crate) fn dns_name(address: &str) -> String {
+    format!("ip-{}.test", address.replace('.', "-"))
+}
+
+/// Replaces the DNS name in a URL or an endpoint with its address.
+pub(crate) fn resolve(text: &str) -> String {
+    let parts = text
+        .split_once("ip-")
+        .and_then(|(start, rest)| Some((start, rest.split_once(".test")?)));
+    match parts {
+        Some((start, (name, end))) => format!("{start}{}{end}", name.replace('-', ".")),
+        None => text.to_owned(),
+    }
 }

@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use host::{Dial, Error, Target, Wire};
+use host::{Dial, Error, HostKey, HostKeyError, Target, Wire};
 use node::proto::node_server::NodeServer;
 use tonic::transport::Server;
 
@@ -43,6 +43,21 @@ fn timeout_error(target: &Target) -> Error {
     }
 }
 
+fn verify_host_key(target: &Target, presented: String) -> Result<(), Arc<HostKeyError>> {
+    match &target.host_key {
+        Some(HostKey::Fingerprint(pinned)) if *pinned != presented => {
+            Err(Arc::new(HostKeyError::NotPinned {
+                host: target.host.clone(),
+                kind: "ssh-ed25519".to_owned(),
+                fingerprint: presented.clone(),
+                pinned: pinned.clone(),
+                key: presented,
+            }))
+        }
+        _ => Ok(()),
+    }
+}
+
 impl Dial for Network {
     fn dial(&self, target: &Target) -> Result<Wire, Error> {
         let world = locked(&self.world);
@@ -58,13 +73,16 @@ impl Dial for Network {
             )
         } else {
             let mut nodes = world.nodes.iter();
-            let Some((key, _)) = nodes.find(|(_, node)| node.host == target.host) else {
+            let Some((key, node)) = nodes.find(|(_, node)| node.host == target.host) else {
                 // The host was destroyed.
                 return Err(timeout_error(target));
             };
             let host = &world.hosts[key];
+            if host.answers() {
+                verify_host_key(target, node.host_key())?;
+            }
             (
-                Location::Member(key.clone()),
+                Location::Host(key.clone()),
                 host.answers(),
                 host.online.subscribe(),
             )

@@ -2,7 +2,7 @@
 
 use formats::name::NodeKey;
 use node::proto::{
-    CaFact, EtcdFact, EtcdMember, EtcdQuery, FileFact, FileQuery, Host as Machine, IssuerFact,
+    EtcdAlarm, EtcdFact, EtcdMember, EtcdQuery, FileFact, FileQuery, Host as Machine, IssuerFact,
     ObserveRequest, ObserveResponse, OwnerFact, PeerPortState, PortFact, SpaceFact, UnitFact,
     UserFact, file_fact,
 };
@@ -50,15 +50,20 @@ impl World {
             self.host(key).has_unobserved_fault = false;
         }
         let host = &self.hosts[key];
-        let owner = names::OWNER.to_owned();
         let node = &self.nodes[key];
         let address = node.host.clone();
-        let is_requested = |of: &str| request.owners.iter().any(|owner| owner == of);
-        let owners = host.owner.iter().filter(|_| is_requested(&owner));
-        let journal = host.journal.iter();
-        ObserveResponse {
+        let is_requested =
+            |of: &str| request.whole_ledger || request.owners.iter().any(|owner| owner == of);
+        let owners = host.ledger.iter().filter(|(owner, _)| is_requested(owner));
+        let journal = host.journal.values();
+        let mut response = ObserveResponse {
+            cas: request
+                .cas
+                .iter()
+                .map(|query| host.ca_fact(query))
+                .collect(),
             host: Some(Machine {
-                machine_id: format!("machine-{address}"),
+                machine_id: node.machine_id.clone(),
                 architecture: "x86_64".to_owned(),
                 init: "systemd".to_owned(),
                 systemd_version: 252,
@@ -69,9 +74,13 @@ impl World {
             files: request
                 .files
                 .iter()
-                .map(|query| self.file(key, query))
+                .map(|query| self.file(key, query, &request.owners))
                 .collect(),
-            units: request.units.iter().map(|name| unit(host, name)).collect(),
+            units: request
+                .units
+                .iter()
+                .map(|name| unit(host, name, self.now_ms))
+                .collect(),
             certificates: request
                 .certificates
                 .iter()
@@ -93,16 +102,16 @@ impl World {
                 .iter()
                 .map(|name| UserFact {
                     name: name.clone(),
-                    present: host.users.contains(name),
+                    present: name == "root" || host.users.contains(name),
                     uid: 990,
                     ..UserFact::default()
                 })
                 .collect(),
             owners: owners
-                .map(|(id, manifest)| OwnerFact {
+                .map(|(owner, entry)| OwnerFact {
                     owner: owner.clone(),
-                    id: id.clone(),
-                    manifest: manifest.clone(),
+                    id: entry.id.clone(),
+                    manifest: entry.manifest.clone(),
                     ..OwnerFact::default()
                 })
                 .collect(),
@@ -153,7 +162,9 @@ impl World {
                 .cloned()
                 .collect(),
             ..ObserveResponse::default()
-        }
+        };
+        self.probe_firewalls(key, &request.dials, &mut response);
+        response
     }
 
     /// A process of the model needs no time to load its database.
@@ -183,31 +194,14 @@ impl World {
         authority: Authority,
         request: &ObserveRequest,
     ) -> ObserveResponse {
-        let consumer = |(name, id): (&String, &String)| node::proto::Consumer {
-            name: name.clone(),
-            id: id.clone(),
-            ..node::proto::Consumer::default()
-        };
-        let ca = |query: &node::proto::CaQuery| CaFact {
-            directory: query.directory.clone(),
-            present: true,
-            root_fingerprint: authority.fingerprint(),
-            root_pem: authority.root_pem(),
-            healthy: true,
-            consumers: self.cas[&authority]
-                .consumers
-                .iter()
-                .map(consumer)
-                .collect(),
-            ..CaFact::default()
-        };
+        let ca = |query| self.cas[&authority].copy.fact(query);
         ObserveResponse {
             cas: request.cas.iter().map(ca).collect(),
             ..ObserveResponse::default()
         }
     }
 
-    fn file(&self, key: &NodeKey, query: &FileQuery) -> FileFact {
+    fn file(&self, key: &NodeKey, query: &FileQuery, owners: &[String]) -> FileFact {
         let (host, owner) = (&self.hosts[key], names::OWNER.to_owned());
         let user = |user: &str| {
             let is_known = user == "root" || host.users.contains(user);
@@ -260,30 +254,33 @@ impl World {
             modified_ms: file.modified_ms,
             content,
             recorded_sha256: recorded.cloned().unwrap_or_default(),
-            owner: recorded.map(|_| owner).unwrap_or_default(),
+            owner: host
+                .owner_of(&query.path, owners)
+                .cloned()
+                .unwrap_or_default(),
             is_created: recorded.is_some(),
             ..FileFact::default()
         }
     }
 
     fn port(&self, key: &NodeKey, port: u32) -> PortFact {
-        let is_ours = self.hosts[key].ports.contains(&port);
+        let claim = self.hosts[key]
+            .ledger
+            .iter()
+            .find(|(_, entry)| entry.ports.contains(&port));
+        let listener = self.listener(key, &port.to_string());
         PortFact {
             port,
-            claimed_by: if is_ours {
-                names::OWNER.to_owned()
-            } else {
-                String::new()
-            },
-            listening: self.process(key).is_some(),
-            unit: self.unit_name(key),
+            claimed_by: claim.map(|(owner, _)| owner.clone()).unwrap_or_default(),
+            listening: listener.is_some(),
+            unit: listener.unwrap_or_default(),
             ..PortFact::default()
         }
     }
 
     /// Answers a query of the helper on `from`, for its local member or for one on another host.
-    fn query_etcd(&self, from: &NodeKey, query: &EtcdQuery) -> EtcdFact {
-        let endpoint = &query.endpoint;
+    pub(crate) fn query_etcd(&self, from: &NodeKey, query: &EtcdQuery) -> EtcdFact {
+        let endpoint = &names::resolve(&query.endpoint);
         if query.is_peer_url {
             let mut processes = self.nodes.keys().filter_map(|key| self.process(key));
             return EtcdFact {
@@ -298,6 +295,8 @@ impl World {
                 .process(key)
                 .map(|process| &process.options["listen-client-urls"]);
             urls.is_some_and(|urls| urls.contains(endpoint))
+                && !self.is_blocked(key, endpoint)
+                && !self.hosts[*key].has_lost_address(endpoint)
         };
         let other = self.nodes.keys().find(|key| !is_local && is_there(key));
         let key = other.unwrap_or(from);
@@ -341,8 +340,27 @@ impl World {
                 .map_or_else(String::new, |minor| format!("3.{minor}.0")),
             is_learner,
             linearizable: serves && !is_learner,
+            revision: self.point().revision,
+            database_size_bytes: self.file_bytes(key),
+            database_size_in_use_bytes: self.used_bytes(),
             ..EtcdFact::default()
         };
+        if self.database.has_space_alarm && fact.linearizable {
+            fact.alarms.push(EtcdAlarm {
+                member_id: fact.leader_id,
+                kind: "NOSPACE".to_owned(),
+            });
+            fact.has_history = self.database.history_bytes > 0;
+        }
+        if self.authorise(from, key, query).is_err() {
+            "etcdserver: permission denied".clone_into(&mut fact.denied);
+            self.hosts[from]
+                .common_name(&query.certificate_path)
+                .clone_into(&mut fact.presented_name);
+        } else if fact.linearizable && self.is_root(from, key, query) {
+            fact.is_authentication_on = self.database.rules.is_enabled;
+            fact.is_authentication_off = !fact.is_authentication_on;
+        }
         if fact.linearizable && !self.hosts[key].denies_member_list {
             let member = |member: &Member| EtcdMember {
                 id: member.id,
@@ -371,7 +389,7 @@ fn absent(path: &str) -> FileFact {
     }
 }
 
-fn unit(host: &Host, name: &str) -> UnitFact {
+fn unit(host: &Host, name: &str, now_ms: i64) -> UnitFact {
     let file = host.files.get(&names::unit_file(name));
     let known = host.units.get(name);
     let process = known.and_then(|unit| unit.process.as_ref());
@@ -385,7 +403,7 @@ fn unit(host: &Host, name: &str) -> UnitFact {
         };
     };
     let since_ms = process.map_or(0, |process| process.since_ms);
-    let is_timer = unit.is_up && !name.ends_with(".service");
+    let is_ready = name != host.member_unit || since_ms != 0;
     let mut lines = file.map_or("", |file| file.content.as_str()).lines();
     let user = lines.find_map(|line| line.strip_prefix("User="));
     let mut lines = file.map_or("", |file| file.content.as_str()).lines();
@@ -393,7 +411,8 @@ fn unit(host: &Host, name: &str) -> UnitFact {
     UnitFact {
         name: name.to_owned(),
         load_state: "loaded".to_owned(),
-        active_state: match (unit.is_up, is_timer || since_ms != 0) {
+        active_state: match (unit.is_up, is_ready) {
+            _ if now_ms < unit.stops_at_ms => "deactivating",
             (false, _) => "inactive",
             (true, true) => "active",
             (true, false) => "activating",

@@ -6,18 +6,21 @@
 use std::collections::BTreeMap;
 
 use formats::{name::NodeKey, role::Role};
-use node::proto::{CertificateFact, CertificateQuery, Consumer, EtcdQuery, failure::Kind};
+use node::proto::{CertificateFact, CertificateQuery, EtcdQuery};
 use planner::host::rendered_file::sha256;
 use tokio::sync::watch;
 
 use super::{
+    ca::CaCopy,
     config::Takeover,
     latency::Latency,
     names,
-    world::{CallResult, Host, Process, World, failed, quorum, violation},
+    world::{CallResult, Host, Process, World, quorum, violation},
 };
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
+)]
 pub(crate) enum Authority {
     Main,
     Second,
@@ -77,44 +80,31 @@ impl Authority {
     }
 }
 
-/// A CA on its own host.
-#[derive(Debug)]
+/// A CA on its own host, which the configuration does not manage.
+#[derive(Clone, Debug)]
 pub(crate) struct Ca {
     pub(crate) is_reachable: bool,
     /// The host never comes back.
     pub(crate) is_lost: bool,
     pub(crate) online: watch::Sender<bool>,
     pub(crate) latency: Latency,
-    /// The register: IDs of clusters, by name.
-    pub(crate) consumers: BTreeMap<String, String>,
+    pub(crate) copy: CaCopy,
 }
 
 impl Ca {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(authority: Authority) -> Self {
         Self {
             is_reachable: true,
             is_lost: false,
             online: watch::Sender::new(true),
             latency: Latency::default(),
-            consumers: BTreeMap::new(),
+            copy: CaCopy::new(authority),
         }
     }
 
     pub(crate) fn disconnect(&mut self) {
         self.is_reachable = false;
         self.online.send_replace(false);
-    }
-
-    /// Adds a consumer to the register. Returns whether it was new.
-    pub(crate) fn register(&mut self, consumer: Consumer) -> CallResult<bool> {
-        match self.consumers.get(&consumer.name) {
-            Some(id) if *id == consumer.id => Ok(false),
-            Some(_) => failed(Kind::Conflict, "another cluster has that name"),
-            None => {
-                self.consumers.insert(consumer.name, consumer.id);
-                Ok(true)
-            }
-        }
     }
 }
 
@@ -136,6 +126,7 @@ impl Certificate {
 pub(crate) struct Tls {
     pub(crate) certificate_path: String,
     pub(crate) roots: Vec<Authority>,
+    pub(crate) requires_certificate: bool,
 }
 
 impl Host {
@@ -157,9 +148,11 @@ impl Host {
         };
         let path = option("cert-file")?;
         let certificate = self.certificates.get(path)?;
-        let mut roots = self.roots(option("trusted-ca-file")?);
-        let is_loaded =
-            certificate.is_usable() && certificate.fact.key_user == user && !roots.is_empty();
+        let requires_certificate = option("trusted-ca-file").is_some();
+        let mut roots = self.roots(option("trusted-ca-file").unwrap_or_default());
+        let is_loaded = certificate.is_usable()
+            && certificate.fact.key_user == user
+            && !(requires_certificate && roots.is_empty());
         if option("allowed-hostname").is_some() {
             // The previous tool's certificates lack that name.
             roots.retain(|root| *root != Authority::Previous);
@@ -167,6 +160,7 @@ impl Host {
         is_loaded.then(|| Tls {
             certificate_path: path.to_owned(),
             roots,
+            requires_certificate,
         })
     }
 
@@ -218,7 +212,8 @@ impl Host {
             own.is_usable()
                 && presented.is_usable()
                 && has_name
-                && process.client_tls.roots.contains(&own.issuer)
+                && (!process.client_tls.requires_certificate
+                    || process.client_tls.roots.contains(&own.issuer))
                 && self.roots(&query.ca_path).contains(&presented.issuer)
         })
     }
@@ -392,7 +387,7 @@ impl World {
         let issuer_of = |path: &str| Some(self.hosts[key].certificates.get(path)?.issuer);
         for tls in [&process.peer_tls, &process.client_tls] {
             let presented = issuer_of(&tls.certificate_path);
-            if presented != Some(issuer) || tls.roots != roots {
+            if presented != Some(issuer) || (tls.requires_certificate && tls.roots != roots) {
                 return Err(format!(
                     "{key} presents a certificate of {presented:?} and trusts {:?}, expected {issuer:?} and {roots:?}",
                     tls.roots
@@ -407,7 +402,8 @@ impl World {
                 "the client certificate of {key} is not from {ca:?}"
             ));
         }
-        if !self.cas[&ca].consumers.contains_key(names::CLUSTER) {
+        let mut copies = self.copies(ca).chain([&self.cas[&ca].copy]);
+        if !copies.any(|copy| copy.consumers.contains_key(names::CLUSTER)) {
             return Err(format!("the cluster is not in the register of {ca:?}"));
         }
         Ok(())

@@ -7,10 +7,12 @@ use node::proto::{RestoreDataRequest, failure::Kind};
 use planner::host::rendered_file::sha256;
 
 use super::{
+    backup::snapshot::Snapshot,
     config::Restore,
+    etcd::database::{Database, Point},
     names,
     world::{
-        CallResult, Data, File, Host, Member, Recovery, ReplacedCluster, World, failed, quorum,
+        CallResult, Data, Effect, Host, Member, Recovery, ReplacedCluster, World, failed, quorum,
         violation,
     },
 };
@@ -18,13 +20,20 @@ use super::{
 /// The option that makes a member drop all others from the member list.
 pub(crate) const FORCE_NEW_CLUSTER: &str = "force-new-cluster";
 
-/// Writes a backup with the entries up to `index`, and returns its path. Like a snapshot of etcd, it ends with its checksum.
+/// Writes a backup with the entries up to `index`, and returns its path.
 pub(crate) fn backup(index: u64) -> String {
-    let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("backups");
+    let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("snapshots");
     let path = directory.join(format!("{index}.db"));
     if !path.exists() {
-        let content = format!("{index:>32}").into_bytes();
-        let sum = hex(&sha256(&content));
+        let point = Point {
+            revision: index.cast_signed(),
+            ..Point::default()
+        };
+        let snapshot = Snapshot {
+            point,
+            index,
+            ..Snapshot::default()
+        };
         fs::create_dir_all(&directory).expect("a directory");
         // A parallel run may be writing the same backup.
         let part = directory.join(format!(
@@ -32,16 +41,10 @@ pub(crate) fn backup(index: u64) -> String {
             std::process::id(),
             std::thread::current().id()
         ));
-        fs::write(&part, [content, sum].concat()).expect("a backup");
+        fs::write(&part, snapshot.to_bytes()).expect("a backup");
         fs::rename(part, &path).expect("a backup");
     }
     path.display().to_string()
-}
-
-fn hex(text: &str) -> Vec<u8> {
-    let digits = text.as_bytes().chunks(2);
-    let bytes = digits.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).expect("hex"), 16));
-    bytes.collect::<Result<_, _>>().expect("hex")
 }
 
 /// Derives an ID from a hash, as etcd does.
@@ -65,7 +68,7 @@ impl World {
         "a restore is requested"
     }
 
-    fn request_restore(&mut self, from: String) {
+    pub(crate) fn request_restore(&mut self, from: String) {
         self.desired.restore = Some(Restore {
             from,
             trigger: Some(self.now_ms.to_string()),
@@ -123,6 +126,7 @@ impl World {
             is_learner: false,
         }];
         self.acknowledged = data.index;
+        self.database.start.history += 1;
         self.leader = None;
         self.mark_restored();
         Ok(())
@@ -136,24 +140,22 @@ impl World {
     ) -> CallResult<bool> {
         let host = &self.hosts[key];
         if host.units.get(&request.unit).is_some_and(|unit| unit.is_up) {
-            return failed(Kind::Conflict, "the unit is not stopped");
+            return failed(Kind::InvalidRequest, "the unit is not stopped");
         }
         if host.data.is_some() {
             return Ok(false);
         }
-        let Some(snapshot) = host.files.get(&request.snapshot) else {
-            return failed(Kind::NotFound, "there is no snapshot");
-        };
-        let index = snapshot.content.trim().parse();
-        let index = index.expect("a snapshot of this model");
+        let snapshot = host.staged(&request.snapshot)?;
+        let index = snapshot.index;
         let cluster_id = id(&format!("{} {}", request.token, request.initial_cluster));
         if cluster_id != self.cluster_id {
-            self.replace_cluster(key, cluster_id, index, request)?;
+            self.replace_cluster(key, cluster_id, snapshot, request)?;
         }
         let wal = match request.wal_path.as_str() {
             "" => format!("{}/member/wal", request.path),
             apart => apart.to_owned(),
         };
+        self.host(key).fragmented_bytes = 0;
         self.host(key).data_paths = [request.path.clone(), wal];
         self.host(key).data = Some(Data {
             cluster_id,
@@ -169,7 +171,7 @@ impl World {
         &mut self,
         key: &NodeKey,
         cluster_id: u64,
-        index: u64,
+        snapshot: Snapshot,
         request: &RestoreDataRequest,
     ) -> CallResult {
         let others = self.keys();
@@ -204,6 +206,22 @@ impl World {
             })
             .collect();
         self.cluster_id = cluster_id;
+        let Snapshot {
+            point,
+            index,
+            rules,
+        } = snapshot;
+        self.effects.push(Effect::Restore(point));
+        let start = Point {
+            history: self.database.start.history + 1,
+            revision: point.revision + request.revision_bump - index.cast_signed(),
+            ..point
+        };
+        self.database = Database {
+            start,
+            rules,
+            ..Database::default()
+        };
         self.acknowledged = index;
         self.leader = None;
         // The data has the version of the etcdutl that restored it, which may be older than the configured one.
@@ -235,16 +253,5 @@ impl World {
             }
         }
         Ok(())
-    }
-
-    /// Stores a snapshot that the provider has uploaded.
-    pub(crate) fn stage_snapshot(&mut self, key: &NodeKey, path: &str, snapshot: &[u8]) -> bool {
-        let content = String::from_utf8_lossy(&snapshot[..32]).into_owned();
-        let staged = File {
-            content,
-            mode: 0o400,
-            ..File::default()
-        };
-        self.host(key).write(path, staged)
     }
 }

@@ -5,7 +5,7 @@ use node::proto::{CertificateFact, EtcdProcess, TakeOverRequest, failure::Kind};
 
 use super::{
     config::Takeover,
-    effects::{link_to, owner},
+    effects::link_to,
     names,
     pki::{Authority, Certificate},
     world::{CallResult, File, Unit, World, failed, violation},
@@ -72,14 +72,7 @@ impl World {
             (ROOT.to_owned(), Authority::Previous.root_pem()),
             (binary.to_owned(), "the previous binary".to_owned()),
         ] {
-            let file = File {
-                content,
-                mode: 0o644,
-                user: "root".to_owned(),
-                group: "root".to_owned(),
-                ..File::default()
-            };
-            host.files.insert(path, file);
+            host.files.insert(path, File::public(content));
         }
         host.files.insert(link, link_to(binary.to_owned()));
         host.users.insert(USER.to_owned());
@@ -127,7 +120,7 @@ impl World {
         let host = self.host(key);
         let mut is_changed = false;
         for copy in request.copies.iter().filter(|_| !request.stops) {
-            owner(host, &request.id)?;
+            host.enter(&request.owner, &request.id)?;
             let certificate = |path: &str| path.replace(".key", ".crt");
             let Some(original) = host.certificates.get(&certificate(&copy.from)).cloned() else {
                 return failed(Kind::NotFound, format!("there is no {}", copy.from));
@@ -163,7 +156,7 @@ impl World {
             host.data.is_some() && [&request.from, &request.to].contains(&&host.data_paths[0]);
         if !has_data && (request.stops || !request.from.is_empty()) {
             return failed(
-                Kind::Conflict,
+                Kind::NotFound,
                 format!("{} holds no data of a member", request.from),
             );
         }
@@ -206,7 +199,7 @@ impl World {
             return violation(format!("the data of {key} is moved while {UNIT} can run"));
         }
         let host = self.host(key);
-        owner(host, &request.id)?;
+        host.enter(&request.owner, &request.id)?;
         host.directories.remove(&request.from);
         host.directories.entry(request.to.clone()).or_insert(0o700);
         host.data_paths = [request.to.clone(), format!("{}/member/wal", request.to)];

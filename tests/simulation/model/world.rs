@@ -8,14 +8,17 @@ use std::{
 
 use formats::name::NodeKey;
 use node::proto::JournalEntry;
-use planner::host::rendered_file::sha256;
 use semver::Version;
 use tokio::{sync::watch, time::Instant};
 
 use super::{
+    ca::CaCopy,
     config::{Config, Node},
+    etcd::database::{Database, Point},
     event::{Action, Event, Scenario, Setup},
+    firewall::Firewall,
     latency::Latency,
+    ledger::Entry,
     names,
     pki::{Authority, Ca, Certificate, Tls},
 };
@@ -63,6 +66,19 @@ pub(crate) struct File {
     pub(crate) modified_ms: i64,
 }
 
+impl File {
+    /// A file of root that all users can read.
+    pub(crate) fn public(content: impl Into<String>) -> Self {
+        Self {
+            content: content.into(),
+            mode: 0o644,
+            user: "root".to_owned(),
+            group: "root".to_owned(),
+            ..Self::default()
+        }
+    }
+}
+
 /// A member's data directory.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Data {
@@ -83,6 +99,8 @@ pub(crate) struct Process {
     pub(crate) configuration_path: String,
     pub(crate) peer_tls: Tls,
     pub(crate) client_tls: Tls,
+    /// The key with which it verifies tokens, if it admits clients without a certificate.
+    pub(crate) token_key: Option<String>,
     pub(crate) binary: String,
     pub(crate) version: Version,
     /// Seconds until it has loaded its data and connects to its peers.
@@ -113,16 +131,18 @@ pub(crate) struct Unit {
     /// Failed starts since it was started.
     pub(crate) restarts: u32,
     pub(crate) process: Option<Process>,
+    /// Its last process is still shutting down until this time.
+    pub(crate) stops_at_ms: i64,
 }
 
-/// The cluster's lock on a host.
+/// A resource's lock on a host.
 #[derive(Clone, Debug)]
 pub(crate) struct Lock {
     pub(crate) token: String,
     pub(crate) connection: u64,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[expect(
     clippy::struct_excessive_bools,
     reason = "they are independent facts about a host"
@@ -155,12 +175,19 @@ pub(crate) struct Host {
     pub(crate) member_unit: String,
     /// The previous tool's scheduled jobs.
     pub(crate) jobs: BTreeSet<String>,
-    /// The cluster's ID and manifest in the ledger.
-    pub(crate) owner: Option<(String, String)>,
-    pub(crate) ports: Vec<u32>,
+    /// By owner, like the journal and the locks.
+    pub(crate) ledger: BTreeMap<String, Entry>,
+    /// The owners of each path.
+    pub(crate) claims: BTreeMap<String, BTreeSet<String>>,
     pub(crate) has_timer_helper: bool,
-    pub(crate) journal: Option<JournalEntry>,
-    pub(crate) lock: Option<Lock>,
+    pub(crate) journal: BTreeMap<String, JournalEntry>,
+    pub(crate) locks: BTreeMap<String, Lock>,
+    pub(crate) ca: Option<CaCopy>,
+    pub(crate) firewall: Option<Firewall>,
+    /// Addresses that the machine had before it was readdressed.
+    pub(crate) former_addresses: Vec<String>,
+    /// Space in the member's database file that a defragmentation frees.
+    pub(crate) fragmented_bytes: i64,
 }
 
 impl Host {
@@ -183,11 +210,15 @@ impl Host {
             units: BTreeMap::new(),
             member_unit: names::unit(key),
             jobs: BTreeSet::new(),
-            owner: None,
-            ports: Vec::new(),
+            ledger: BTreeMap::new(),
+            claims: BTreeMap::new(),
             has_timer_helper: false,
-            journal: None,
-            lock: None,
+            journal: BTreeMap::new(),
+            locks: BTreeMap::new(),
+            ca: None,
+            firewall: None,
+            former_addresses: Vec::new(),
+            fragmented_bytes: 0,
         }
     }
 
@@ -203,25 +234,10 @@ impl Host {
             self.online = watch::Sender::new(answers);
         }
     }
-
-    /// Records a file in the ledger and writes it. Returns whether it changed.
-    pub(crate) fn write(&mut self, path: &str, file: File) -> bool {
-        self.recorded
-            .insert(path.to_owned(), sha256(file.content.as_bytes()));
-        let is_same = self.files.get(path).is_some_and(|there| {
-            there.content == file.content
-                && there.mode == file.mode
-                && there.user == file.user
-                && there.group == file.group
-        });
-        if !is_same {
-            self.files.insert(path.to_owned(), file);
-        }
-        !is_same
-    }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct World {
     /// The setup and the events so far.
     pub(crate) scenario: Scenario,
@@ -272,6 +288,17 @@ pub(crate) struct World {
     pub(crate) lacked_certificates: bool,
     /// Whether the current plan restarts all members at once, and has that reason for it.
     pub(crate) is_outage_announced: bool,
+    /// What all members of the current cluster store.
+    pub(crate) database: Database,
+    pub(crate) bucket: cloud::Objects,
+    /// Whether clients write as time passes.
+    pub(crate) has_clients: bool,
+    /// How long a member takes to shut down.
+    pub(crate) stop_ms: i64,
+    /// The resource types that the current apply destroys at the user's request.
+    pub(crate) destroying: BTreeSet<String>,
+    /// What the provider has done that clients notice.
+    pub(crate) effects: Vec<Effect>,
     /// The first violated invariant.
     pub(crate) violation: Option<String>,
     /// Printed when the run fails.
@@ -284,6 +311,16 @@ pub(crate) struct Member {
     pub(crate) name: String,
     pub(crate) peer_url: String,
     pub(crate) is_learner: bool,
+}
+
+/// An operation that a plan has to announce.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
+    /// A running voter was stopped, restarted or blocked.
+    Disruption(NodeKey),
+    Compaction,
+    /// The data was replaced with that of this point.
+    Restore(Point),
 }
 
 /// The progress of a restore or of a recovery from quorum loss. Either may stop all members.
@@ -342,7 +379,7 @@ impl World {
             desired,
             planned: None,
             applied: None,
-            cas: Authority::ISSUERS.map(|ca| (ca, Ca::new())).into(),
+            cas: Authority::ISSUERS.map(|ca| (ca, Ca::new(ca))).into(),
             issued_certificates: 0,
             closed_connections: BTreeSet::new(),
             member_list: Vec::new(),
@@ -357,6 +394,12 @@ impl World {
             disrupted: None,
             lacked_certificates: false,
             is_outage_announced: false,
+            database: Database::default(),
+            bucket: cloud::Objects::default(),
+            has_clients: true,
+            stop_ms: 0,
+            destroying: BTreeSet::new(),
+            effects: Vec::new(),
             violation: None,
             log: Vec::new(),
         };
@@ -366,9 +409,24 @@ impl World {
         world
     }
 
+    /// Returns to a copy of this world from when no call was in flight.
+    pub(crate) fn rewind(&mut self, copy: Self) {
+        *self = copy;
+        self.advanced_at = Instant::now();
+        for host in self.hosts.values_mut() {
+            host.online = watch::Sender::new(host.answers());
+            host.locks.clear();
+        }
+    }
+
     /// Whether the last successful apply used the current configuration.
     pub(crate) fn is_applied(&self) -> bool {
         self.applied.as_ref() == Some(&self.desired)
+    }
+
+    /// The Unix time in milliseconds.
+    pub(crate) fn time_at(&self, instant: Instant) -> i64 {
+        self.now_ms + i64::try_from((instant - self.advanced_at).as_millis()).unwrap_or_default()
     }
 
     /// Simulates the time since the last call: members start, elect a leader and replicate, and clients write.
@@ -377,12 +435,12 @@ impl World {
         const MAX_TICKS: u64 = 5;
         let now = Instant::now();
         let passed = now - self.advanced_at;
+        self.now_ms = self.time_at(now);
         self.advanced_at = now;
-        self.now_ms += i64::try_from(passed.as_millis()).unwrap_or_default();
         self.pending_time += passed;
         for _ in 0..self.pending_time.as_secs().min(MAX_TICKS) {
             self.tick()?;
-            if self.random.once_in(4) {
+            if self.random.once_in(4) && self.has_clients {
                 self.commit();
             }
         }
@@ -419,7 +477,8 @@ impl World {
         let node = &self.nodes[key];
         let is_there = |member: &&Member| {
             let mut addresses = node.addresses().into_iter();
-            addresses.any(|address| member.peer_url.contains(&format!("//{address}:")))
+            addresses
+                .any(|address| names::resolve(&member.peer_url).contains(&format!("//{address}:")))
         };
         let listed = self.member_list.iter().find(is_there);
         listed.map_or_else(

@@ -15,7 +15,7 @@ pub use certificate::ClientCertificate;
 pub use every_call::every_call;
 pub use lifecycle::{Lifecycle, Planned, Stored};
 pub use list::List;
-pub use object::{conforms_to_plan, proposed, valid_plan};
+pub use object::{conforms_to_plan, proposed, refines_plan, valid_plan};
 pub use plugin::{Calls, Ended, Plugin};
 pub use schema::{block_type, identity_type, problems};
 pub use start::{COOKIE, Line, Start, Trust};

@@ -127,6 +127,13 @@ pub fn conforms_to_plan(planned: &Value, actual: &Value) -> Vec<String> {
     found
 }
 
+/// The reasons for Core's error "Provider produced inconsistent final plan", which may still have unknown values.
+pub fn refines_plan(planned: &Value, replanned: &Value) -> Vec<String> {
+    let mut found = Vec::new();
+    check_result("", planned, replanned, &mut found);
+    found
+}
+
 fn check_result(place: &str, planned: &Value, actual: &Value, found: &mut Vec<String>) {
     match (planned, actual) {
         (Value::Unknown(_), _) => {}

@@ -88,7 +88,7 @@ impl World {
             ),
             (
                 "client URL",
-                option("advertise-client-urls"),
+                names::resolve(&option("advertise-client-urls")),
                 config.client_url(node),
             ),
             ("data directory", option("data-dir"), data),

@@ -1,6 +1,8 @@
 //! The model of etcd: starts, elections, replication and versions.
 
+pub(crate) mod auth;
 mod checks;
+pub(crate) mod database;
 mod options;
 mod quorum;
 mod raft;

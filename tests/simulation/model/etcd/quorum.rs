@@ -2,7 +2,10 @@
 
 use formats::name::NodeKey;
 
-use crate::model::world::{Host, Process, World, quorum};
+use crate::model::{
+    names,
+    world::{Host, Process, World, quorum},
+};
 
 impl World {
     pub(crate) fn voters(&self) -> usize {
@@ -35,7 +38,9 @@ impl World {
                 let mut members = self.member_list.iter();
                 let member = members.find(|member| member.id == process.member_id);
                 let is_found = member.is_some_and(|member| {
-                    process.keeps_connections || member.peer_url == process.peer_url()
+                    (process.keeps_connections
+                        || names::resolve(&member.peer_url) == process.peer_url())
+                        && !self.hosts[*key].has_lost_address(process.peer_url())
                 });
                 // A single member needs no peer connection.
                 let is_alone = member.is_some() && self.member_list.len() == 1;
@@ -43,7 +48,16 @@ impl World {
                     && (is_alone || is_found && self.has_matching_peer_certificate(key, process))
             })
         };
-        self.largest_trusting_group(self.hosts.keys().filter(is_connected).cloned().collect())
+        let mut keys: Vec<NodeKey> = self.hosts.keys().filter(is_connected).cloned().collect();
+        // A member behind a blocked peer port still dials its peers, but two such members cannot talk to each other.
+        let mut has_blocked = false;
+        keys.retain(|key| {
+            let is_blocked = self
+                .process(key)
+                .is_some_and(|process| self.is_blocked(key, process.peer_url()));
+            !is_blocked || !std::mem::replace(&mut has_blocked, true)
+        });
+        self.largest_trusting_group(keys)
     }
 
     /// Whether the member's peer certificate is valid for the address on which it listens.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use formats::name::NodeKey;
+use formats::{name::NodeKey, role::Role};
 use planner::host::rendered_file::sha256;
 use semver::Version;
 
@@ -24,7 +24,8 @@ impl World {
         if !is_powered || removed {
             self.unit(key).process = None;
         }
-        if is_powered && self.unit(key).is_up && self.process(key).is_none() {
+        let is_stopping = self.now_ms < self.unit(key).stops_at_ms;
+        if is_powered && !is_stopping && self.unit(key).is_up && self.process(key).is_none() {
             self.start(key)?;
             if self.process(key).is_none() {
                 self.unit(key).restarts += 1;
@@ -77,6 +78,16 @@ impl World {
         else {
             return Ok(());
         };
+        let client_key = names::certificate(key, Role::Client).replace(".crt", ".key");
+        let token_key = host
+            .token_key(&client_key)
+            .filter(|_| !client_tls.requires_certificate)
+            .cloned();
+        if host.has_lost_address(&options["listen-peer-urls"])
+            || (!client_tls.requires_certificate && token_key.is_none())
+        {
+            return Ok(());
+        }
         let paths = data_paths(&options);
         if host.data.is_some() && host.data_paths != paths {
             return violation(format!(
@@ -116,6 +127,7 @@ impl World {
             configuration_path,
             peer_tls,
             client_tls,
+            token_key,
             binary,
             version,
             user,
@@ -182,6 +194,7 @@ impl World {
                 "member {id:x} of {key} starts without the entries that it has confirmed"
             ));
         }
+        self.host(key).fragmented_bytes = 0;
         self.host(key).data_paths = data_paths(options);
         self.host(key).data = Some(Data {
             cluster_id: self.cluster_id,

@@ -2,9 +2,9 @@
 
 use node::proto::{self as wire, Outcome, failure::Kind};
 
-use super::{Answer, Helper};
+use super::{Answer, Helper, Location};
 use crate::model::{
-    effects::{outcome, owner},
+    effects::outcome,
     pki::{Authority, Certificate},
     world::failed,
 };
@@ -14,10 +14,10 @@ pub(super) async fn create_certificate_request(
     request: wire::CreateCertificateRequestRequest,
 ) -> Answer<wire::CreateCertificateRequestResponse> {
     helper
-        .on_member(move |world, key| {
+        .on_host(move |world, key| {
             let host = world.host(key);
-            owner(host, &request.id)?;
-            if !host.users.contains(&request.user) {
+            host.enter(&request.owner, &request.id)?;
+            if request.user != "root" && !host.users.contains(&request.user) {
                 return failed(Kind::NotFound, format!("there is no user {}", request.user));
             }
             let names = [
@@ -38,9 +38,10 @@ pub(super) async fn install_certificate(
     request: wire::InstallCertificateRequest,
 ) -> Answer<wire::InstallCertificateResponse> {
     helper
-        .on_member(move |world, key| {
+        .on_host(move |world, key| {
             let now_ms = world.now_ms;
-            owner(world.host(key), &request.id)?;
+            world.host(key).enter(&request.owner, &request.id)?;
+            world.host(key).claim(&request.owner, &request.path);
             let lines: Vec<Vec<String>> = request
                 .chain_pem
                 .lines()
@@ -82,9 +83,17 @@ pub(super) async fn sign(
     helper: &Helper,
     request: wire::SignRequest,
 ) -> Answer<wire::SignResponse> {
+    let location = helper.location.clone();
     helper
-        .on_ca(move |ca, authority| {
-            ca.register(request.consumer.unwrap_or_default())?;
+        .perform(move |world| {
+            let ca = world.ca_at(&location)?;
+            let authority = ca.authority;
+            if !request.is_short_lived {
+                ca.register(request.consumer.unwrap_or_default())?;
+            }
+            if let Location::Host(key) = &location {
+                world.hosts[key].check_can_sign(request.is_short_lived)?;
+            }
             Ok(wire::SignResponse {
                 chain_pem: format!(
                     "{}\n{}\n{}",
@@ -104,7 +113,7 @@ pub(super) async fn enter_consumer(
 ) -> Answer<wire::EnterConsumerResponse> {
     let consumer = request.consumer.unwrap_or_default();
     helper
-        .on_ca(move |ca, _| {
+        .on_ca(move |ca| {
             Ok(wire::EnterConsumerResponse {
                 outcome: outcome(ca.register(consumer)?),
             })
@@ -118,9 +127,11 @@ pub(super) async fn forget_consumer(
 ) -> Answer<wire::ForgetConsumerResponse> {
     let consumer = request.consumer.unwrap_or_default();
     helper
-        .on_ca(move |ca, _| {
+        .on_ca(move |ca| {
             let consumers = &mut ca.consumers;
-            let is_it = consumers.get(&consumer.name) == Some(&consumer.id);
+            let is_it = consumers
+                .get(&consumer.name)
+                .is_some_and(|known| known.id == consumer.id);
             if is_it {
                 consumers.remove(&consumer.name);
             }

@@ -1,17 +1,20 @@
 //! Calls that take over, move, save or restore a member's data.
 
-use node::proto as wire;
-use tonic::{Response, Status, Streaming};
+use node::proto::{self as wire, failure::Kind};
+use tonic::Response;
 
 use super::{Answer, Helper};
-use crate::model::{effects::outcome, world::File};
+use crate::model::{
+    effects::outcome,
+    world::{File, failed},
+};
 
 pub(super) async fn set_data_aside(
     helper: &Helper,
     request: wire::SetDataAsideRequest,
 ) -> Answer<wire::SetDataAsideResponse> {
     helper
-        .on_member(move |world, key| {
+        .on_host(move |world, key| {
             world.set_aside(key, &request.path)?;
             Ok(wire::SetDataAsideResponse {
                 moved_to: "/var/lib/etcd/deleted".to_owned(),
@@ -26,23 +29,23 @@ pub(super) async fn take_over(
 ) -> Answer<wire::TakeOverResponse> {
     let (stops, unit, prepared) = (request.stops, request.unit.clone(), request.clone());
     let is_changed = helper
-        .on_member(move |world, key| world.prepare_takeover(key, &prepared))
+        .on_host(move |world, key| world.prepare_takeover(key, &prepared))
         .await?
         .into_inner();
     if stops {
         // The host may lose power between any two of these.
         let stopped = unit.clone();
         helper
-            .on_member(move |world, key| world.stop_unmanaged_unit(key, &stopped))
+            .on_host(move |world, key| world.stop_unmanaged_unit(key, &stopped))
             .await?;
         helper
-            .on_member(move |world, key| {
+            .on_host(move |world, key| {
                 world.retire_unmanaged_unit(key, &unit);
                 Ok(())
             })
             .await?;
         helper
-            .on_member(move |world, key| world.move_unmanaged_data(key, &request))
+            .on_host(move |world, key| world.move_unmanaged_data(key, &request))
             .await?;
     }
     Ok(Response::new(wire::TakeOverResponse {
@@ -56,7 +59,7 @@ pub(super) async fn retire_job(
 ) -> Answer<wire::TakeOverResponse> {
     let job = request.job;
     helper
-        .on_member(move |world, key| {
+        .on_host(move |world, key| {
             Ok(wire::TakeOverResponse {
                 outcome: outcome(world.host(key).jobs.remove(&job)),
             })
@@ -68,9 +71,9 @@ pub(super) async fn keep_snapshot(
     helper: &Helper,
     request: wire::KeepSnapshotRequest,
 ) -> Answer<wire::StageSnapshotResponse> {
-    let path = request.header.unwrap_or_default().path;
+    let wire::StageHeader { owner, path, .. } = request.header.unwrap_or_default();
     helper
-        .on_member(move |world, key| {
+        .on_host(move |world, key| {
             world.require_quorum(key)?;
             let modified_ms = world.now_ms;
             let host = world.host(key);
@@ -86,32 +89,7 @@ pub(super) async fn keep_snapshot(
             Ok(wire::StageSnapshotResponse {
                 storage_version: String::new(),
                 has_authentication: false,
-                outcome: outcome(host.write(&path, kept)),
-            })
-        })
-        .await
-}
-
-pub(super) async fn stage_snapshot(
-    helper: &Helper,
-    mut parts: Streaming<wire::StageSnapshotRequest>,
-) -> Answer<wire::StageSnapshotResponse> {
-    use wire::stage_snapshot_request::Part;
-    let (mut path, mut snapshot) = (None, Vec::new());
-    while let Some(part) = parts.message().await? {
-        match part.part {
-            Some(Part::Header(header)) => path = Some(header.path),
-            Some(Part::Chunk(chunk)) => snapshot.extend_from_slice(&chunk),
-            None => {}
-        }
-    }
-    let path = path.ok_or_else(|| Status::invalid_argument("no header"))?;
-    helper
-        .on_member(move |world, key| {
-            Ok(wire::StageSnapshotResponse {
-                storage_version: String::new(),
-                has_authentication: false,
-                outcome: outcome(world.stage_snapshot(key, &path, &snapshot)),
+                outcome: outcome(host.write(&owner, &path, kept)),
             })
         })
         .await
@@ -122,10 +100,28 @@ pub(super) async fn restore_data(
     request: wire::RestoreDataRequest,
 ) -> Answer<wire::RestoreDataResponse> {
     helper
-        .on_member(move |world, key| {
+        .on_host(move |world, key| {
             Ok(wire::RestoreDataResponse {
                 outcome: outcome(world.restore(key, &request)?),
             })
+        })
+        .await
+}
+
+/// No member of the model has such content.
+pub(super) async fn find_v2_content(
+    helper: &Helper,
+    request: wire::FindV2ContentRequest,
+) -> Answer<wire::FindV2ContentResponse> {
+    helper
+        .on_host(move |world, key| {
+            if !world.hosts[key].files.contains_key(&request.binary) {
+                return failed(
+                    Kind::CommandFailed,
+                    format!("starting {} failed", request.binary),
+                );
+            }
+            Ok(wire::FindV2ContentResponse::default())
         })
         .await
 }

@@ -8,7 +8,7 @@ use tonic::{Response, Status, Streaming};
 
 use super::{Answer, Helper, Location, status};
 use crate::model::{
-    effects::{ensure_item, link_to, outcome, owner},
+    effects::{ensure_item, link_to, outcome},
     world::{self, CallError, File, Lock},
 };
 
@@ -20,7 +20,7 @@ pub(super) async fn observe(
     helper
         .perform(move |world| {
             Ok(match location {
-                Location::Member(key) => {
+                Location::Host(key) => {
                     let answer = world.observe(&key, &request);
                     world.with_clock_skew(&key, answer)
                 }
@@ -37,14 +37,15 @@ pub(super) async fn lock(
     let until = Instant::now() + Duration::from_millis(request.wait_ms.into());
     let connection = helper.connection;
     loop {
-        let token = request.token.clone();
-        let answer = helper.on_member(move |world, key| {
+        let (name, token) = (request.name.clone(), request.token.clone());
+        let answer = helper.on_host(move |world, key| {
             let is_closed = world.closed_connections.contains(&connection);
-            let lock = &mut world.host(key).lock;
-            let was_held = lock.as_ref().is_some_and(|lock| lock.token == token);
+            let locks = &mut world.host(key).locks;
+            let lock = locks.get(&name);
+            let was_held = lock.is_some_and(|lock| lock.token == token);
             let is_free = was_held || lock.is_none();
             if is_free && !is_closed {
-                *lock = Some(Lock { token, connection });
+                locks.insert(name, Lock { token, connection });
             }
             Ok(is_free.then_some(wire::LockResponse { was_held }))
         });
@@ -63,13 +64,12 @@ pub(super) async fn unlock(
     helper: &Helper,
     request: wire::UnlockRequest,
 ) -> Answer<wire::UnlockResponse> {
-    let token = request.token;
     helper
-        .on_member(move |world, key| {
-            let lock = &mut world.host(key).lock;
-            if lock.as_ref().is_some_and(|lock| lock.token == token) {
-                *lock = None;
-            }
+        .on_host(move |world, key| {
+            world
+                .host(key)
+                .locks
+                .retain(|name, lock| *name != request.name || lock.token != request.token);
             Ok(wire::UnlockResponse {})
         })
         .await
@@ -79,17 +79,16 @@ pub(super) async fn ensure(
     helper: &Helper,
     request: wire::EnsureRequest,
 ) -> Answer<wire::EnsureResponse> {
-    let items = request.items;
+    let (items, owner) = (request.items, request.owner.clone());
     let (id, manifest, ports) = (request.id, request.manifest, request.ports);
     helper
-        .on_member(move |world, key| {
-            let host = world.host(key);
-            let known = owner(host, &id)?;
+        .on_host(move |world, key| {
+            let entry = world.host(key).enter(&request.owner, &id)?;
             if let Some(manifest) = manifest {
-                *known = manifest;
+                entry.manifest = manifest;
             }
             if request.claims_ports {
-                host.ports = ports;
+                entry.ports = ports;
             }
             Ok(())
         })
@@ -97,8 +96,9 @@ pub(super) async fn ensure(
     // The host may fail between any two items.
     let mut outcomes = Vec::new();
     for item in items.into_iter().filter_map(|item| item.item) {
-        let done = helper.on_member(move |world, key| {
-            let is_changed = ensure_item(world, key, item)?;
+        let owner = owner.clone();
+        let done = helper.on_host(move |world, key| {
+            let is_changed = ensure_item(world, key, &owner, item)?;
             world.check_ownership()?;
             Ok(is_changed)
         });
@@ -120,13 +120,13 @@ pub(super) async fn install(
     let header = header.ok_or_else(|| Status::invalid_argument("no header"))?;
     if header.only_if_present {
         return helper
-            .on_member(|_, _| Ok(wire::InstallResponse::default()))
+            .on_host(|_, _| Ok(wire::InstallResponse::default()))
             .await;
     }
     helper
-        .on_member(move |world, key| {
+        .on_host(move |world, key| {
             let host = world.host(key);
-            owner(host, &header.id)?;
+            host.enter(&header.owner, &header.id)?;
             let file = |kind, content: &str| File {
                 kind,
                 content: content.to_owned(),
@@ -137,15 +137,17 @@ pub(super) async fn install(
             };
             let mut is_changed = false;
             for directory in ["/opt", "/opt/bin", &header.directory] {
-                is_changed |= host.write(directory, file(world::Kind::Directory, ""));
+                is_changed |=
+                    host.write(&header.owner, directory, file(world::Kind::Directory, ""));
             }
             host.recorded
                 .insert(header.directory.clone(), header.archive_sha256.clone());
             for binary in &header.binaries {
                 let path = format!("{}/{}", header.directory, binary.name);
-                is_changed |= host.write(&path, file(world::Kind::File, &path));
+                is_changed |= host.write(&header.owner, &path, file(world::Kind::File, &path));
                 for link in &binary.links {
-                    is_changed |= host.write(&link.path, link_to(link.target.clone()));
+                    is_changed |=
+                        host.write(&header.owner, &link.path, link_to(link.target.clone()));
                 }
             }
             Ok(wire::InstallResponse {
@@ -161,17 +163,20 @@ pub(super) async fn control_unit(
     request: wire::ControlUnitRequest,
 ) -> Answer<wire::ControlUnitResponse> {
     let until = Instant::now() + Duration::from_millis(request.timeout_ms.into());
-    let waits = !request.no_block && matches!(request.verb(), Verb::Start | Verb::Restart);
-    let changed = helper.on_member(move |world, key| {
+    let (waits, verb) = (!request.no_block, request.verb());
+    let changed = helper.on_host(move |world, key| {
         let is_member = request.unit == world.unit_name(key);
         world.control(key, &request).map(|done| (done, is_member))
     });
     let (is_changed, is_member) = changed.await?.into_inner();
-    // The start job is done when the member serves.
+    // A start is done when the member serves, and a stop when it has exited.
     loop {
-        let started = helper
-            .on_member(move |world, key| Ok(!waits || !is_member || world.has_started(key)?));
-        if started.await?.into_inner() {
+        let done = helper.on_host(move |world, key| match verb {
+            Verb::Start | Verb::Restart if waits && is_member => world.has_started(key),
+            Verb::Stop if waits && is_member => Ok(world.now_ms >= world.unit(key).stops_at_ms),
+            _ => Ok(true),
+        });
+        if done.await?.into_inner() {
             break;
         }
         if Instant::now() >= until {
@@ -190,9 +195,9 @@ pub(super) async fn remove(
 ) -> Answer<wire::RemoveResponse> {
     let id = request.id;
     helper
-        .on_member(move |world, key| {
+        .on_host(move |world, key| {
             Ok(wire::RemoveResponse {
-                outcome: outcome(world.remove(key, &id)?),
+                outcome: outcome(world.remove(key, &request.owner, &id)?),
                 ..wire::RemoveResponse::default()
             })
         })
@@ -205,12 +210,15 @@ pub(super) async fn write_journal(
 ) -> Answer<wire::WriteJournalResponse> {
     let entry = request.entry.unwrap_or_default();
     helper
-        .on_member(move |world, key| {
+        .on_host(move |world, key| {
             let started_ms = world.now_ms;
-            world.host(key).journal = Some(wire::JournalEntry {
-                started_ms,
-                ..entry
-            });
+            world.host(key).journal.insert(
+                entry.owner.clone(),
+                wire::JournalEntry {
+                    started_ms,
+                    ..entry
+                },
+            );
             Ok(wire::WriteJournalResponse {})
         })
         .await
@@ -222,11 +230,13 @@ pub(super) async fn clear_journal(
 ) -> Answer<wire::ClearJournalResponse> {
     let id = request.id;
     helper
-        .on_member(move |world, key| {
+        .on_host(move |world, key| {
             let journal = &mut world.host(key).journal;
-            let is_it = journal.as_ref().is_some_and(|entry| entry.id == id);
+            let is_it = journal
+                .get(&request.owner)
+                .is_some_and(|entry| entry.id == id);
             if is_it {
-                *journal = None;
+                journal.remove(&request.owner);
             }
             Ok(wire::ClearJournalResponse {
                 outcome: outcome(is_it),

@@ -1,13 +1,13 @@
-//! Calls that change the member list, the leader or the storage version.
+//! Calls that change the member list, the leader or the database.
 
-use node::proto::{self as wire, failure::Kind, maintain_request::Work};
+use std::time::Duration;
+
+use node::proto::{self as wire, maintain_request::Work};
 
 use super::{Answer, Helper};
-use crate::model::{
-    effects::outcome,
-    names,
-    world::{failed, violation},
-};
+use crate::model::{effects::outcome, names, world::violation};
+
+const DEFRAGMENTATION: Duration = Duration::from_secs(2);
 
 pub(super) async fn add_learner(
     helper: &Helper,
@@ -18,7 +18,7 @@ pub(super) async fn add_learner(
         etcd,
     } = request;
     helper
-        .on_member(move |world, via| {
+        .on_host(move |world, via| {
             let via = &world.receiver(via, etcd.as_ref())?;
             Ok(wire::AddLearnerResponse {
                 member_id: world.add_learner(via, &urls[0])?,
@@ -38,7 +38,7 @@ pub(super) async fn promote_learner(
         ..
     } = request;
     helper
-        .on_member(move |world, via| {
+        .on_host(move |world, via| {
             let via = &world.receiver(via, etcd.as_ref())?;
             let joining = world.keys().into_iter().find(|key| {
                 let data = world.hosts[key].data;
@@ -67,7 +67,7 @@ pub(super) async fn remove_member(
         ..
     } = request;
     helper
-        .on_member(move |world, via| {
+        .on_host(move |world, via| {
             let via = &world.receiver(via, etcd.as_ref())?;
             let kept = world.has_quorum_of_data();
             let is_changed = world.remove_member(via, id)?;
@@ -91,7 +91,7 @@ pub(super) async fn move_leader(
         ..
     } = request;
     helper
-        .on_member(move |world, from| {
+        .on_host(move |world, from| {
             let from = &world.receiver(from, etcd.as_ref())?;
             Ok(wire::MemberResponse {
                 outcome: outcome(world.move_leader(from, id)?),
@@ -105,7 +105,7 @@ pub(super) async fn update_member(
     request: wire::MemberRequest,
 ) -> Answer<wire::MemberResponse> {
     helper
-        .on_member(move |world, via| {
+        .on_host(move |world, via| {
             world.require_connection(via, request.etcd.as_ref())?;
             let is_changed = world.update_member(via, request.member_id, &request.peer_urls[0])?;
             Ok(wire::MemberResponse {
@@ -119,18 +119,49 @@ pub(super) async fn maintain(
     helper: &Helper,
     request: wire::MaintainRequest,
 ) -> Answer<wire::MemberResponse> {
-    helper
-        .on_member(move |world, via| {
-            let minor = match request.work() {
-                Work::Downgrade => request.version.split('.').nth(1),
-                Work::CancelDowngrade => None,
-                Work::Defragment | Work::Disarm | Work::DisarmCorrupt => {
-                    return failed(Kind::Etcd, "no database is full");
+    let is_slow = request.work() == Work::Defragment;
+    let answer = helper
+        .on_host(move |world, via| {
+            world.require_connection(via, request.etcd.as_ref())?;
+            let minor = request
+                .version
+                .split('.')
+                .nth(1)
+                .and_then(|minor| minor.parse().ok());
+            let is_changed = match request.work() {
+                Work::Downgrade => world.set_downgrade(via, minor)?,
+                Work::CancelDowngrade => world.set_downgrade(via, None)?,
+                Work::Defragment => {
+                    // The member blocks all requests meanwhile.
+                    world.disrupt(via, "defragment")?;
+                    world.host(via).fragmented_bytes = 0;
+                    true
                 }
+                Work::Disarm => world.require_quorum(via).map(|()| world.disarm())?,
+                Work::DisarmCorrupt => world.require_quorum(via).map(|()| false)?,
             };
-            let minor = minor.and_then(|minor| minor.parse().ok());
             Ok(wire::MemberResponse {
-                outcome: outcome(world.set_downgrade(via, minor)?),
+                outcome: outcome(is_changed),
+            })
+        })
+        .await;
+    if is_slow {
+        tokio::time::sleep(DEFRAGMENTATION).await;
+    }
+    answer
+}
+
+pub(super) async fn compact(
+    helper: &Helper,
+    request: wire::CompactRequest,
+) -> Answer<wire::CompactResponse> {
+    helper
+        .on_host(move |world, via| {
+            world.require_connection(via, request.etcd.as_ref())?;
+            world.require_quorum(via)?;
+            Ok(wire::CompactResponse {
+                outcome: outcome(world.compact()),
+                revision: world.database.compacted_revision,
             })
         })
         .await

@@ -1,5 +1,8 @@
 //! The helper's gRPC service (`node.proto`). Each call changes the model as the real helper changes a host.
 
+mod access;
+mod backups;
+mod ca;
 mod certificates;
 mod data;
 mod host;
@@ -15,8 +18,9 @@ use tokio::time::sleep;
 use tonic::{Code, Response, Status};
 
 use super::{
-    pki::{Authority, Ca},
-    world::{CallError, CallResult, Shared, World, locked},
+    ca::CaCopy,
+    pki::Authority,
+    world::{CallError, CallResult, Shared, World, failed, locked},
 };
 
 type Answer<T> = Result<Response<T>, Status>;
@@ -24,7 +28,8 @@ type Answer<T> = Result<Response<T>, Status>;
 /// The host that a helper runs on.
 #[derive(Clone, Debug)]
 pub(crate) enum Location {
-    Member(NodeKey),
+    Host(NodeKey),
+    /// A CA that the configuration does not manage.
     Ca(Authority),
 }
 
@@ -38,17 +43,14 @@ pub(crate) struct Helper {
 impl Drop for Helper {
     /// A lock is released when its holder exits.
     fn drop(&mut self) {
-        let Location::Member(key) = &self.location else {
+        let Location::Host(key) = &self.location else {
             return;
         };
         let mut world = locked(&self.world);
         world.closed_connections.insert(self.connection);
-        let lock = &mut world.host(key).lock;
-        if lock
-            .as_ref()
-            .is_some_and(|lock| lock.connection == self.connection)
-        {
-            *lock = None;
+        if let Some(host) = world.hosts.get_mut(key) {
+            host.locks
+                .retain(|_, lock| lock.connection != self.connection);
         }
     }
 }
@@ -58,14 +60,25 @@ impl World {
     fn latency(&mut self, location: &Location) -> Duration {
         let seed = self.scenario.setup.latency_seed;
         match location {
-            Location::Member(key) => self.host(key).latency.next(seed, key.as_str()),
+            Location::Host(key) => self.host(key).latency.next(seed, key.as_str()),
             Location::Ca(authority) => self.ca(*authority).latency.next(seed, "ca"),
+        }
+    }
+
+    fn ca_at(&mut self, location: &Location) -> CallResult<&mut CaCopy> {
+        match location {
+            Location::Ca(authority) => Ok(&mut self.ca(*authority).copy),
+            Location::Host(key) => self
+                .host(key)
+                .ca
+                .as_mut()
+                .map_or_else(|| failed(Kind::CaUnavailable, "this host has no CA"), Ok),
         }
     }
 
     fn answers(&self, location: &Location) -> CallResult {
         let answers = match location {
-            Location::Member(key) => self.hosts[key].answers(),
+            Location::Host(key) => self.hosts[key].answers(),
             Location::Ca(authority) => self.cas[authority].is_reachable,
         };
         if answers {
@@ -116,30 +129,28 @@ impl Helper {
         task.await.expect("no call panics").map(Response::new)
     }
 
-    /// Runs `work` on the host of a member.
-    async fn on_member<T: Send + 'static>(
+    /// Runs `work` on a host that the configuration manages.
+    async fn on_host<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut World, &NodeKey) -> CallResult<T> + Send + 'static,
     ) -> Answer<T> {
-        let Location::Member(key) = self.location.clone() else {
-            return self.unexpected("a member's call on the host of a CA");
+        let Location::Host(key) = self.location.clone() else {
+            return self.unexpected("a change on the host of an unmanaged CA");
         };
         self.perform(move |world| work(world, &key)).await
     }
 
-    /// Runs `work` on the host of a CA.
+    /// Runs `work` on the host's copy of a CA.
     async fn on_ca<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&mut Ca, Authority) -> CallResult<T> + Send + 'static,
+        work: impl FnOnce(&mut CaCopy) -> CallResult<T> + Send + 'static,
     ) -> Answer<T> {
-        let Location::Ca(authority) = self.location else {
-            return self.unexpected("a CA's call on the host of a member");
-        };
-        self.perform(move |world| work(world.ca(authority), authority))
+        let location = self.location.clone();
+        self.perform(move |world| work(world.ca_at(&location)?))
             .await
     }
 
-    /// Fails the run: creating or updating a cluster has no reason to make this call.
+    /// Fails the run: no resource has a reason to make this call.
     fn unexpected<T>(&self, call: &str) -> Answer<T> {
         Err(status(
             &self.world,

@@ -3,7 +3,7 @@
 use node::proto::{self as wire, node_server::Node};
 use tonic::{Request, Status, Streaming};
 
-use super::{Answer, Helper, certificates, data, host, members};
+use super::{Answer, Helper, access, backups, ca, certificates, data, host, members};
 
 #[tonic::async_trait]
 impl Node for Helper {
@@ -69,27 +69,36 @@ impl Node for Helper {
         certificates::sign(self, request.into_inner()).await
     }
 
-    async fn offer_key(&self, _: Request<wire::OfferKeyRequest>) -> Answer<wire::OfferKeyResponse> {
-        self.unexpected("OfferKey")
+    async fn offer_key(
+        &self,
+        request: Request<wire::OfferKeyRequest>,
+    ) -> Answer<wire::OfferKeyResponse> {
+        ca::offer_key(self, request.into_inner()).await
     }
 
-    async fn seal_ca(&self, _: Request<wire::SealCaRequest>) -> Answer<wire::SealCaResponse> {
-        self.unexpected("SealCa")
+    async fn seal_ca(&self, request: Request<wire::SealCaRequest>) -> Answer<wire::SealCaResponse> {
+        ca::seal_ca(self, request.into_inner()).await
     }
 
-    async fn retire_ca(&self, _: Request<wire::RetireCaRequest>) -> Answer<wire::TakeOverResponse> {
-        self.unexpected("RetireCa")
+    async fn retire_ca(
+        &self,
+        request: Request<wire::RetireCaRequest>,
+    ) -> Answer<wire::TakeOverResponse> {
+        ca::retire_ca(self, request.into_inner()).await
     }
 
     async fn seal_token_key(
         &self,
-        _: Request<wire::SealTokenKeyRequest>,
+        request: Request<wire::SealTokenKeyRequest>,
     ) -> Answer<wire::SealTokenKeyResponse> {
-        self.unexpected("SealTokenKey")
+        access::seal_token_key(self, request.into_inner()).await
     }
 
-    async fn place_ca(&self, _: Request<wire::PlaceCaRequest>) -> Answer<wire::PlaceCaResponse> {
-        self.unexpected("PlaceCa")
+    async fn place_ca(
+        &self,
+        request: Request<wire::PlaceCaRequest>,
+    ) -> Answer<wire::PlaceCaResponse> {
+        ca::place_ca(self, request.into_inner()).await
     }
 
     async fn enter_consumer(
@@ -162,27 +171,32 @@ impl Node for Helper {
         members::maintain(self, request.into_inner()).await
     }
 
-    async fn compact(&self, _: Request<wire::CompactRequest>) -> Answer<wire::CompactResponse> {
-        self.unexpected("Compact")
+    async fn compact(
+        &self,
+        request: Request<wire::CompactRequest>,
+    ) -> Answer<wire::CompactResponse> {
+        members::compact(self, request.into_inner()).await
     }
 
-    async fn read_rbac(&self, _: Request<wire::ReadRbacRequest>) -> Answer<wire::ReadRbacResponse> {
-        self.unexpected("ReadRbac")
+    async fn read_rbac(
+        &self,
+        request: Request<wire::ReadRbacRequest>,
+    ) -> Answer<wire::ReadRbacResponse> {
+        access::read_rbac(self, request.into_inner()).await
     }
 
     async fn change_rbac(
         &self,
-        _: Request<wire::ChangeRbacRequest>,
+        request: Request<wire::ChangeRbacRequest>,
     ) -> Answer<wire::MemberResponse> {
-        self.unexpected("ChangeRbac")
+        access::change_rbac(self, request.into_inner()).await
     }
 
     async fn find_v2_content(
         &self,
-        _: Request<wire::FindV2ContentRequest>,
+        request: Request<wire::FindV2ContentRequest>,
     ) -> Answer<wire::FindV2ContentResponse> {
-        self.on_member(|_, _| Ok(wire::FindV2ContentResponse::default()))
-            .await
+        data::find_v2_content(self, request.into_inner()).await
     }
 
     async fn set_data_aside(
@@ -208,36 +222,36 @@ impl Node for Helper {
 
     async fn initialise_ca(
         &self,
-        _: Request<wire::InitialiseCaRequest>,
+        request: Request<wire::InitialiseCaRequest>,
     ) -> Answer<wire::InitialiseCaResponse> {
-        self.unexpected("InitialiseCa")
+        ca::initialise_ca(self, request.into_inner()).await
     }
 
-    type ReadSnapshotStream = tokio_stream::Empty<Result<wire::ReadSnapshotResponse, Status>>;
+    type ReadSnapshotStream = backups::SnapshotStream;
 
     async fn read_snapshot(
         &self,
-        _: Request<wire::ReadSnapshotRequest>,
+        request: Request<wire::ReadSnapshotRequest>,
     ) -> Answer<Self::ReadSnapshotStream> {
-        self.unexpected("ReadSnapshot")
+        backups::read_snapshot(self, request.into_inner()).await
     }
 
-    async fn back_up(&self, _: Request<wire::BackUpRequest>) -> Answer<wire::BackUpResponse> {
-        self.unexpected("BackUp")
+    async fn back_up(&self, request: Request<wire::BackUpRequest>) -> Answer<wire::BackUpResponse> {
+        backups::back_up(self, request.into_inner()).await
     }
 
     async fn run_backup_schedule(
         &self,
-        _: Request<wire::RunBackupScheduleRequest>,
+        request: Request<wire::RunBackupScheduleRequest>,
     ) -> Answer<wire::RunBackupScheduleResponse> {
-        self.unexpected("RunBackupSchedule")
+        backups::run_backup_schedule(self, request.into_inner()).await
     }
 
     async fn list_backups(
         &self,
-        _: Request<wire::ListBackupsRequest>,
+        request: Request<wire::ListBackupsRequest>,
     ) -> Answer<wire::ListBackupsResponse> {
-        self.unexpected("ListBackups")
+        backups::list_backups(self, request.into_inner()).await
     }
 
     async fn keep_snapshot(
@@ -251,23 +265,21 @@ impl Node for Helper {
         &self,
         request: Request<Streaming<wire::StageSnapshotRequest>>,
     ) -> Answer<wire::StageSnapshotResponse> {
-        data::stage_snapshot(self, request.into_inner()).await
+        backups::stage_snapshot(self, request.into_inner()).await
     }
 
     async fn replay_deltas(
         &self,
-        _: Request<Streaming<wire::ReplayDeltasRequest>>,
+        request: Request<Streaming<wire::ReplayDeltasRequest>>,
     ) -> Answer<wire::ReplayDeltasResponse> {
-        Err(Status::unimplemented(
-            "the simulation restores from files, which have no deltas",
-        ))
+        backups::replay_deltas(self, request.into_inner()).await
     }
 
     async fn download_snapshot(
         &self,
-        _: Request<wire::DownloadSnapshotRequest>,
+        request: Request<wire::DownloadSnapshotRequest>,
     ) -> Answer<wire::StageSnapshotResponse> {
-        self.unexpected("DownloadSnapshot")
+        backups::download_snapshot(self, request.into_inner()).await
     }
 
     async fn restore_data(

@@ -1,0 +1,151 @@
+//! The plaintext of snapshots and deltas.
+
+use formats::name::NodeKey;
+use node::proto::{EtcdQuery, SnapshotSource, StageHeader, StageSnapshotResponse, failure::Kind};
+use planner::host::rendered_file::sha256;
+use serde::{Deserialize, Serialize};
+
+use crate::model::{
+    effects::outcome,
+    etcd::{auth::Rules, database::Point},
+    world::{CallResult, File, Host, World, failed, violation},
+};
+
+const CHECKSUM_BYTES: usize = 32;
+
+/// All writes up to a point, and the users and roles.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Snapshot {
+    pub(crate) point: Point,
+    pub(crate) index: u64,
+    pub(crate) rules: Rules,
+}
+
+/// The writes after one point, up to a revision. It has no changes of users and roles.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Delta {
+    pub(crate) after: Point,
+    pub(crate) to: i64,
+}
+
+impl Delta {
+    /// Whether it can be applied to the data of a point.
+    pub(crate) fn continues(self, point: Point) -> bool {
+        self.after.history == point.history && self.after.revision <= point.revision
+    }
+}
+
+impl Snapshot {
+    pub(crate) fn to_text(&self) -> String {
+        serde_json::to_string(self).expect("plain data")
+    }
+
+    /// Like a snapshot of etcd, it ends with its checksum.
+    pub(crate) fn to_bytes(&self) -> Vec<u8> {
+        let content = self.to_text().into_bytes();
+        let checksum = hex::decode(sha256(&content)).expect("hex");
+        [content, checksum].concat()
+    }
+
+    pub(crate) fn parse(bytes: &[u8]) -> Option<Self> {
+        let content = &bytes[..bytes.len().checked_sub(CHECKSUM_BYTES)?];
+        serde_json::from_slice(content)
+            .ok()
+            .filter(|found: &Self| found.to_bytes() == bytes)
+    }
+}
+
+impl Host {
+    /// Verifies a snapshot, and stores it for a restore.
+    pub(crate) fn stage(
+        &mut self,
+        header: &StageHeader,
+        bytes: &[u8],
+    ) -> CallResult<StageSnapshotResponse> {
+        let is_expected = |found: &Snapshot| {
+            header.sha256.is_empty() || header.sha256 == sha256(found.to_text().as_bytes())
+        };
+        let Some(snapshot) = Snapshot::parse(bytes).filter(is_expected) else {
+            return failed(Kind::ChecksumMismatch, "the snapshot is corrupt");
+        };
+        let file = File {
+            mode: 0o400,
+            ..File::public(snapshot.to_text())
+        };
+        Ok(StageSnapshotResponse {
+            outcome: outcome(self.write(&header.owner, &header.path, file)),
+            storage_version: String::new(),
+            has_authentication: snapshot.rules.is_enabled,
+        })
+    }
+
+    pub(crate) fn staged(&self, path: &str) -> CallResult<Snapshot> {
+        let Some(file) = self.files.get(path) else {
+            return failed(Kind::NotFound, "there is no snapshot");
+        };
+        serde_json::from_str(&file.content)
+            .or_else(|_| failed(Kind::CommandFailed, "the snapshot is corrupt"))
+    }
+
+    /// Applies deltas to a staged snapshot, up to `revision`.
+    pub(crate) fn replay(
+        &mut self,
+        header: &StageHeader,
+        deltas: &[u8],
+        revision: i64,
+    ) -> CallResult<Snapshot> {
+        let mut snapshot = self.staged(&header.path)?;
+        self.files.remove(&header.path);
+        for delta in serde_json::Deserializer::from_slice(deltas)
+            .into_iter::<Delta>()
+            .map_while(Result::ok)
+        {
+            if !delta.continues(snapshot.point) {
+                return violation(format!("{delta:?} is replayed on {:?}", snapshot.point));
+            }
+            snapshot.point.revision = snapshot.point.revision.max(delta.to.min(revision));
+        }
+        if snapshot.point.revision != revision {
+            return failed(
+                Kind::ChecksumMismatch,
+                "the deltas do not lead to the revision",
+            );
+        }
+        self.stage(header, &snapshot.to_bytes())?;
+        Ok(snapshot)
+    }
+}
+
+impl World {
+    /// Reads a snapshot from the first of `members` that serves the helper on `from`.
+    pub(crate) fn read_snapshot(
+        &self,
+        from: &NodeKey,
+        members: impl IntoIterator<Item = (String, EtcdQuery)>,
+    ) -> CallResult<(SnapshotSource, Snapshot)> {
+        let mut facts = members
+            .into_iter()
+            .map(|(node, query)| (node, self.query_etcd(from, &query)));
+        let Some((node, fact)) =
+            facts.find(|(_, fact)| fact.linearizable && fact.denied.is_empty())
+        else {
+            return failed(Kind::NotYet, "no member is healthy");
+        };
+        let snapshot = Snapshot {
+            point: self.point(),
+            index: self.acknowledged,
+            rules: self.database.rules.clone(),
+        };
+        let size = snapshot.to_text().len() as u64;
+        Ok((
+            SnapshotSource {
+                node,
+                version: fact.version,
+                revision: fact.revision,
+                size,
+                ..SnapshotSource::default()
+            },
+            snapshot,
+        ))
+    }
+}

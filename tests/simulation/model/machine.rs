@@ -1,0 +1,102 @@
+//! What the infrastructure does to the machines under the provider.
+
+use formats::name::NodeKey;
+
+use super::{
+    config::Node,
+    world::{Host, World},
+};
+
+impl Host {
+    /// Whether the machine no longer has the address in a URL.
+    pub(crate) fn has_lost_address(&self, url: &str) -> bool {
+        self.former_addresses
+            .iter()
+            .any(|address| url.contains(&format!("//{address}:")))
+    }
+}
+
+impl World {
+    /// An address that no host has had.
+    pub(crate) fn next_address(&mut self) -> String {
+        self.added_hosts += 1;
+        format!("10.0.2.{}", self.added_hosts)
+    }
+
+    /// Changes a machine, and the cluster's node on it.
+    fn change_machine(&mut self, key: &NodeKey, node: Node) {
+        if let Some(configured) = self.desired.nodes.get_mut(key) {
+            configured.clone_from(&node);
+        }
+        self.nodes.insert(key.clone(), node);
+    }
+
+    /// Gives `key` an empty machine at a new address. Its previous one is destroyed.
+    pub(crate) fn assign_new_host(&mut self, key: &NodeKey) {
+        let node = Node::at(self.next_address());
+        self.change_machine(key, node);
+        if let Some(previous) = self.hosts.insert(key.clone(), Host::empty(key)) {
+            previous.online.send_replace(false);
+        }
+    }
+
+    /// Replaces a machine with an empty one at the same address.
+    pub(crate) fn rebuild(&mut self, key: &NodeKey) {
+        let Node { host, address, .. } = self.nodes[key].clone();
+        let node = Node {
+            host,
+            address,
+            ..Node::at(self.next_address())
+        };
+        self.change_machine(key, node);
+        self.reinstall(key);
+    }
+
+    /// Moves a machine to a new address. It keeps its disk.
+    pub(crate) fn readdress(&mut self, key: &NodeKey) {
+        let (former, address) = (self.nodes[key].clone(), self.next_address());
+        self.host(key).former_addresses.extend(former.addresses());
+        self.change_machine(
+            key,
+            Node {
+                host: address.clone(),
+                address,
+                ..former
+            },
+        );
+    }
+
+    /// Gives the machine of `key` a copy of another one's disk. The copied services cannot bind their addresses.
+    pub(crate) fn copy_disk(&mut self, original: &NodeKey, key: &NodeKey) {
+        let Host {
+            files,
+            recorded,
+            certificates,
+            users,
+            directories,
+            data_user,
+            ledger,
+            claims,
+            ..
+        } = self.hosts[original].clone();
+        *self.host(key) = Host {
+            files,
+            recorded,
+            certificates,
+            users,
+            directories,
+            data_user,
+            ledger,
+            claims,
+            ..Host::empty(key)
+        };
+        let machine_id = self.nodes[original].machine_id.clone();
+        self.change_machine(
+            key,
+            Node {
+                machine_id,
+                ..self.nodes[key].clone()
+            },
+        );
+    }
+}
