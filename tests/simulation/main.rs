@@ -9,6 +9,7 @@ mod named;
 mod cli;
 mod cluster;
 mod model;
+mod product;
 
 use tests::random;
 

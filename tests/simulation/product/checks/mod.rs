@@ -1,0 +1,49 @@
+//! The invariants of a run. The checks compare the model with what a user reads, and use nothing of the planner.
+
+mod access;
+mod effects;
+mod ownership;
+mod result;
+mod unknown;
+
+use std::fmt;
+
+named_enum! {
+    Check:
+    /// No acknowledged write and no CA key is lost, and the cluster keeps its quorum.
+    Safety = "safety",
+    /// A successful plan is a promise.
+    Promise = "promise",
+    /// What could not be observed is not absent.
+    Unknown = "unknown",
+    /// A state removes only what it owns.
+    Ownership = "ownership",
+    /// Access never widens unannounced.
+    Access = "access",
+    /// A restore returns everything up to its target.
+    Restore = "restore",
+    /// A bounded number of applies leads to an empty plan, if the user follows their hints.
+    Convergence = "convergence",
+}
+
+/// A violated invariant.
+#[derive(Clone, Debug)]
+pub(crate) struct Finding {
+    pub(crate) check: Check,
+    pub(crate) detail: String,
+}
+
+impl Check {
+    pub(crate) fn finding(self, detail: impl Into<String>) -> Finding {
+        Finding {
+            check: self,
+            detail: detail.into(),
+        }
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}: {}", self.check, self.detail.replace('\n', " "))
+    }
+}

@@ -1,0 +1,315 @@
+//! The user applies until the plan is empty, and follows the hints of the errors on the way.
+
+use std::{mem, time::Duration};
+
+use super::{
+    blueprint::{CLUSTER, RBAC},
+    checks::{Check, Finding},
+    run::Run,
+};
+use crate::{
+    cli::{INCONSISTENT, Plan, State, process::ApplyError, values::kind},
+    model::{
+        change::VERSIONS,
+        world::{Host, World},
+    },
+};
+
+/// The plans that a round may take, including the last, empty one.
+const MAX_PLANS: usize = 8;
+
+/// Part of the warning of a creation whose `latest` is ambiguous. The user acts on it before the apply.
+const CHOOSE_BACKUP: &str = "set from to the backup that you want";
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    NoChanges,
+    Applied,
+    Killed,
+    /// By the plan.
+    Refused(String),
+    Failed(String),
+}
+
+impl World {
+    /// Whether a host is down or unreachable. It comes back after the next apply.
+    pub(super) fn has_outage(&self) -> bool {
+        !self.hosts.values().all(Host::answers)
+    }
+
+    /// Whether a firewall blocks a configured port. The same apply could open it, so a plan need not refuse.
+    fn blocks_configured_port(&self) -> bool {
+        let desired = &self.desired;
+        desired.nodes.iter().any(|(key, node)| {
+            self.is_blocked(key, &desired.peer_url(node))
+                || self.is_blocked(key, &desired.client_url(node))
+        })
+    }
+}
+
+impl Run {
+    pub(super) async fn plan(&self) -> Result<Plan, ApplyError> {
+        let plan = self
+            .cli
+            .plan(&self.configuration(), &self.user.state, &self.user.replaced)
+            .await?;
+        let warnings = plan.text(CLUSTER);
+        if warnings.contains(CHOOSE_BACKUP) {
+            return Err(ApplyError::Refused(warnings));
+        }
+        Ok(plan)
+    }
+
+    /// Applies a plan of any workspace.
+    pub(super) async fn execute(
+        &self,
+        plan: &Plan,
+        state: &mut State,
+        kill_after: Option<Duration>,
+    ) -> Outcome {
+        {
+            let mut world = self.world();
+            for address in plan.changes.keys() {
+                world.log(format!("plan of {address}: {}", plan.text(address)));
+            }
+            for address in &plan.destroyed {
+                world.log(format!("plan: destroy {address}"));
+            }
+            world.destroying = plan
+                .destroyed
+                .iter()
+                .map(|address| kind(address).to_owned())
+                .collect();
+            world.planned = Some(world.desired.clone());
+            world.effects.clear();
+        }
+        let outcome = match self.cli.apply(plan, state, kill_after).await {
+            Ok(()) if plan.is_empty() => Outcome::NoChanges,
+            Ok(()) => Outcome::Applied,
+            Err(ApplyError::Killed) => Outcome::Killed,
+            Err(ApplyError::Refused(text)) => Outcome::Failed(text),
+        };
+        let mut world = self.world();
+        world.disrupted = None;
+        world.log(format!("apply: {outcome:?}"));
+        outcome
+    }
+
+    /// Plans, unless there is a saved plan, applies, and checks the result.
+    pub(super) async fn apply(&mut self, kill_after: Option<Duration>) -> Result<Outcome, Finding> {
+        let is_saved = self.user.saved_plan.is_some();
+        self.settle().await?;
+        let plan = match self.user.saved_plan.take() {
+            Some(plan) => plan,
+            None => match self.plan().await {
+                Ok(plan) => plan,
+                Err(ApplyError::Killed) => unreachable!("no plan is killed"),
+                Err(ApplyError::Refused(text)) => {
+                    self.world().log(format!("plan refused: {text}"));
+                    return Ok(Outcome::Refused(text));
+                }
+            },
+        };
+        self.user.can_revert = false;
+        let (keeps_quorum, may_fail) = {
+            let world = self.world();
+            (
+                world.has_quorum() && !world.is_recovering() && !plan.destroyed.contains(CLUSTER),
+                is_saved || world.has_outage() || world.blocks_configured_port(),
+            )
+        };
+        let voters = self.world().voting().len();
+        let mut state = mem::take(&mut self.user.state);
+        let outcome = self.execute(&plan, &mut state, kill_after).await;
+        let id = |state: &State, address: &str| {
+            state
+                .get(address)
+                .map(|object| object.values.get("id").clone())
+        };
+        self.user.replaced.retain(|address| {
+            outcome != Outcome::Applied && id(&state, address) == id(&plan.refreshed, address)
+        });
+        self.user.state = state;
+        self.settle().await?;
+        if keeps_quorum && !self.world().has_quorum() {
+            return Err(Check::Safety.finding("the apply has left the cluster without quorum"));
+        }
+        let nodes = self.world().desired.nodes.len();
+        if let Outcome::Failed(text) = &outcome
+            && keeps_quorum
+            && self.world().voting().len() < voters.min(nodes)
+        {
+            return Err(
+                Check::Safety.finding(format!("the apply has left a healthy member down: {text}"))
+            );
+        }
+        if let Outcome::Failed(text) = &outcome
+            && (!may_fail || text.contains(INCONSISTENT))
+        {
+            self.findings.push(
+                Check::Promise.finding(format!("the plan succeeded, and the apply failed: {text}")),
+            );
+        }
+        self.check_effects(&plan);
+        self.check_access(&plan);
+        Ok(outcome)
+    }
+
+    /// Applies until an apply succeeds while all hosts are up.
+    pub(super) async fn complete(&mut self) -> Result<Outcome, Finding> {
+        let (mut last, mut has_retried) = (String::new(), false);
+        for _ in 0..MAX_PLANS {
+            let is_disturbed = self.world().has_outage() || self.user.saved_plan.is_some();
+            let outcome = Box::pin(self.apply(None)).await?;
+            self.world().heal();
+            let is_refused = matches!(outcome, Outcome::Refused(_));
+            match outcome {
+                _ if is_disturbed => {}
+                Outcome::Refused(text) | Outcome::Failed(text) => {
+                    let has_way_out = self.follow_hint(&text).await? || self.revert();
+
+                    if !has_way_out && (is_refused || mem::replace(&mut has_retried, true)) {
+                        return Err(
+                            Check::Convergence.finding(format!("there is no way out of: {text}"))
+                        );
+                    }
+                    last = text;
+                }
+                done => return Ok(done),
+            }
+        }
+        Err(Check::Convergence.finding(format!("the hints do not lead out of: {last}")))
+    }
+
+    pub(super) async fn converge(&mut self) -> Result<(), Finding> {
+        // Without quorum a plan cannot see an alarm, and so cannot announce the compaction that clears it.
+        let has_alarm = self.world().database.has_space_alarm;
+        if has_alarm && !self.world().has_quorum() {
+            self.complete().await?;
+        }
+        if self.complete().await? == Outcome::Applied {
+            let next = self.plan().await;
+            match next {
+                Ok(plan) if plan.is_empty() => self.user.state = plan.refreshed,
+                _ => {
+                    let changes = next.map(|plan| {
+                        plan.changes
+                            .keys()
+                            .map(|address| format!("{address}: {}", plan.steps(address).join("; ")))
+                            .collect::<Vec<_>>()
+                    });
+                    self.findings.push(Check::Convergence.finding(format!(
+                        "the plan after a successful apply is not empty: {changes:?}"
+                    )));
+                    self.complete().await?;
+                    if self.complete().await? != Outcome::NoChanges {
+                        return Err(Check::Convergence.finding("the plan never becomes empty"));
+                    }
+                }
+            }
+        }
+        // The guide says to remove the block after the restore.
+        if self.world().desired.restore.take().is_some() {
+            (
+                self.user.blueprint.to_revision,
+                self.user.blueprint.gone_nodes,
+            ) = (None, None);
+            self.complete().await?;
+        }
+        let mut world = self.world();
+        (world.applied, world.planned) = (Some(world.desired.clone()), None);
+        drop(world);
+        self.check_result()
+    }
+
+    /// Reverts an edit of the configuration that the plan does not accept.
+    fn revert(&mut self) -> bool {
+        let (mut world, user) = self.parts();
+        let Some(last) = user
+            .history
+            .last()
+            .filter(|_| user.can_revert && user.restore_target.is_none())
+        else {
+            return false;
+        };
+        world.log("the user reverts the edit");
+        (world.desired, user.blueprint) = (last.cluster.clone(), last.blueprint.clone());
+
+        user.replaced.clear();
+        (user.can_revert, user.has_reverted) = (false, true);
+        true
+    }
+
+    /// Does what an error suggests. Returns false if it suggests nothing that could help.
+    async fn follow_hint(&mut self, error: &str) -> Result<bool, Finding> {
+        let (configuration, address) = (
+            self.configuration(),
+            error.split(':').next().unwrap_or_default(),
+        );
+        if error.contains("Import it")
+            && configuration.contains_key(address)
+            && !self.user.state.contains_key(address)
+        {
+            let named = &configuration[if address == RBAC { CLUSTER } else { address }];
+            let id = {
+                let world = self.world();
+                let hosts = self
+                    .user
+                    .blueprint
+                    .hosts(&world, address)
+                    .into_iter()
+                    .map(|key| world.nodes[&key].host.clone());
+                format!(
+                    "{}@{}",
+                    named["name"].as_str().unwrap_or_default(),
+                    hosts.collect::<Vec<_>>().join(",")
+                )
+            };
+            self.world().log(format!("import {address} {id}"));
+            let imported = self
+                .cli
+                .import(&configuration, &mut self.user.state, address, &id)
+                .await;
+            return imported
+                .map(|()| true)
+                .map_err(|why| Check::Convergence.finding(format!("the import failed: {why:?}")));
+        }
+        if error.contains("set deletion_protection = false")
+            && !mem::replace(&mut self.user.blueprint.is_unprotected, true)
+        {
+            let replaced = mem::take(&mut self.user.replaced);
+            Box::pin(self.apply(None)).await?;
+            self.user.replaced = replaced;
+            return Ok(true);
+        }
+        let (mut world, user) = self.parts();
+        if error.contains(CHOOSE_BACKUP) {
+            let paths = error
+                .split([' ', ',', '\n'])
+                .map(|word| word.trim_end_matches('.'))
+                .filter(|word| word.contains(".db.age"));
+            let restore = world.desired.restore.as_mut().expect("a restore");
+            paths
+                .max()
+                .unwrap_or_default()
+                .clone_into(&mut restore.from);
+        } else if let Some(version) = VERSIONS.iter().find(|version| {
+            error.contains(&format!("Set version to a 3.{} release", version.minor))
+        }) {
+            world.desired.version.clone_from(version);
+        } else if error.contains("firewall") && world.blocks_configured_port() {
+            for host in world.hosts.values_mut() {
+                host.firewall = None;
+            }
+        } else if error.contains("forget_unreachable")
+            && address == user.blueprint.client()
+            && !user.blueprint.forgets_unreachable
+        {
+            user.blueprint.forgets_unreachable = true;
+        } else {
+            return Ok(false);
+        }
+        world.log("the user follows the hint");
+        Ok(true)
+    }
+}

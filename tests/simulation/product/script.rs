@@ -1,0 +1,221 @@
+//! The features and events of a run, their text format, and their generator.
+//!
+//! A script has a `product` line and then one round per line. A round lists events with their choices, separated by
+//! semicolons, and may end with `@<hex>`, the seed of everything else in it. After the events, the user applies until the plan
+//! is empty. The first round also creates all resources.
+
+use std::{collections::BTreeSet, fmt, str::FromStr};
+
+use tests::random::Random;
+
+named_enum! {
+    /// An optional part of the configuration. The CA, the cluster and a backup schedule are always there.
+    Feature:
+    /// Members advertise DNS names.
+    Names = "names",
+    /// Each node sets `host_key`.
+    HostKeys = "host-keys",
+    /// The CA has a second node, on the host of a member.
+    Standby = "standby",
+    Rbac = "rbac",
+    /// A client certificate on a host of its own.
+    Client = "client",
+    Revocation = "revocation",
+    Gateway = "gateway",
+    Deltas = "deltas",
+    Snapshot = "snapshot",
+    /// The schedule starts with `deletion_protection`.
+    Protection = "protection",
+}
+
+named_enum! {
+    Event:
+    HostFault = "host-fault",
+    /// Firewalls block all ports that are not in use.
+    Firewall = "firewall",
+    SlowStop = "slow-stop",
+    LoseObject = "lose-object",
+    FillDatabase = "fill-database",
+
+    ChangeOptions = "change-options",
+    ChangeVersion = "change-version",
+    ChangePorts = "change-ports",
+    Resize = "resize",
+    ChangeRules = "change-rules",
+    ChangeLogin = "change-login",
+    ChangeBackups = "change-backups",
+    FailOverCa = "fail-over-ca",
+    RetireCertificate = "retire-certificate",
+    Restore = "restore",
+    /// `-replace`
+    Replace = "replace",
+    /// `state rm`
+    Forget = "forget",
+    LoseHost = "lose-host",
+    Rebuild = "rebuild",
+    Readdress = "readdress",
+    Clone = "clone",
+    LoseQuorum = "lose-quorum",
+    LoseAllMembers = "lose-all-members",
+    LoseContact = "lose-contact",
+
+    KillApply = "kill-apply",
+    /// The world moves between the plan and its apply.
+    SavePlan = "save-plan",
+    /// After the apply, another checkout applies an earlier state and configuration.
+    StaleState = "stale-state",
+    /// After the apply, another workspace applies the same configuration, and destroys what it has.
+    EmptyState = "empty-state",
+}
+
+/// An event with the choices that it makes, such as the host.
+pub(crate) type Occurrence = (Event, Vec<String>);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Round {
+    pub(crate) events: Vec<Occurrence>,
+    pub(crate) seed: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Script {
+    pub(crate) version: String,
+    pub(crate) latency_seed: u64,
+    pub(crate) features: BTreeSet<Feature>,
+    pub(crate) rounds: Vec<Round>,
+}
+
+/// Deals each of its events once, in random order, before it repeats any.
+struct Deck {
+    all: Vec<Event>,
+    left: Vec<Event>,
+}
+
+impl Deck {
+    fn of(first: Event, last: Event) -> Self {
+        let all = Event::ALL
+            .iter()
+            .copied()
+            .filter(|event| (first..=last).contains(event));
+        Self {
+            all: all.collect(),
+            left: Vec::new(),
+        }
+    }
+
+    fn deal(&mut self, random: &mut Random) -> Occurrence {
+        if self.left.is_empty() {
+            self.left.clone_from(&self.all);
+        }
+        (
+            self.left.swap_remove(random.below(self.left.len())),
+            Vec::new(),
+        )
+    }
+}
+
+impl Script {
+    /// Each change occurs once. Half of them follow a condition, and half are applied in an unusual way.
+    pub(crate) fn generate(seed: u64) -> Self {
+        let random = &mut Random::new(seed);
+        let features = Feature::ALL
+            .iter()
+            .copied()
+            .filter(|feature| random.once_in(4) == (*feature == Feature::Protection))
+            .collect();
+        let mut conditions = Deck::of(Event::HostFault, Event::FillDatabase);
+        let mut changes = Deck::of(Event::ChangeOptions, Event::LoseContact);
+        let mut applies = Deck::of(Event::KillApply, Event::EmptyState);
+        let mut rounds = vec![Round {
+            events: vec![applies.deal(random)],
+            seed,
+        }];
+        for _ in 0..changes.all.len() {
+            let mut events = Vec::from_iter(random.once_in(2).then(|| conditions.deal(random)));
+            events.push(changes.deal(random));
+            events.extend(random.once_in(2).then(|| applies.deal(random)));
+            rounds.push(Round {
+                events,
+                seed: random.below(1 << 24) as u64,
+            });
+        }
+        Self {
+            version: random.pick(&["3.5.35", "3.6.16", "3.7.3"]).to_owned(),
+            latency_seed: seed,
+            features,
+            rounds,
+        }
+    }
+}
+
+impl fmt::Display for Round {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text = |(event, choices): &Occurrence| {
+            format!("{event} {}", choices.join(" "))
+                .trim_end()
+                .to_owned()
+        };
+        let events: Vec<String> = self.events.iter().map(text).collect();
+        out.write_str(format!("{} @{:x}", events.join("; "), self.seed).trim_start())
+    }
+}
+
+impl fmt::Display for Script {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "product {} {}", self.version, self.latency_seed)?;
+        self.features
+            .iter()
+            .try_for_each(|feature| write!(out, " {feature}"))?;
+        self.rounds
+            .iter()
+            .try_for_each(|round| write!(out, "\n{round}"))
+    }
+}
+
+impl FromStr for Script {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let mut lines = text
+            .lines()
+            .filter(|line| !line.is_empty() && !line.starts_with('#'));
+        let invalid = |line: &str| format!("invalid line in the script: {line:?}");
+        let first = lines.next().unwrap_or_default();
+        let mut script = parse_head(first).ok_or_else(|| invalid(first))?;
+        for line in lines {
+            script
+                .rounds
+                .push(parse_round(line).ok_or_else(|| invalid(line))?);
+        }
+        Ok(script)
+    }
+}
+
+fn parse_head(line: &str) -> Option<Script> {
+    let mut words = line.strip_prefix("product ")?.split_whitespace();
+    Some(Script {
+        version: words.next()?.to_owned(),
+        latency_seed: words.next()?.parse().ok()?,
+        features: words.map(Feature::named).collect::<Option<_>>()?,
+        rounds: Vec::new(),
+    })
+}
+
+fn parse_round(line: &str) -> Option<Round> {
+    let (events, seed) = line.split_once('@').unwrap_or((line, "0"));
+    let event = |text: &str| {
+        let mut words = text.split_whitespace();
+        Some((
+            Event::named(words.next()?)?,
+            words.map(str::to_owned).collect(),
+        ))
+    };
+    Some(Round {
+        events: events
+            .trim()
+            .split_terminator(';')
+            .map(event)
+            .collect::<Option<_>>()?,
+        seed: u64::from_str_radix(seed, 16).ok()?,
+    })
+}
