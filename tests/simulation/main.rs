@@ -6,8 +6,11 @@
 #[macro_use]
 mod named;
 
+#[path = "../contract/cases/mod.rs"]
+mod cases;
 mod cli;
 mod cluster;
+mod contract;
 mod model;
 mod product;
 
@@ -61,7 +64,7 @@ fn run_seeds_from(first: u64, runs: u64, run: fn(u64) -> Result<(), String>) {
         return;
     }
     let runs = env_number("SIMULATION_RUNS").unwrap_or(runs);
-    let seeds = Vec::from_iter(first..first + runs);
+    let seeds: Vec<u64> = (first..first + runs).collect();
     let failures: Vec<String> = in_parallel(&seeds, |seed| run(*seed).err())
         .into_iter()
         .flatten()

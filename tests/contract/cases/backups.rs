@@ -1,0 +1,117 @@
+//! Taking backups, and staging them for a restore.
+
+use formats::backup::Manifest;
+use host::proto::{ReadSnapshotRequest, ReplayHeader, StageHeader, read_snapshot_response::Part};
+use serde_json::Value as Json;
+
+use super::{CLUSTER, Reply, Site, Transcript, USER, change, data, local, unit};
+
+pub(super) async fn run(site: &Site<'_>, out: &mut Transcript) {
+    Box::pin(schedules(site, out)).await;
+    Box::pin(staging(site, out)).await;
+}
+
+async fn schedules(site: &Site<'_>, out: &mut Transcript) {
+    for (situation, schedule) in [("installed", "k8s"), ("missing", "other")] {
+        let reply = call!(site, 2 => run_backup_schedule(RunBackupScheduleRequest {
+            owner: "etcd_backup_schedule/k8s", schedule,
+        }));
+        out.show(situation, &reply, |found| {
+            found.location.starts_with("s3://")
+        });
+    }
+    for (situation, in_bucket) in [
+        ("the bucket", true),
+        ("a directory that the schedule lacks", false),
+    ] {
+        let reply = call!(site, 3 => list_backups(ListBackupsRequest { schedule: "k8s", in_bucket, limit: 1_u32 }));
+        out.show(situation, &reply, |found| (found.count, found.latest.len()));
+    }
+    let mut job: Json =
+        serde_json::from_str(&site.read(1, "/etc/etcd-node/backup-k8s.json").await).expect("a job");
+    (job["s3"], job["secrets_file"], job["directory"]) =
+        (Json::Null, Json::Null, "/var/backups/etcd".into());
+    let reply = call!(site, 1 => back_up(BackUpRequest { job: job.to_string() }));
+    out.show("the directory and the version", &reply, |found| {
+        let manifest: Manifest = serde_json::from_str(&found.manifest).expect("a manifest");
+        (
+            found.path.starts_with("/var/backups/etcd/k8s/"),
+            manifest.etcd_version == site.version,
+        )
+    });
+}
+
+async fn staging(site: &Site<'_>, out: &mut Transcript) {
+    let source = ReadSnapshotRequest {
+        cluster: "k8s".to_owned(),
+        node: "1".to_owned(),
+        members: [("1".to_owned(), local(1))].into(),
+        configuration_file: "/etc/etcd/etcd-k8s-1-conf.yaml".to_owned(),
+    };
+    let helper = site.helper(1).await;
+    let reply = Reply::of(
+        "read_snapshot",
+        helper.client().read_snapshot(source.clone()).await,
+    );
+    out.note("from a healthy member", &reply);
+    let (mut parts, mut snapshot, mut revision) = (reply.ok(), Vec::new(), 0);
+    while let Some(part) = parts
+        .message()
+        .await
+        .expect("a part")
+        .and_then(|message| message.part)
+    {
+        match part {
+            Part::Source(source) => revision = source.revision,
+            Part::Chunk(chunk) => snapshot.extend(chunk),
+        }
+    }
+    let header = StageHeader {
+        owner: CLUSTER.to_owned(),
+        id: site.cluster_id().await,
+        path: "/var/lib/etcd/probe.db".to_owned(),
+        user: USER.to_owned(),
+        group: "etcd".to_owned(),
+        data_path: data(1),
+        binary: site.etcdutl(),
+        sha256: String::new(),
+    };
+    let other = StageHeader {
+        sha256: "0".repeat(64),
+        ..header.clone()
+    };
+    for (situation, header, bytes) in [
+        ("truncated", &header, &snapshot[..snapshot.len() - 1]),
+        ("with another checksum", &other, &snapshot),
+        ("intact, with authentication", &header, &snapshot),
+    ] {
+        let reply = Reply::of_stream(
+            "stage_snapshot",
+            helper.stage_snapshot(header.clone(), bytes).await,
+        );
+        out.show(situation, &reply, |found| found.has_authentication);
+    }
+    let reply = call!(site, 1 => restore_data(RestoreDataRequest {
+        owner: CLUSTER, path: data(1), unit: unit(1), snapshot: &header.path, binary: site.etcdutl(), user: USER,
+        group: "etcd",
+    }));
+    out.note("under a running member", &reply);
+    for situation in ["with too few deltas", "after that failure"] {
+        let header = ReplayHeader {
+            staged: Some(header.clone()),
+            revision: revision + 5,
+        };
+        out.note(
+            situation,
+            &Reply::of_stream("replay_deltas", helper.replay_deltas(header, &[][..]).await),
+        );
+    }
+    let reply = call!(site, 1 => download_snapshot(DownloadSnapshotRequest {
+        header: header.clone(), url: format!("{}/missing", site.bucket), file_key: [0; 16],
+    }));
+    out.note("a missing object", &reply);
+    let reply = call!(site, 1 => keep_snapshot(KeepSnapshotRequest { source, header, former: "/var/lib/etcd/probe" }));
+    out.show("from a healthy member", &reply, |found| {
+        change(found.outcome)
+    });
+}
