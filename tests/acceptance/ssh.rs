@@ -161,6 +161,90 @@ fn command(site: &Site, arguments: &[&str]) -> Result<Run, Box<dyn std::error::E
     Ok(command.output()?.into())
 }
 
+#[test]
+fn provider_and_commands_share_one_openssh_configuration() -> Outcome {
+    let mut site = Site::new("sshconfig", vec![HostSpec::new(Release::Bookworm); 2])?;
+    let [host, gate] = site.hosts() else {
+        return Err("two hosts".into());
+    };
+    move_sshd(host)?;
+    // Like Tailscale SSH, this server accepts `tail` by the method `none`.
+    shell(
+        host,
+        "useradd -m tail; passwd -d tail; echo 'tail ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/tail
+         printf 'PasswordAuthentication yes\\nPermitEmptyPasswords yes\\n' > /etc/ssh/sshd_config.d/00-none.conf
+         systemctl restart ssh",
+    )?;
+    // Only the gate reaches this address.
+    let hidden = "10.77.0.2";
+    for (host, address) in [(gate, "10.77.0.1/24"), (host, "10.77.0.2/24")] {
+        host.root_text(&["ip", "address", "add", address, "dev", "host0"])?;
+    }
+    let path = site.directory().join("config");
+    let (key, known) = (host.private_key_file(), host.known_hosts_file());
+    let (address, gate) = (host.address(), gate.address());
+    let write_config = |route: &str| {
+        let text = format!(
+            "Host {hidden}\n Port 2202\n HostKeyAlias {address}\n {route}\n\
+             Host outer inner\n HostName {gate}\n\
+             Host *\n User root\n IdentityFile {}\n UserKnownHostsFile {}\n",
+            key.display(),
+            known.display()
+        );
+        fs::write(&path, text)
+    };
+    write_config("ProxyJump outer,inner")?;
+    let ca = format!(
+        "resource \"etcd_step_ca\" \"main\" {{\n name = \"main\"\n active_node = \"1\"\n \
+         nodes = {{ \"1\" = {{ host = \"{hidden}\", address = \"{address}\" }} }}\n}}\n"
+    );
+    let config_file = format!("config_file = \"{}\"", path.display());
+    site.write("main.tf", &(provider(&site, &config_file) + &ca))?;
+    site.init()?;
+    site.apply()?.expect_ok();
+    let expect_refresh = |site: &Site, how: &str| -> Outcome {
+        let plan = site.plan()?;
+        assert!(
+            plan.code == 0 && !plan.text.contains("Warning:"),
+            "{how}: {plan}"
+        );
+        Ok(())
+    };
+
+    let discovered = command(&site, &["discover", "--ssh-config", "config", hidden])?;
+    discovered.expect_ok();
+    site.write("main.tf", &discovered.text)?;
+    expect_refresh(&site, "the configuration of discover")?;
+    write_config(&format!(
+        "ProxyCommand ssh -F {} -W %h:%p outer",
+        path.display()
+    ))?;
+    expect_refresh(&site, "ProxyCommand")?;
+
+    let node = format!(
+        "port = 2202\nknown_hosts = \"{hidden} {}\"",
+        host_key(host)?
+    );
+    let tunnel = format!(
+        "{node}\nproxy_command = \"ssh -F {} -W %h:%p outer\"",
+        path.display()
+    );
+    site.write(
+        "main.tf",
+        &(provider(
+            &site,
+            &format!("{tunnel}\nagent = false\nuser = \"tail\"\nprivate_key = \"unused\""),
+        ) + &ca),
+    )?;
+    expect_refresh(&site, "the method none")?;
+    site.write("main.tf", &(provider(&site, &tunnel) + &ca))?;
+    let escaped = fs::read_to_string(&key)?.replace('\n', "\\n");
+    site.environment
+        .push(("ETCD_SSH_PRIVATE_KEY", escaped.into()));
+    expect_refresh(&site, "a key in the environment")?;
+    site.down()
+}
+
 mod soak {
     use super::*;
 
@@ -219,90 +303,6 @@ resource "etcd_cluster" "shop" {{
         site.apply()?.expect_ok();
         let issuer = &site.state("etcd_cluster.shop")?["issuer"];
         assert_eq!(issuer["nodes"][0]["host_key"], host_key(authority)?);
-        site.down()
-    }
-
-    #[test]
-    fn provider_and_commands_share_one_openssh_configuration() -> Outcome {
-        let mut site = Site::new("sshconfig", vec![HostSpec::new(Release::Bookworm); 2])?;
-        let [host, gate] = site.hosts() else {
-            return Err("two hosts".into());
-        };
-        move_sshd(host)?;
-        // Like Tailscale SSH, this server accepts `tail` by the method `none`.
-        shell(
-        host,
-        "useradd -m tail; passwd -d tail; echo 'tail ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/tail
-         printf 'PasswordAuthentication yes\\nPermitEmptyPasswords yes\\n' > /etc/ssh/sshd_config.d/00-none.conf
-         systemctl restart ssh",
-    )?;
-        // Only the gate reaches this address.
-        let hidden = "10.77.0.2";
-        for (host, address) in [(gate, "10.77.0.1/24"), (host, "10.77.0.2/24")] {
-            host.root_text(&["ip", "address", "add", address, "dev", "host0"])?;
-        }
-        let path = site.directory().join("config");
-        let (key, known) = (host.private_key_file(), host.known_hosts_file());
-        let (address, gate) = (host.address(), gate.address());
-        let write_config = |route: &str| {
-            let text = format!(
-                "Host {hidden}\n Port 2202\n HostKeyAlias {address}\n {route}\n\
-             Host outer inner\n HostName {gate}\n\
-             Host *\n User root\n IdentityFile {}\n UserKnownHostsFile {}\n",
-                key.display(),
-                known.display()
-            );
-            fs::write(&path, text)
-        };
-        write_config("ProxyJump outer,inner")?;
-        let ca = format!(
-            "resource \"etcd_step_ca\" \"main\" {{\n name = \"main\"\n active_node = \"1\"\n \
-         nodes = {{ \"1\" = {{ host = \"{hidden}\", address = \"{address}\" }} }}\n}}\n"
-        );
-        let config_file = format!("config_file = \"{}\"", path.display());
-        site.write("main.tf", &(provider(&site, &config_file) + &ca))?;
-        site.init()?;
-        site.apply()?.expect_ok();
-        let expect_refresh = |site: &Site, how: &str| -> Outcome {
-            let plan = site.plan()?;
-            assert!(
-                plan.code == 0 && !plan.text.contains("Warning:"),
-                "{how}: {plan}"
-            );
-            Ok(())
-        };
-
-        let discovered = command(&site, &["discover", "--ssh-config", "config", hidden])?;
-        discovered.expect_ok();
-        site.write("main.tf", &discovered.text)?;
-        expect_refresh(&site, "the configuration of discover")?;
-        write_config(&format!(
-            "ProxyCommand ssh -F {} -W %h:%p outer",
-            path.display()
-        ))?;
-        expect_refresh(&site, "ProxyCommand")?;
-
-        let node = format!(
-            "port = 2202\nknown_hosts = \"{hidden} {}\"",
-            host_key(host)?
-        );
-        let tunnel = format!(
-            "{node}\nproxy_command = \"ssh -F {} -W %h:%p outer\"",
-            path.display()
-        );
-        site.write(
-            "main.tf",
-            &(provider(
-                &site,
-                &format!("{tunnel}\nagent = false\nuser = \"tail\"\nprivate_key = \"unused\""),
-            ) + &ca),
-        )?;
-        expect_refresh(&site, "the method none")?;
-        site.write("main.tf", &(provider(&site, &tunnel) + &ca))?;
-        let escaped = fs::read_to_string(&key)?.replace('\n', "\\n");
-        site.environment
-            .push(("ETCD_SSH_PRIVATE_KEY", escaped.into()));
-        expect_refresh(&site, "a key in the environment")?;
         site.down()
     }
 }

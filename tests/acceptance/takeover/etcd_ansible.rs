@@ -105,32 +105,28 @@ impl Scene {
 const CONVERGE: (&str, &str) = ("take_over", "take_over = true\nconverge = \"now\"");
 const FINISH: (&str, &str) = ("take_over", "");
 
-mod soak {
-    use super::*;
+#[test]
+fn takes_over_the_cluster_and_its_ca_without_changing_a_client() -> Outcome {
+    let scene = Scene::new()?;
+    let (cluster, site) = (&scene.cluster, &scene.cluster.site);
+    scene.configure(&[])?;
+    let dependent = "/etc/systemd/system/app.service";
+    let unit = r"[Unit]\nRequires=step-ca.service\n[Service]\nExecStart=/bin/sleep infinity\n";
+    cluster.run(
+        1,
+        &format!("printf '{unit}' > {dependent}; systemctl start app"),
+    )?;
+    let plan = site.plan()?;
+    assert!(!plan.is_ok(), "{plan}");
+    plan.expect_output("app.service would stop with it");
+    cluster.run(
+        1,
+        &format!("systemctl stop app; rm {dependent}; systemctl daemon-reload"),
+    )?;
 
-    #[test]
-    fn takes_over_the_cluster_and_its_ca_without_changing_a_client() -> Outcome {
-        let scene = Scene::new()?;
-        let (cluster, site) = (&scene.cluster, &scene.cluster.site);
-        scene.configure(&[])?;
-        let dependent = "/etc/systemd/system/app.service";
-        let unit = r"[Unit]\nRequires=step-ca.service\n[Service]\nExecStart=/bin/sleep infinity\n";
-        cluster.run(
-            1,
-            &format!("printf '{unit}' > {dependent}; systemctl start app"),
-        )?;
-        let plan = site.plan()?;
-        assert!(!plan.is_ok(), "{plan}");
-        plan.expect_output("app.service would stop with it");
-        cluster.run(
-            1,
-            &format!("systemctl stop app; rm {dependent}; systemctl daemon-reload"),
-        )?;
-
-        let invocations =
-            || scene.on_all("systemctl show --property InvocationID etcd-k8s-$NUMBER");
-        let before = invocations()?;
-        cluster.while_writing(|| {
+    let invocations = || scene.on_all("systemctl show --property InvocationID etcd-k8s-$NUMBER");
+    let before = invocations()?;
+    cluster.while_writing(|| {
         scene.apply(&[], "takes over step-ca.service")?;
         assert_eq!(invocations()?, before, "no member restarts");
         let root = cluster.run(1, "./step certificate fingerprint ca.crt")?;
@@ -147,12 +143,15 @@ mod soak {
         scene.expect_clients_work()
     })?;
 
-        // The standby had never received the keys from the previous tool.
-        let failover = ("active_node", "active_node = \"2\"");
-        scene.apply(&[FINISH, failover], "make node 2 the active node")?;
-        cluster.run(2, USE_CA)?;
-        scene.cluster.site.down()
-    }
+    // The standby had never received the keys from the previous tool.
+    let failover = ("active_node", "active_node = \"2\"");
+    scene.apply(&[FINISH, failover], "make node 2 the active node")?;
+    cluster.run(2, USE_CA)?;
+    scene.cluster.site.down()
+}
+
+mod soak {
+    use super::*;
 
     #[test]
     fn a_takeover_that_is_killed_after_every_step_is_completed() -> Outcome {

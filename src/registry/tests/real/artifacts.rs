@@ -123,7 +123,7 @@ mod soak {
 
     #[tokio::test]
     async fn a_large_file_takes_no_memory() {
-        if !is_alone("artifacts::a_large_file_takes_no_memory") {
+        if !is_alone("artifacts::soak::a_large_file_takes_no_memory") {
             return;
         }
         let server = open().await;

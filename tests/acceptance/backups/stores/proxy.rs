@@ -43,52 +43,47 @@ fn tunnel(mut client: &TcpStream, store: &str, heads: &mpsc::Sender<String>) -> 
     })
 }
 
-mod soak {
-    use super::*;
+#[test]
+fn backs_up_through_a_proxy_and_restores_through_the_controller() -> Outcome {
+    let mut scene = Scene::new("proxy", &[])?;
+    let tls = rcgen::generate_simple_self_signed([scene.gateway.to_string()])?;
+    let [certificate, key] = ["ca.pem", "key.pem"].map(|name| scene.site.directory().join(name));
+    fs::write(&certificate, tls.cert.pem())?;
+    fs::write(&key, tls.signing_key.serialize_pem())?;
+    let bucket = Bucket::absent_with_tls(scene.gateway, [&certificate, &key])?;
+    let trust = ["--cacert", &certificate.to_string_lossy()];
+    bucket.client().request("PUT", "", &trust)?;
+    let (proxy, heads) = start(scene.gateway, bucket.endpoint().replace("https://", ""))?;
+    // A port of this test that closes every connection.
+    let closing = TcpListener::bind((scene.gateway, 0))?;
+    let store = Client {
+        endpoint: format!("https://{}", closing.local_addr()?),
+        ..bucket.client()
+    };
+    thread::spawn(move || closing.incoming().for_each(drop));
 
-    #[test]
-    fn backs_up_through_a_proxy_and_restores_through_the_controller() -> Outcome {
-        let mut scene = Scene::new("proxy", &[])?;
-        let tls = rcgen::generate_simple_self_signed([scene.gateway.to_string()])?;
-        let [certificate, key] =
-            ["ca.pem", "key.pem"].map(|name| scene.site.directory().join(name));
-        fs::write(&certificate, tls.cert.pem())?;
-        fs::write(&key, tls.signing_key.serialize_pem())?;
-        let bucket = Bucket::absent_with_tls(scene.gateway, [&certificate, &key])?;
-        let trust = ["--cacert", &certificate.to_string_lossy()];
-        bucket.client().request("PUT", "", &trust)?;
-        let (proxy, heads) = start(scene.gateway, bucket.endpoint().replace("https://", ""))?;
-        // A port of this test that closes every connection.
-        let closing = TcpListener::bind((scene.gateway, 0))?;
-        let store = Client {
-            endpoint: format!("https://{}", closing.local_addr()?),
-            ..bucket.client()
-        };
-        thread::spawn(move || closing.incoming().for_each(drop));
+    let schedule = |url: &str| {
+        let proxy = format!("proxy {{\n url = \"{url}\"\n }}");
+        scene.schedule(&store, "ca_certificate = file(\"ca.pem\")", &proxy)
+    };
+    schedule(&proxy.to_string())?;
+    scene.site.plan()?.expect_output("Invalid proxy URL");
+    schedule(&format!("http://ops:hunter2@{proxy}"))?;
+    scene.site.apply()?.expect_ok();
+    // The user and the password, in base64.
+    assert!(heads.try_recv()?.contains("Basic b3BzOmh1bnRlcjI="));
+    let state = fs::read_to_string(scene.site.directory().join("terraform.tfstate"))?;
+    assert!(!state.contains("hunter2"));
 
-        let schedule = |url: &str| {
-            let proxy = format!("proxy {{\n url = \"{url}\"\n }}");
-            scene.schedule(&store, "ca_certificate = file(\"ca.pem\")", &proxy)
-        };
-        schedule(&proxy.to_string())?;
-        scene.site.plan()?.expect_output("Invalid proxy URL");
-        schedule(&format!("http://ops:hunter2@{proxy}"))?;
-        scene.site.apply()?.expect_ok();
-        // The user and the password, in base64.
-        assert!(heads.try_recv()?.contains("Basic b3BzOmh1bnRlcjI="));
-        let state = fs::read_to_string(scene.site.directory().join("terraform.tfstate"))?;
-        assert!(!state.contains("hunter2"));
-
-        scene.site.environment.extend([
-            ("HTTPS_PROXY", format!("http://{proxy}").into()),
-            ("NO_PROXY", "".into()),
-            // A controller without root certificates of its own.
-            ("SSL_CERT_FILE", "/dev/null".into()),
-            ("SSL_CERT_DIR", "/nonexistent".into()),
-            ("AWS_CA_BUNDLE", certificate.clone()),
-        ]);
-        scene.restore(&store, "identity = file(\"identity.txt\")")?;
-        assert_eq!(scene.transfers()?, ["StageSnapshot"]);
-        scene.site.down()
-    }
+    scene.site.environment.extend([
+        ("HTTPS_PROXY", format!("http://{proxy}").into()),
+        ("NO_PROXY", "".into()),
+        // A controller without root certificates of its own.
+        ("SSL_CERT_FILE", "/dev/null".into()),
+        ("SSL_CERT_DIR", "/nonexistent".into()),
+        ("AWS_CA_BUNDLE", certificate.clone()),
+    ]);
+    scene.restore(&store, "identity = file(\"identity.txt\")")?;
+    assert_eq!(scene.transfers()?, ["StageSnapshot"]);
+    scene.site.down()
 }
