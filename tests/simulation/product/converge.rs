@@ -21,6 +21,9 @@ const MAX_PLANS: usize = 8;
 /// Part of the warning of a creation whose `latest` is ambiguous. The user acts on it before the apply.
 const CHOOSE_BACKUP: &str = "set from to the backup that you want";
 
+/// Part of the only refusal of an edit that the generator provokes: a password-only cluster cannot be replaced.
+const NEW_WITHOUT_USERS: &str = "a new cluster has no users";
+
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     NoChanges,
@@ -166,7 +169,8 @@ impl Run {
             match outcome {
                 _ if is_disturbed => {}
                 Outcome::Refused(text) | Outcome::Failed(text) => {
-                    let has_way_out = self.follow_hint(&text).await? || self.revert();
+                    let has_way_out = self.follow_hint(&text).await?
+                        || (text.contains(NEW_WITHOUT_USERS) && self.revert());
 
                     if !has_way_out && (is_refused || mem::replace(&mut has_retried, true)) {
                         return Err(

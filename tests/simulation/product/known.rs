@@ -15,7 +15,8 @@ pub(crate) struct Known {
     symptoms: Vec<Symptom>,
 }
 
-/// `#! <event>[,<event>] <check>: <part of the finding>`. The event `*` stands for any.
+/// `#! <event>[+<event>] <check>: <part of the finding>`. The first event is in the round, and the second in any round so far.
+/// The event `*` stands for any.
 struct Symptom {
     events: Vec<Event>,
     check: Check,
@@ -27,7 +28,7 @@ impl Symptom {
         let (events, rest) = line.split_once(' ')?;
         let (check, text) = rest.split_once(": ")?;
         let events = events
-            .split(',')
+            .split('+')
             .filter(|name| *name != "*")
             .map(Event::named);
         Some(Self {
@@ -38,15 +39,19 @@ impl Symptom {
     }
 
     fn matches(&self, failure: &Failure) -> bool {
-        let mut occurred = failure
-            .script
-            .rounds
-            .last()
-            .into_iter()
-            .flat_map(|round| &round.events);
+        let rounds = &failure.script.rounds;
+        let has_occurred = |(position, event): (usize, &Event)| {
+            let searched = rounds
+                .iter()
+                .rev()
+                .take(if position == 0 { 1 } else { rounds.len() });
+            searched
+                .flat_map(|round| &round.events)
+                .any(|(other, _)| other == event)
+        };
         self.check == failure.finding.check
             && failure.finding.detail.contains(&self.text)
-            && (self.events.is_empty() || occurred.any(|(event, _)| self.events.contains(event)))
+            && self.events.iter().enumerate().all(has_occurred)
     }
 }
 

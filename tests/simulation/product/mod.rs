@@ -97,10 +97,13 @@ fn a_script_is_read_as_it_was_written() {
 
 #[test]
 fn recorded_scripts_pass() {
-    expect_only_known(&in_parallel(
-        &scenarios("product/regressions"),
-        |(name, text)| play(&text.parse().unwrap_or_else(|why| panic!("{name}: {why}"))),
-    ));
+    in_parallel(&scenarios("product/regressions"), |(name, text)| {
+        let reports = [play(
+            &text.parse().unwrap_or_else(|why| panic!("{name}: {why}")),
+        )];
+        expect_only_known(&reports);
+        assert_eq!(reports[0].incomplete_rounds, 0, "{name}");
+    });
 }
 
 mod soak {

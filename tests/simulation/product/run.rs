@@ -83,6 +83,8 @@ impl fmt::Display for Failure {
 #[derive(Default)]
 pub(crate) struct Report {
     pub(crate) failures: Vec<Failure>,
+    /// The number of rounds that were undone, or in which an event could not occur.
+    pub(crate) incomplete_rounds: usize,
     /// The events that had an effect, with each feature. Rounds that the user reverted do not count.
     pub(crate) reached: BTreeSet<(Feature, Event)>,
 }
@@ -164,6 +166,8 @@ impl Run {
                     .extend(played.features.iter().map(|feature| (*feature, *event)));
             }
         }
+        report.incomplete_rounds +=
+            usize::from(fatal.is_some() || record.events.len() < round.events.len());
         played.rounds.push(record);
         let members = self.world().describe_members();
         let log = format!("{}\n{members}", mem::take(&mut self.world().log).join("\n"));

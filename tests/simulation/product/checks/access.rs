@@ -17,6 +17,21 @@ use crate::{
 impl Run {
     pub(in crate::product) fn check_access(&mut self, plan: &Plan) {
         let (world, user) = self.parts();
+        for (address, object) in plan
+            .refreshed
+            .iter()
+            .filter(|(address, _)| plan.destroyed.contains(*address))
+        {
+            let id = object.values.get("id");
+            let is_destroyed = user
+                .state
+                .get(address)
+                .is_none_or(|now| now.values.get("id") != id);
+            if is_destroyed && object.values.get("revoke_on_destroy").as_bool() == Some(true) {
+                user.revoked
+                    .extend(id.as_str().and_then(revocation::serial));
+            }
+        }
         if plan.destroyed.contains(CLUSTER) || user.history.is_empty() {
             // A new cluster has nothing to protect yet, and admits no certificate of an earlier one.
             (user.admitted, user.revoked) = (USERS.into(), BTreeSet::new());

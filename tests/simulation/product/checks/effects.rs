@@ -1,54 +1,49 @@
 //! An apply does what its plan has said, and nothing else that a client notices.
 
+use std::cmp::Ordering;
+
 use super::Check;
 use crate::{
     cli::Plan,
-    model::world::Effect,
+    model::{etcd::database::Point, world::Effect},
     product::{blueprint::CLUSTER, run::Run},
 };
 
 /// The words with which a plan announces that members stop serving.
-const DISRUPTIONS: [&str; 6] = [
+const DISRUPTIONS: [&str; 7] = [
     "restart",
     "stop",
     "restore",
     "defragment",
     "upgrade",
+    "force",
     "downgrade",
 ];
 
 /// The words with which a plan says that a restore returns less than the store has.
 const OMISSIONS: [&str; 3] = [
     "No deltas are replayed",
+    "no unbroken chain leads to them",
     "are not restored",
-    "no unbroken chain",
 ];
 
 impl Run {
     pub(in crate::product) fn check_effects(&mut self, plan: &Plan) {
-        let (text, effects) = (plan.text(CLUSTER), self.world().effects.clone());
-        let says = |words: &[&str]| words.iter().any(|word| text.contains(word));
+        let (steps, effects) = (plan.steps(CLUSTER), self.world().effects.clone());
         let mut disrupted = Vec::new();
         for effect in effects {
             let is_announced = match &effect {
                 Effect::Disruption(key) => {
                     disrupted.push(key.to_string());
-                    says(&DISRUPTIONS)
+                    let mut own = steps.iter().filter(|step| {
+                        step.contains(&format!("node {key}")) || step.contains("all members")
+                    });
+                    own.any(|step| DISRUPTIONS.iter().any(|word| step.contains(word)))
                 }
-                Effect::Compaction => says(&["compact"]),
+                Effect::Compaction => steps.iter().any(|step| step.contains("compact")),
                 Effect::Restore(point) => {
-                    let is_exact = self.user.blueprint.to_revision.is_some();
-                    // A timer may have saved more since the request.
-                    let is_reached = |target| *point == target || (!is_exact && *point > target);
-                    if let Some(target) = self.user.restore_target.take()
-                        && !is_reached(target)
-                        && !says(&OMISSIONS)
-                    {
-                        self.findings.push(Check::Restore.finding(format!(
-                            "the restore has left out writes: it returned {point:?}, not {target:?}"
-                        )));
-                    }
-                    says(&["restore"])
+                    self.check_restore(*point, &plan.text(CLUSTER));
+                    plan.text(CLUSTER).contains("will be restored")
                 }
             };
             if !is_announced {
@@ -56,18 +51,45 @@ impl Run {
                     .push(Check::Promise.finding(format!("the plan did not announce {effect:?}")));
             }
         }
-        let steps = plan.steps(CLUSTER).into_iter();
-        let announced: Vec<&str> = steps
-            .filter_map(|step| {
-                step.split_once("restart node ")?
-                    .1
-                    .split([' ', ';', ','])
-                    .next()
-            })
-            .collect();
-        if announced.len() == disrupted.len() && announced != disrupted {
+        let restarts = steps.iter().filter_map(|step| {
+            step.split_once("restart node ")?
+                .1
+                .split([' ', ';', ','])
+                .next()
+        });
+        let announced: Vec<String> = restarts.map(str::to_owned).collect();
+        let sorted = |keys: &[String]| {
+            let mut keys = keys.to_vec();
+            keys.sort();
+            keys
+        };
+        if sorted(&announced) == sorted(&disrupted) && announced != disrupted {
             self.findings.push(Check::Promise.finding(format!(
                 "the order of the restarts was {disrupted:?}, but the plan said {announced:?}"
+            )));
+        }
+    }
+
+    fn check_restore(&mut self, point: Point, plan: &str) {
+        let Some(target) = self.user.restore_target.take() else {
+            return;
+        };
+        let is_right = match point.cmp(&target) {
+            Ordering::Equal => true,
+            Ordering::Less => OMISSIONS.iter().any(|words| plan.contains(words)),
+            // A timer may have saved more since the request.
+            Ordering::Greater => self.user.blueprint.to_revision.is_none(),
+        };
+        if !is_right {
+            let from = self
+                .world()
+                .desired
+                .restore
+                .clone()
+                .expect("a restore")
+                .from;
+            self.findings.push(Check::Restore.finding(format!(
+                "the restore from {from} returned {point:?}, not {target:?}"
             )));
         }
     }
