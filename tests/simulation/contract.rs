@@ -8,7 +8,13 @@ use tests::random::Random;
 use crate::{
     cases,
     cli::{Cli, State},
-    model::{self, backup::bucket, event::Setup, fault::Fault, world::locked},
+    model::{
+        self,
+        backup::bucket,
+        event::Setup,
+        fault::Fault,
+        world::{Recovery, locked},
+    },
     product::blueprint::{key, s3},
 };
 
@@ -48,6 +54,8 @@ fn the_model_matches_the_transcript_of_real_hosts() {
                 bucket: format!("{}/{}", bucket::ENDPOINT, bucket::NAME),
                 fill_database: &|| locked(&world).fill_database(),
                 crash: &|numbers| {
+                    // The cases restore the remaining member.
+                    locked(&world).recovery = Recovery::Requested;
                     for number in numbers {
                         locked(&world).cause(Fault::PowerOff, &key(&number.to_string()));
                     }

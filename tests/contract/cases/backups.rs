@@ -1,14 +1,27 @@
 //! Taking backups, and staging them for a restore.
 
 use formats::backup::Manifest;
-use host::proto::{ReadSnapshotRequest, ReplayHeader, StageHeader, read_snapshot_response::Part};
+use host::proto::{
+    ReadSnapshotRequest, ReplayHeader, StageHeader, change_rbac_request::Action,
+    control_unit_request::Verb, read_snapshot_response::Part,
+};
 use serde_json::Value as Json;
 
-use super::{CLUSTER, Reply, Site, Transcript, USER, change, data, local, unit};
+use super::{
+    CLUSTER, Reply, Site, Transcript, USER, change, data, local, members::data_directory, unit,
+    until,
+};
 
-pub(super) async fn run(site: &Site<'_>, out: &mut Transcript) {
+/// A snapshot from before the later cases, and where host 1 can stage it.
+pub(super) struct Taken {
+    header: StageHeader,
+    snapshot: Vec<u8>,
+    revision: i64,
+}
+
+pub(super) async fn run(site: &Site<'_>, out: &mut Transcript) -> Taken {
     Box::pin(schedules(site, out)).await;
-    Box::pin(staging(site, out)).await;
+    Box::pin(staging(site, out)).await
 }
 
 async fn schedules(site: &Site<'_>, out: &mut Transcript) {
@@ -41,7 +54,7 @@ async fn schedules(site: &Site<'_>, out: &mut Transcript) {
     });
 }
 
-async fn staging(site: &Site<'_>, out: &mut Transcript) {
+async fn staging(site: &Site<'_>, out: &mut Transcript) -> Taken {
     let source = ReadSnapshotRequest {
         cluster: "k8s".to_owned(),
         node: "1".to_owned(),
@@ -110,8 +123,71 @@ async fn staging(site: &Site<'_>, out: &mut Transcript) {
         header: header.clone(), url: format!("{}/missing", site.bucket), file_key: [0; 16],
     }));
     out.note("a missing object", &reply);
-    let reply = call!(site, 1 => keep_snapshot(KeepSnapshotRequest { source, header, former: "/var/lib/etcd/probe" }));
+    let reply = call!(site, 1 => keep_snapshot(KeepSnapshotRequest { source, header: header.clone(), former: "/var/lib/etcd/probe" }));
     out.show("from a healthy member", &reply, |found| {
         change(found.outcome)
+    });
+
+    let reply = call!(site, 1 => change_rbac(ChangeRbacRequest { etcd: local(1), action: Action::CreateRole, role: "later" }));
+    out.note("a role that the snapshot lacks", &reply);
+    Taken {
+        header: StageHeader {
+            path: "/var/lib/etcd/restored.db".to_owned(),
+            ..header
+        },
+        snapshot,
+        revision,
+    }
+}
+
+/// Restores member 1 as a cluster of its own, after the others are lost.
+pub(super) async fn restore(site: &Site<'_>, out: &mut Transcript, taken: Taken) {
+    let Taken {
+        header,
+        snapshot,
+        revision,
+    } = taken;
+    Reply::of_stream(
+        "stage_snapshot",
+        site.helper(1)
+            .await
+            .stage_snapshot(header.clone(), &snapshot[..])
+            .await,
+    )
+    .ok();
+    site.control(1, Verb::Stop).await.ok();
+    call!(site, 1 => set_data_aside(SetDataAsideRequest { owner: CLUSTER, path: data(1), unit: unit(1) })).ok();
+    call!(site, 1 => ensure(EnsureRequest { owner: CLUSTER, id: &header.id, items: [data_directory(1)] })).ok();
+    let url = format!("https://{}:2380", site.hosts[0].host);
+    for situation in ["without data", "again"] {
+        let reply = call!(site, 1 => restore_data(RestoreDataRequest {
+            owner: CLUSTER, path: data(1), unit: unit(1), snapshot: &header.path, binary: site.etcdutl(), user: USER, group: "etcd",
+            member: "etcd-k8s-1", initial_cluster: format!("etcd-k8s-1={url}"), token: "restored", peer_url: &url, revision_bump: 1000,
+        }));
+        out.show(situation, &reply, |found| change(found.outcome));
+    }
+    site.control(1, Verb::Start).await.ok();
+    let reply = until(
+        async || site.member(1, local(1)).await,
+        |found| found.linearizable,
+    )
+    .await;
+    out.show(
+        "restored: members, a raised revision",
+        &reply,
+        // etcdutl takes a database without keys for revision 0, where etcd reports 1.
+        |found| {
+            (
+                found.members.len(),
+                (999..=1000).contains(&(found.revision - revision)),
+            )
+        },
+    );
+    let reply = call!(site, 1 => read_rbac(ReadRbacRequest { etcd: local(1) }));
+    out.show("restored: enabled, the later role", &reply, |found| {
+        (
+            found.is_enabled,
+            found.roles.iter().any(|role| role.name == "later"),
+        )
     });
 }

@@ -111,6 +111,18 @@ async fn maintenance(site: &Site<'_>, out: &mut Transcript) {
         &site.member(1, local(1)).await,
         space,
     );
+    // Only the member that received the compaction has finished it for certain.
+    for host in [2, 3] {
+        until(
+            async || {
+                maintain(host, Work::Defragment).await.ok();
+                site.member(host, local(host)).await
+            },
+            |found| found.reachable && found.database_size_bytes < LARGE_BYTES,
+        )
+        .await
+        .ok();
+    }
     for (host, work) in [
         (1, Work::Defragment),
         (2, Work::Defragment),

@@ -31,6 +31,13 @@ pub(super) async fn run(site: &Site<'_>, out: &mut Transcript) {
         ("through the leader", 2, 1),
         ("again", 1, 1),
     ] {
+        let current = ids[if via == to { to } else { 2 }];
+        until(
+            async || site.member(via, local(via)).await,
+            |found| found.leader_id == current,
+        )
+        .await
+        .ok();
         out.show(situation, &transfer(via, to).await, |found| {
             change(found.outcome)
         });
@@ -119,20 +126,10 @@ async fn start_learner(site: &Site<'_>) {
         .read(3, CONFIGURATION)
         .await
         .replace("state: new", "state: existing");
-    let directory = Directory {
-        path: data(3),
-        user: USER.to_owned(),
-        group: "etcd".to_owned(),
-        mode: 0o700,
-        data: true,
-        shared: false,
-    };
     let items = [
         file(CONFIGURATION, "root", &options),
         file(MARKER, "root", ""),
-        Item {
-            item: Some(item::Item::Directory(directory)),
-        },
+        data_directory(3),
     ];
     call!(site, 3 => ensure(EnsureRequest { owner: CLUSTER, id: &id, items })).ok();
     site.control(3, Verb::Start).await.ok();
@@ -142,4 +139,18 @@ async fn start_learner(site: &Site<'_>) {
         })),
     };
     call!(site, 3 => ensure(EnsureRequest { owner: CLUSTER, id, items: [absent] })).ok();
+}
+
+pub(super) fn data_directory(member: usize) -> Item {
+    let directory = Directory {
+        path: data(member),
+        user: USER.to_owned(),
+        group: "etcd".to_owned(),
+        mode: 0o700,
+        data: true,
+        shared: false,
+    };
+    Item {
+        item: Some(item::Item::Directory(directory)),
+    }
 }

@@ -243,9 +243,10 @@ impl Site<'_> {
         let out = &mut Transcript::default();
         Box::pin(ledger::run(self, out)).await;
         Box::pin(certificates::run(self, out)).await;
-        Box::pin(backups::run(self, out)).await;
+        let taken = Box::pin(backups::run(self, out)).await;
         Box::pin(database::run(self, out)).await;
         Box::pin(members::run(self, out)).await;
+        Box::pin(backups::restore(self, out, taken)).await;
         std::mem::take(&mut out.0)
     }
 
