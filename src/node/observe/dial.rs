@@ -5,6 +5,9 @@ use std::{collections::HashMap, io::ErrorKind, time::Duration};
 use futures::future::join_all;
 use tokio::{net::TcpStream, time::timeout};
 
+use super::resolve;
+use crate::files::root::Root;
+
 /// Allows for two lost SYNs, which the kernel retransmits after one and two more seconds.
 const TIMEOUT: Duration = Duration::from_secs(4);
 
@@ -18,13 +21,24 @@ pub(super) struct Dials {
     pub(super) cut_off: HashMap<String, String>,
 }
 
-pub(super) async fn all(ports: &[String]) -> Dials {
-    let attempts = ports
-        .iter()
-        .map(|port| timeout(TIMEOUT, TcpStream::connect(port.as_str())));
-    let results = join_all(attempts).await;
+/// A name that does not resolve has no result. One with several addresses has the best of theirs, because etcd tries each.
+pub(super) async fn all(root: &Root, ports: &[String]) -> Dials {
+    let attempts = ports.iter().map(|port| async move {
+        if !port.contains(':') {
+            return Some((port.clone(), Ok(Err(ErrorKind::InvalidInput.into()))));
+        }
+        let addresses = resolve::endpoint(root, port).await?.into_iter();
+        let results =
+            join_all(addresses.map(|address| timeout(TIMEOUT, TcpStream::connect(address)))).await;
+        let best = results.into_iter().min_by_key(|result| match result {
+            Ok(Ok(_)) => 0,
+            Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => 1,
+            _ => 2,
+        });
+        Some((port.clone(), best?))
+    });
     let mut dials = Dials::default();
-    for (port, result) in ports.iter().cloned().zip(results) {
+    for (port, result) in join_all(attempts).await.into_iter().flatten() {
         match result {
             Ok(Ok(_)) => dials.accepted.push(port),
             Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => {
@@ -59,8 +73,9 @@ mod tests {
             .bind("127.0.0.1:0".parse().expect("an address"))
             .expect("a port");
         let free = socket.local_addr().expect("an address").to_string();
-        let broken = "no port".to_owned();
-        let dials = all(&[open.clone(), free.clone(), broken.clone()]).await;
+        // Only the resolver accepts this short form, and unlike `localhost`, it needs no /etc/hosts.
+        let (free, broken) = (free.replace("127.0.0.1", "127.1"), "no port".to_owned());
+        let dials = all(&Root::host(), &[open.clone(), free.clone(), broken.clone()]).await;
         assert_eq!((dials.accepted, dials.refused), (vec![open], vec![free]));
         assert_eq!(dials.cut_off.into_keys().collect::<Vec<_>>(), [broken]);
     }

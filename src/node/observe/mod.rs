@@ -77,7 +77,7 @@ pub(crate) async fn observe(
         let (root, address) = (root.clone(), request.firewall_address.clone());
         move || firewall::fact(&root, &address)
     });
-    let dials = dial::all(&request.dials);
+    let dials = dial::all(root, &request.dials);
     let names = resolve::unresolved(root, &request.names);
     let (etcd, cas, issuers, host, units, local, dials, unresolved) =
         tokio::join!(members, cas, issuers, host, units, local, dials, names);

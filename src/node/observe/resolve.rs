@@ -1,6 +1,10 @@
-//! Whether this host resolves the names of other members.
+//! How this host resolves the names of other members.
 
-use std::time::Duration;
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, SocketAddr},
+    time::Duration,
+};
 
 use futures::future::join_all;
 use tokio::task;
@@ -16,21 +20,41 @@ pub(super) async fn unresolved(root: &Root, names: &[String]) -> Vec<String> {
     let Some(getent) = getent(root) else {
         return Vec::new();
     };
-    let lookups = names.iter().cloned().map(|name| {
-        let getent = getent.clone();
-        task::spawn_blocking(move || {
-            let result = command::run_with(&getent, &["ahosts", "--", &name], &[], TIMEOUT);
-            result.is_err().then_some(name)
-        })
-    });
-    let mut names: Vec<String> = join_all(lookups)
-        .await
-        .into_iter()
-        .flatten()
-        .flatten()
-        .collect();
+    let lookups = names
+        .iter()
+        .map(|name| async { lookup(&getent, name).await.is_none().then(|| name.clone()) });
+    let mut names: Vec<String> = join_all(lookups).await.into_iter().flatten().collect();
     names.sort();
     names
+}
+
+/// The addresses behind "host:port". `None` if the host is a name that cannot be resolved.
+pub(super) async fn endpoint(root: &Root, text: &str) -> Option<Vec<SocketAddr>> {
+    if let Ok(address) = text.parse() {
+        return Some(vec![address]);
+    }
+    let (name, port) = text.rsplit_once(':')?;
+    let (port, addresses) = (port.parse().ok()?, lookup(&getent(root)?, name).await?);
+    Some(
+        addresses
+            .into_iter()
+            .map(|address| SocketAddr::new(address, port))
+            .collect(),
+    )
+}
+
+async fn lookup(getent: &str, name: &str) -> Option<BTreeSet<IpAddr>> {
+    let (getent, name) = (getent.to_owned(), name.to_owned());
+    let output = task::spawn_blocking(move || {
+        command::run_with(&getent, &["ahosts", "--", &name], &[], TIMEOUT)
+    });
+    let output = output.await.ok()?.ok()?;
+    Some(
+        output
+            .lines()
+            .filter_map(|line| line.split_whitespace().next()?.parse().ok())
+            .collect(),
+    )
 }
 
 fn getent(root: &Root) -> Option<String> {

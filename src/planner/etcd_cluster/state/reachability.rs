@@ -1,6 +1,6 @@
 //! Peer connections that a firewall drops or rejects.
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::collections::BTreeMap;
 
 use crate::{
     config::{address::host_port, node::Node},
@@ -11,12 +11,12 @@ use crate::{
     problem::Problems,
 };
 
-/// The peer addresses that the host of `key` probes. Nodes that advertise a DNS name are skipped. The node's own
+/// The peer addresses that the host of `key` probes. The node's own
 /// address comes last, to check whether its member is listening.
 pub fn peer_ports(desired: &Desired, key: &NodeKey) -> Vec<String> {
     let others = desired.nodes.iter().filter(|(other, _)| *other != key);
     others
-        .filter_map(|(_, node)| peer_port(desired, node))
+        .map(|(_, node)| peer_port(desired, node))
         .chain([own_port(desired, &desired.nodes[key])])
         .collect()
 }
@@ -34,8 +34,10 @@ fn is_rejected(desired: &Desired, observed: &Observed, from: &NodeKey, to: &Node
     let listens = observed
         .host(to)
         .is_some_and(|host| host.accepted.contains(&own_port(desired, node)));
-    let dial = observed.host(from).zip(peer_port(desired, node));
-    listens && dial.is_some_and(|(host, port)| host.refused.contains(&port))
+    listens
+        && observed
+            .host(from)
+            .is_some_and(|host| host.refused.contains(&peer_port(desired, node)))
 }
 
 /// Why no further member may move to another port or address: peers cannot reach one that has moved. This can only be
@@ -57,9 +59,8 @@ pub(crate) fn rejected_move(desired: &Desired, observed: &Observed) -> Option<St
     })
 }
 
-fn peer_port(desired: &Desired, node: &Node) -> Option<String> {
-    let is_address = node.advertise.parse::<IpAddr>().is_ok();
-    is_address.then(|| host_port(&node.advertise, desired.peer_port))
+fn peer_port(desired: &Desired, node: &Node) -> String {
+    host_port(&node.advertise, desired.peer_port)
 }
 
 /// Describes the blocked peer connections to and from `nodes`. Unobserved hosts are skipped, because they may be down.
@@ -97,9 +98,7 @@ fn blocked_connections<'a>(desired: &'a Desired, observed: &'a Observed) -> Bloc
     };
     let mut blocked_connections = BlockedConnections::new();
     for (key, node) in observed_nodes() {
-        let Some(port) = peer_port(desired, node) else {
-            continue;
-        };
+        let port = peer_port(desired, node);
         let callers = observed_nodes().filter(|(caller, _)| *caller != key);
         let callers = callers.filter_map(|(caller, _)| {
             if is_rejected(desired, observed, caller, key) {
