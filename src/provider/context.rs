@@ -31,8 +31,7 @@ pub(crate) struct Context {
     pub(crate) waits_for_boot: bool,
     /// Identifies this run in locks and logs on the hosts.
     pub(crate) operator: String,
-    /// The user and working directory, for the hosts' journals. A creation from the same origin may
-    /// be a retry.
+    /// The user and working directory, for the hosts' journals.
     pub(crate) origin: String,
     /// Becomes `true` when Core asks the provider to stop.
     pub(crate) stop: watch::Sender<bool>,

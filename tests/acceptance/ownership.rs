@@ -190,7 +190,7 @@ mod soak {
     use super::*;
 
     #[test]
-    fn a_creation_with_a_lost_response_is_resumed_by_the_same_user() -> Outcome {
+    fn a_creation_with_a_lost_response_is_imported() -> Outcome {
         let site = Site::running("answer")?;
         let text = fs::read_to_string(site.directory().join("main.tf"))?;
         let id = site.state(CLUSTER)?["id"].clone();
@@ -219,15 +219,16 @@ resource "etcd_cluster" "demo" {
         plan.expect_output("Cluster demo already exists on");
         site.write("main.tf", &text)?;
         let apply = site.apply()?;
-        apply.expect_ok();
-        apply.expect_output("Resuming an unfinished creation of cluster demo");
+        assert_eq!(apply.code, 1, "{apply}");
+        let import_id = format!("demo@{}", site.hosts()[0].address());
+        apply.expect_output(&import_id);
+        site.run(&["import", CLUSTER, &import_id])?.expect_ok();
         assert_eq!(
             site.state(CLUSTER)?["id"],
             id,
             "it was adopted, not recreated"
         );
         assert!(site.member(1).etcdctl(&["get", "key"])?.contains("value"));
-        // Once a state has refreshed it, it no longer counts as an unfinished creation.
         site.expect_no_change()?;
         lose()?;
         let plan = site.plan()?;

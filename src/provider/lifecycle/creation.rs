@@ -15,7 +15,7 @@ use crate::{
         deletion::protected,
         diagnostics::{HostError, ToDiagnostic},
     },
-    remote::{facts::Facts, hosts::Hosts, session},
+    remote::{facts::Facts, hosts::Hosts},
 };
 
 /// Records an object in the state, so that a later creation with its name is recognized as a
@@ -74,13 +74,6 @@ pub(crate) fn take_ports(hosts: &Hosts, ports: &[(&str, u16)], diagnostics: &mut
             diagnostics.push(error.at(Path::attribute(*attribute)));
         }
     }
-}
-
-/// Drops the journal entries of finished creations that this run cannot be a retry of. See
-/// [`session::drop_finished`].
-pub(crate) fn drop_finished(hosts: &Hosts, facts: &mut Facts, fingerprint: &str) {
-    let context = hosts.context();
-    session::drop_finished(facts, &context.origin, fingerprint, &context.in_state);
 }
 
 /// Reserves the name on the observed machines when a creation starts. Fails if another creation in

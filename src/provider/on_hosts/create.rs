@@ -57,7 +57,7 @@ async fn admitted<K: Kind>(
     let early = K::query_early(target, Stage::Creation);
     let (facts, (answers, _)) = join(observe(hosts, &owner, limit, request), early).await;
     let mut facts = facts?;
-    creation::drop_finished(hosts, &mut facts, &desired.creation_fingerprint());
+    session::drop_finished(&mut facts);
     let mut view = View::of(desired.clone(), Observed::of(facts));
     view.answers = answers;
     let (config, ignored) = (&change.config, &mut Diagnostics::new());

@@ -29,7 +29,7 @@ use crate::{
         import,
         outcome::stores_settings,
     },
-    remote::hosts::Hosts,
+    remote::{hosts::Hosts, session},
 };
 
 pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
@@ -148,7 +148,7 @@ async fn observe<K: Kind>(
     };
     let early = K::query_early(target, Stage::PlanCreation);
     let ((mut facts, period_ms), (answers, warnings)) = join(timed, early).await;
-    creation::drop_finished(hosts, &mut facts, &desired.creation_fingerprint());
+    session::drop_finished(&mut facts);
     creation::take_ports(hosts, &desired.claimed_ports(), diagnostics);
     match creation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
         Ok(id) => view.replaced = id,

@@ -6,15 +6,12 @@ mod renewal;
 use aws_lc_rs::rand;
 use futures::future::join_all;
 use host::proto::{ClearJournalRequest, JournalEntry, RemoveRequest, WriteJournalRequest};
-use planner::{
-    name::NodeKey,
-    observation::facts::{Fact, JournalFact},
-};
+use planner::{name::NodeKey, observation::facts::Fact};
 
 pub(crate) use locking::{Locked, lock, lock_reached};
 
 use crate::{
-    lifecycle::{diagnostics::HostError, executor::Ensure, state_index::InState},
+    lifecycle::{diagnostics::HostError, executor::Ensure},
     remote::{facts::Facts, hosts::Hosts, requests::ensured},
 };
 
@@ -31,34 +28,12 @@ pub(crate) fn new_id() -> String {
     hex::encode(bytes)
 }
 
-/// How long a finished creation can be resumed. A user whose apply lost its result applies again promptly.
-const RESUMABLE_MS: i64 = 15 * 60 * 1000;
-
-/// Drops the journal entries of finished creations, so that a run treats them as existing resources. An entry is kept
-/// if its result may have been lost: it is recent, has the same configuration and origin, and is in no state of this
-/// run. If a host lacks the resource, it was deleted since, and the entry is on a host that was down at the time.
-pub(crate) fn drop_finished(
-    facts: &mut Facts,
-    origin: &str,
-    fingerprint: &str,
-    in_state: &InState,
-) {
-    let hosts = facts.values().filter_map(Fact::known);
-    let owners = hosts.map(|host| host.owner.as_ref().map(|owner| owner.id.clone()));
-    let owners: Vec<Option<String>> = owners.collect();
-    let is_everywhere = |id: &String| owners.iter().all(|owner| owner.as_ref() == Some(id));
+/// Drops the journal entries of finished creations, so that a run treats them as existing resources. A result that Core
+/// did not save cannot be told from one that is in another state.
+pub(crate) fn drop_finished(facts: &mut Facts) {
     for fact in facts.values_mut() {
         if let Fact::Known(host) = fact {
-            let now_ms = host.now_ms;
-            let may_be_lost = |entry: &JournalFact| {
-                entry.by == origin
-                    && entry.fingerprint == fingerprint
-                    && now_ms - entry.since_ms < RESUMABLE_MS
-                    && !in_state.has(&entry.id)
-                    && is_everywhere(&entry.id)
-            };
-            let entry = host.journal.take();
-            host.journal = entry.filter(|entry| !entry.is_finished || may_be_lost(entry));
+            host.journal.take_if(|entry| entry.is_finished);
         }
     }
 }
@@ -77,8 +52,7 @@ pub(crate) async fn begin(
     written.into_iter().collect()
 }
 
-/// Records that a creation has finished. From then on only a run of the same origin may resume it, and only
-/// until a refresh sees it in a state.
+/// Records that a creation has finished. From then on, a state that lacks the resource must import it.
 pub(crate) async fn record_finished(hosts: &Hosts, owner: &str, id: &str, fingerprint: &str) {
     for written in write(hosts, owner, id, fingerprint, FINISHED).await {
         if let Err(error) = written {
@@ -212,9 +186,8 @@ pub(crate) async fn settle_id(
 mod tests {
     use planner::{
         lifecycle::creation::unfinished,
-        observation::facts::{HostFacts, OwnerFact},
+        observation::facts::{HostFacts, JournalFact, OwnerFact},
     };
-    use tf_plugin::Value;
 
     use super::*;
 
@@ -245,59 +218,23 @@ mod tests {
     }
 
     #[test]
-    fn a_finished_creation_is_resumed_only_from_its_origin() {
-        let finished = || {
-            let Fact::Known(mut host) = host(Some("1"), Some("1")) else {
-                unreachable!("an observed host")
-            };
-            let journal = host.journal.as_mut().expect("an entry");
-            journal.is_finished = true;
-            journal.since_ms = host.now_ms - 60_000;
-            Fact::Known(host)
-        };
-        let nothing = InState::default();
-        let found = |origin: &str, hosts| {
-            let mut facts = facts(hosts);
-            drop_finished(&mut facts, origin, "w", &nothing);
-            id(&facts).map(str::to_owned)
-        };
-        assert_eq!(
-            found("ops", [finished(), finished(), finished()]).as_deref(),
-            Some("1")
-        );
-        assert_eq!(found("another", [finished(), finished(), finished()]), None);
-        let mut other = facts([finished(), finished(), finished()]);
-        drop_finished(&mut other, "ops", "another", &nothing);
-        assert_eq!(id(&other), None);
-        // It is in a state, or the user would have noticed a lost result long ago.
-        let in_state = InState::default();
-        let object = Value::object([("id", Value::string("1"))]);
-        in_state.note("etcd_cluster/k8s".to_owned(), &object);
-        let mut known = facts([finished(), finished(), finished()]);
-        drop_finished(&mut known, "ops", "w", &in_state);
-        assert_eq!(id(&known), None);
-        // Deleted while one host was down, so that host still has its entry.
-        assert_eq!(
-            found("ops", [host(None, None), host(None, None), finished()]),
-            None
-        );
-        let late = || {
-            let Fact::Known(mut host) = finished() else {
-                unreachable!("an observed host")
-            };
-            host.now_ms += RESUMABLE_MS;
-            Fact::Known(host)
-        };
-        assert_eq!(found("ops", [late(), late(), late()]), None);
-        // One host missed the update that marks the creation as finished.
+    fn a_creation_is_resumed_only_until_a_host_records_its_end() {
         let in_progress = || host(Some("1"), Some("1"));
-        assert_eq!(
-            found("another", [in_progress(), finished(), in_progress()]),
-            None
-        );
-        assert_eq!(
-            found("another", [in_progress(), in_progress(), in_progress()]).as_deref(),
-            Some("1")
-        );
+        let finished = || {
+            let mut host = in_progress().known().cloned().expect("an observed host");
+            host.journal.as_mut().expect("an entry").is_finished = true;
+            Fact::Known(host)
+        };
+        for (hosts, resumed) in [
+            (&[in_progress(), in_progress(), in_progress()], Some("1")),
+            (&[in_progress(), finished(), in_progress()], None),
+            (&[finished(), finished(), finished()], None),
+            // Deleted while one host was down, so that host still has its entry.
+            (&[host(None, None), host(None, None), finished()], None),
+        ] {
+            let mut facts = facts(hosts.clone());
+            drop_finished(&mut facts);
+            assert_eq!(id(&facts), resumed);
+        }
     }
 }

@@ -171,19 +171,19 @@ impl Terraform {
         locked(&self.world).log(format!("apply: {steps}"));
         locked(&self.world).review_plan(&steps);
         let (planned, is_new) = (change.planned.clone(), self.state.is_null());
-        let work = async {
-            if is_new {
-                resource.create(change).await
-            } else {
-                resource.update(change).await
-            }
+        locked(&self.world).is_apply_ending = false;
+        let mut work = if is_new {
+            resource.create(change)
+        } else {
+            resource.update(change)
         };
-        let outcome = match kill_after {
-            Some(kill_after) => timeout(kill_after, work)
-                .await
-                .map_err(|_| ApplyError::Killed)?,
-            None => work.await,
+        let outcome = match timeout(kill_after.unwrap_or(Duration::MAX), &mut work).await {
+            Ok(outcome) => outcome,
+            // The way out of an unsaved result may be an import, which the runs of the whole product cover.
+            Err(_) if locked(&self.world).is_apply_ending => (&mut work).await,
+            Err(_) => return Err(ApplyError::Killed),
         };
+        drop(work);
         drop((provider, resource));
         self.store(outcome)?;
         let problems = conforms_to_plan(&planned, &self.state);

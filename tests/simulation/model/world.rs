@@ -299,6 +299,8 @@ pub(crate) struct World {
     pub(crate) destroying: BTreeSet<String>,
     /// What the provider has done that clients notice.
     pub(crate) effects: Vec<Effect>,
+    /// The provider has started to record the end of an apply on the hosts.
+    pub(crate) is_apply_ending: bool,
     /// The first violated invariant.
     pub(crate) violation: Option<String>,
     /// Printed when the run fails.
@@ -400,6 +402,7 @@ impl World {
             stop_ms: 0,
             destroying: BTreeSet::new(),
             effects: Vec::new(),
+            is_apply_ending: false,
             violation: None,
             log: Vec::new(),
         };

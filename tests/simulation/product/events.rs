@@ -36,8 +36,22 @@ impl Run {
     pub(super) async fn inject(&mut self, event: Event) -> Result<bool, Finding> {
         match event {
             Event::KillApply => {
-                let seconds = self.world().choose(&[2, 5, 10, 20, 30, 45, 60, 90, 120]);
-                self.apply(Some(Duration::from_secs(seconds))).await?;
+                let moment = self
+                    .world()
+                    .choose(&["last", "5", "10", "20", "30", "45", "60", "90", "120"]);
+                let (before, is_replaced) = (
+                    self.user.state.get(CLUSTER).cloned(),
+                    !self.user.replaced.is_empty(),
+                );
+                self.apply(moment.parse().ok().map(Duration::from_secs))
+                    .await?;
+                // The hosts have recorded the end of the cluster's change, and Core has not.
+                if moment == "last" && !is_replaced {
+                    self.user.state.remove(CLUSTER);
+                    self.user
+                        .state
+                        .extend(before.map(|object| (CLUSTER.to_owned(), object)));
+                }
             }
             Event::SavePlan => {
                 let plan = self.plan().await.ok();

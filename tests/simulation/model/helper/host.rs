@@ -9,7 +9,7 @@ use tonic::{Response, Status, Streaming};
 use super::{Answer, Helper, Location, status};
 use crate::model::{
     effects::{ensure_item, link_to, outcome},
-    world::{self, CallError, File, Lock},
+    world::{self, CallError, File, Lock, locked},
 };
 
 pub(super) async fn observe(
@@ -209,6 +209,7 @@ pub(super) async fn write_journal(
     request: wire::WriteJournalRequest,
 ) -> Answer<wire::WriteJournalResponse> {
     let entry = request.entry.unwrap_or_default();
+    locked(&helper.world).is_apply_ending |= entry.phase == "made";
     helper
         .on_host(move |world, key| {
             let started_ms = world.now_ms;
