@@ -6,5 +6,6 @@ pub mod clock;
 pub mod creation;
 pub(crate) mod finding;
 pub mod on_hosts;
+pub mod state_age;
 pub(crate) mod step;
 pub(crate) mod volatile_facts;

@@ -30,6 +30,8 @@ pub(crate) fn is_same(
 fn steady(host: &HostFacts) -> HostFacts {
     let mut host = host.clone();
     host.now_ms = 0;
+    // It matters only if the state is behind, which a refresh checks separately.
+    host.generation = None;
     // The version of the operating system matters only if it is too old.
     host.os.clear();
     host.systemd_version = host.systemd_version.min(OLDEST_SYSTEMD);

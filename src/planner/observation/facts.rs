@@ -78,6 +78,9 @@ pub struct HostFacts {
     pub owner: Option<OwnerFact>,
     /// An unfinished creation of the resource on this host.
     pub journal: Option<JournalFact>,
+    /// The record of the last completed update.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub generation: Option<super::generation::Generation>,
     /// The queried users that exist.
     pub users: Vec<String>,
     /// Details of those users. Not stored, because they matter only when a user is chosen.

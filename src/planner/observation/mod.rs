@@ -1,6 +1,7 @@
 //! Facts observed on hosts, and their encoding in the private state.
 
 pub mod facts;
+pub mod generation;
 pub mod observed;
 pub mod previous_ca;
 pub(crate) mod private_state;

@@ -33,7 +33,7 @@ pub(crate) fn present(state: Value, private: Vec<u8>, diagnostics: Diagnostics) 
 
 /// Attributes that affect only later runs, not the hosts. They are stored even if the update fails,
 /// because they are needed to delete a resource whose hosts are permanently lost.
-const SETTINGS: [&str; 5] = [
+pub(crate) const SETTINGS: [&str; 5] = [
     "deletion_protection",
     "delete_data",
     "forget_unreachable",

@@ -12,7 +12,7 @@ use tf_plugin::{
     provider::{Current, Outcome},
 };
 
-use super::{Kind, Target};
+use super::{Kind, Target, generation};
 use crate::{
     config::{timeouts, values},
     context::{Setup, ready},
@@ -25,8 +25,20 @@ use crate::{
 };
 
 /// Checks a planned removal.
-pub(super) async fn plan<K: Kind>(setup: &Setup, state: &Value) -> Diagnostics {
+pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current) -> Diagnostics {
+    let (state, known) = (
+        &current.state,
+        Observed::load(&current.private)
+            .ok()
+            .flatten()
+            .unwrap_or_default(),
+    );
     let mut diagnostics = check::<K>(state);
+    diagnostics.extend(generation::check::<K>(
+        state,
+        None,
+        &generation::age(state, &known),
+    ));
     let Ok(context) = ready(setup) else {
         return diagnostics;
     };
@@ -63,6 +75,10 @@ async fn try_delete<K: Kind>(setup: &Setup, current: &Current) -> Result<Diagnos
     }
     let context = ready(setup)?;
     let target = Target::read::<K>(&context, state)?;
+    let behind = generation::check_removal::<K>(&target, state).await;
+    if behind.has_errors() {
+        return Err(behind);
+    }
     let mut diagnostics = K::before_removal(&context, &target, state).await?;
     match remove_from_hosts::<K>(&target, state).await {
         Ok(warnings) => diagnostics.extend(warnings),

@@ -4,6 +4,7 @@
 
 mod create;
 mod delete;
+mod generation;
 mod joining;
 pub(crate) mod observe;
 mod plan;
@@ -342,7 +343,9 @@ impl<K: Kind> Resource for HostResource<K> {
     }
 
     fn schema(&self) -> Schema {
-        K::schema()
+        let mut schema = K::schema();
+        schema.block.attributes.push(generation::attribute());
+        schema
     }
 
     fn identity(&self) -> Option<Identity> {
@@ -368,7 +371,7 @@ impl<K: Kind> Resource for HostResource<K> {
     }
 
     async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
-        let diagnostics = delete::plan::<K>(&self.shared.get(), &current.state).await;
+        let diagnostics = delete::plan::<K>(&self.shared.get(), &current).await;
         (current.private, diagnostics)
     }
 

@@ -8,14 +8,14 @@ use planner::{
         clock,
         on_hosts::{OnHosts, View, departures},
     },
-    observation::{facts::Fact, observed::Observed},
+    observation::{facts::Fact, generation::Generation, observed::Observed},
 };
 use tf_plugin::{
     Diagnostic, Diagnostics, Mode, Path, Value,
     provider::{Change, Plan},
 };
 
-use super::{Kind, Read, Target, observe::probe, titled};
+use super::{Kind, Read, Target, generation, observe::probe, titled};
 use crate::{
     clock::now_ms,
     config::{
@@ -58,6 +58,15 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
         match Observed::load(&change.private) {
             Ok(known) => {
                 let known = known.unwrap_or_default();
+                let age = generation::age(&change.prior, &known);
+                // Core plans again once all values are known.
+                if change.config.is_wholly_known() {
+                    diagnostics.extend(generation::check::<K>(
+                        &change.prior,
+                        Some(&change.config),
+                        &age,
+                    ));
+                }
                 let consent = plan_change::<K>(
                     setup,
                     &change,
@@ -67,6 +76,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
                     &mut diagnostics,
                 )
                 .await;
+                generation::plan(&change, &age, &mut planned);
                 private = known.store_planned(&private, &consent);
             }
             Err(too_new) => {
@@ -116,6 +126,7 @@ async fn plan_creation<K: Kind>(
         }
     }
     planned.set("drift", Value::List(Vec::new()));
+    planned.set(generation::NAME, Value::integer(Generation::FIRST));
     if let Ok(context) = ready(setup) {
         diagnostics.extend(K::reserve(&context, planned, read));
     }

@@ -13,7 +13,7 @@ use tf_plugin::{
     provider::{Current, Outcome},
 };
 
-use super::{Kind, Target, observe::warn_unobserved, titled};
+use super::{Kind, Target, generation, observe::warn_unobserved, titled};
 use crate::{
     clock::now_ms,
     config::timeouts,
@@ -69,7 +69,10 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
     if values.get("change_plan").is_null() {
         values.set("change_plan", Value::List(Vec::new()));
     }
-    let private = if desired.is_same(&view.observed, &before) {
+    let [age, stored_age] =
+        [&view.observed, &before].map(|observed| generation::age(&values, observed));
+    let private = if desired.is_same(&view.observed, &before) && age.missed() == stored_age.missed()
+    {
         current.private
     } else {
         view.observed.store()

@@ -16,7 +16,9 @@ use tf_plugin::{
     provider::{Change, Outcome},
 };
 
-use super::{Job, Kind, Target, delete::remove_from_hosts, observe::unobserved, stored};
+use super::{
+    Job, Kind, Target, delete::remove_from_hosts, generation, observe::unobserved, stored,
+};
 use crate::{
     config::timeouts::{self, limits},
     context::{Context, Setup, ready},
@@ -82,6 +84,8 @@ async fn partial_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
         }
         planned.set("nodes", Value::Map(nodes));
         K::set_derived(&mut planned, &update.desired);
+        // Only the last update completes the apply.
+        planned.set(generation::NAME, change.prior.get(generation::NAME).clone());
         planned
     };
     let updates = before.partial_updates(&configured, &Observed::of(facts), &known);
@@ -119,6 +123,11 @@ async fn try_update<K: Kind>(
             .unwrap_or_default(),
         ..View::of(desired.clone(), Observed::of(facts))
     };
+    let age = generation::age(&change.prior, &view.observed);
+    let behind = generation::check::<K>(&change.prior, Some(&change.config), &age);
+    if behind.has_errors() {
+        return Err(behind);
+    }
     let problems = K::Desired::check(Stage::Change, &view);
     if problems.has_errors() {
         return Err(diagnostics::problems(problems));
@@ -169,6 +178,11 @@ async fn try_update<K: Kind>(
     diagnostics.extend(K::after_change(&context, &target, &change.prior).await);
     if K::Desired::LEAVES_LAST {
         diagnostics.extend(clean_up_removed_hosts::<K>(&context, change, desired).await);
+    }
+    if change.planned.get(generation::NAME).is_unknown() {
+        generation::record::<K>(&target, &change.config, &ran.observed, age.next()).await;
+        ran.found
+            .push((generation::NAME, Value::integer(age.next())));
     }
     Ok(stored::<K>(change, desired, ran, diagnostics))
 }

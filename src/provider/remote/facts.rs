@@ -12,7 +12,7 @@ use planner::observation::facts::{
     JournalFact, MemberFact, OwnerFact, PortConflict, PortFact, Process, SpaceFact, TlsFault,
     UnitFact,
 };
-use planner::observation::previous_ca::PreviousCa;
+use planner::observation::{generation::Generation, previous_ca::PreviousCa};
 
 use crate::{
     download::Architecture,
@@ -29,7 +29,10 @@ pub(crate) fn architectures(facts: &Facts) -> BTreeSet<Architecture> {
 }
 
 /// The facts of one host that concern `owner`.
-pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts {
+pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostFacts {
+    let generation = response
+        .files
+        .pop_if(|file| file.path == Generation::path(owner));
     let host = response.host.unwrap_or_default();
     let users = || response.users.iter().filter(|user| user.present);
     HostFacts {
@@ -83,6 +86,7 @@ pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts
                 is_finished: entry.phase == session::FINISHED,
                 since_ms: entry.started_ms,
             }),
+        generation: generation.and_then(|file| serde_json::from_str(&file.content?).ok()),
         timer_helper: Some(!response.timer_helper_version.is_empty()),
         space: response
             .space

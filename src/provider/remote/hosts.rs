@@ -15,7 +15,11 @@ use host::{
     Client, Node, Target,
     proto::{Failure, ObserveRequest, ObserveResponse, failure::Kind},
 };
-use planner::{config::node::NodeConfig, name::NodeKey, observation::facts::Fact};
+use planner::{
+    config::node::NodeConfig,
+    name::NodeKey,
+    observation::{facts::Fact, generation::Generation},
+};
 use tf_plugin::{Diagnostic, Diagnostics, Path};
 use tokio::time::{Instant, timeout_at};
 
@@ -203,7 +207,12 @@ impl Hosts {
         request: impl Fn(&NodeKey) -> ObserveRequest,
     ) -> (Facts, Vec<HostError>) {
         let queries = self.keys().map(|key| {
-            let request = request(key);
+            let mut request = request(key);
+            if request.owners == [owner] {
+                request
+                    .files
+                    .extend(facts::file_request(&Generation::path(owner), true).files);
+            }
             async move {
                 let result = tokio::time::timeout(limit, self.observe(key, request)).await;
                 (key.clone(), result)

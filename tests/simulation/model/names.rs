@@ -8,6 +8,8 @@ pub(crate) const OWNER: &str = "etcd_cluster/k8s";
 /// The default user of the members.
 pub(crate) const USER: &str = "etcd-k8s";
 pub(crate) const GROUP: &str = "etcd";
+/// The start of the paths of the files that record completed applies.
+pub(crate) const GENERATIONS: &str = "/etc/etcd-node/generation-";
 pub(crate) const CA_UNIT: &str = "step-ca.service";
 pub(crate) const CA_PORT: &str = "9000";
 pub(crate) const REVOKED: &str = "/etc/etcd/etcd-k8s-revoked-serials";

@@ -1,4 +1,4 @@
-//! Keeps the configuration that hosts record for an import current.
+//! Ends an update in the manifests: records its configuration for an import, and closes its notes.
 
 use crate::{
     etcd_cluster::{change::Desired, state::manifest::Manifest},
@@ -6,25 +6,31 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// The manifests to write after a successful update, for the reachable hosts that still record another configuration.
+/// The manifests to write after a successful update, for the reachable hosts on which they differ.
 ///
-/// Steps write manifests only on the hosts that they change. Only the record is replaced, because plans depend on the
-/// other fields.
+/// Steps write manifests only on the hosts that they change. A member that has joined is no longer the work of an
+/// unfinished apply, which a state without its node could roll back. Plans depend on the other fields.
 pub fn updated_records(
     before: &Desired,
     desired: &Desired,
     observed: &Observed,
 ) -> Vec<(NodeKey, Manifest)> {
-    if before.record == desired.record {
-        return Vec::new();
-    }
+    let has_joined = |url: &String| {
+        desired
+            .nodes
+            .values()
+            .any(|node| desired.peer_url(node) == *url)
+    };
     let updated = |key: &NodeKey| {
-        let mut manifest = observed.manifest(key)?;
-        if manifest.id != desired.id || manifest.record == desired.record {
-            return None;
+        let written = observed
+            .manifest(key)
+            .filter(|manifest| manifest.id == desired.id)?;
+        let mut manifest = written.clone();
+        manifest.added.retain(|url, _| !has_joined(url));
+        if before.record != desired.record {
+            manifest.record.clone_from(&desired.record);
         }
-        manifest.record.clone_from(&desired.record);
-        Some((key.clone(), manifest))
+        (manifest != written).then(|| (key.clone(), manifest))
     };
     desired.nodes.keys().filter_map(updated).collect()
 }

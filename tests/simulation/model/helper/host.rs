@@ -9,6 +9,7 @@ use tonic::{Response, Status, Streaming};
 use super::{Answer, Helper, Location, status};
 use crate::model::{
     effects::{ensure_item, link_to, outcome},
+    names,
     world::{self, CallError, File, Lock, locked},
 };
 
@@ -79,6 +80,8 @@ pub(super) async fn ensure(
     helper: &Helper,
     request: wire::EnsureRequest,
 ) -> Answer<wire::EnsureResponse> {
+    let is_generation = |item: &wire::Item| matches!(&item.item, Some(wire::item::Item::File(file)) if file.path.starts_with(names::GENERATIONS));
+    locked(&helper.world).is_apply_ending |= request.items.iter().any(is_generation);
     let (items, owner) = (request.items, request.owner.clone());
     let (id, manifest, ports) = (request.id, request.manifest, request.ports);
     helper
