@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use formats::quorum::Quorum;
-
 use crate::{
     backup,
     config::node::Node,
@@ -12,7 +10,7 @@ use crate::{
         findings::drift::drift,
         phases::{bootstrap::announce_creation, table::SPLIT},
         preflight::{
-            View, admission::Registered, check, unapplied::not_applied,
+            View, admission::Registered, check, machine_loss, unapplied::not_applied,
             unfinished_create::identified,
         },
         preview::outlook,
@@ -91,17 +89,8 @@ impl OnHosts for Desired {
         self
     }
 
-    fn tolerance_exceeded_by(&self, lost_nodes: &[String], known: &Observed) -> Option<usize> {
-        let quorum = Quorum::of(self.nodes.len());
-        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) = self.nodes.keys().partition(|key| {
-            lost_nodes
-                .iter()
-                .any(|lost_nodes| lost_nodes == key.as_str())
-        });
-        // Without quorum no member is healthy, and any copy of the data may be the last one.
-        let matters = |key: &&NodeKey| known.is_healthy(key) || known.has_data(self, key);
-        let left = left.iter().filter(|key| known.is_healthy(key)).count();
-        (lost.iter().any(matters) && !quorum.is_met_by(left)).then_some(quorum.fault_tolerance())
+    fn check_machine_loss(&self, nodes: &[String], known: &Observed) -> Problems {
+        machine_loss::check(self, nodes, known)
     }
 
     /// A node with an unchanged `host` stays on its machine, even if its address changes.

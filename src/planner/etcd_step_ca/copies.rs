@@ -32,7 +32,7 @@ pub(super) fn source<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'
 }
 
 /// The CA on a host, if it can sign and has the root that clients trust.
-fn ca<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CaFact> {
+pub(super) fn ca<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CaFact> {
     let root = desired.root_fingerprint.as_ref();
     host.ca.as_ref().filter(|ca| {
         !ca.root_fingerprint.is_empty()

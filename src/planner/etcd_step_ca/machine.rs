@@ -4,6 +4,34 @@
 use super::{copies, desired::Desired, observed::Observed};
 use crate::problem::Problems;
 
+/// Refuses a run that may destroy the machines of `nodes`, if they have every known copy of the keys.
+pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -> Problems {
+    let holders = before.nodes.keys().filter(|key| {
+        known
+            .host(key)
+            .and_then(|host| copies::ca(before, host))
+            .is_some()
+    });
+    let (holders, mut problems) = (
+        holders.map(ToString::to_string).collect::<Vec<_>>(),
+        Problems::default(),
+    );
+    if !holders.is_empty() && holders.iter().all(|key| nodes.contains(key)) {
+        let detail = format!(
+            "This run may replace or destroy the machines of nodes {}, and no other host is known to have the keys. Nothing \
+             was changed.\nHint: Add a standby on another machine to nodes, and apply that first. If the machines keep their \
+             disks, or you will restore the CA from a backup, apply them first with -target=MACHINES.",
+            holders.join(", ")
+        );
+        problems.error(
+            &["nodes"],
+            format!("CA {} could lose its keys in this run", before.name),
+            detail,
+        );
+    }
+    problems
+}
+
 /// Reports each node whose host is now a different machine.
 pub(super) fn check_machines(
     desired: &Desired,
@@ -37,7 +65,9 @@ pub(super) fn check_machines(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{bare, config, host, lost, observation_of, read};
+    use crate::etcd_step_ca::fixture::{
+        bare, config, host, lost, observation_of, pair, pair_hosts, read, two,
+    };
 
     #[test]
     fn the_keys_stay_on_their_machine() {
@@ -50,5 +80,20 @@ mod tests {
             check_machines(&desired, &now, &before, &mut problems);
             assert_eq!(problems.0.len(), errors, "{now:?}");
         }
+    }
+
+    #[test]
+    fn a_run_may_replace_all_machines_but_one_with_the_keys() {
+        let (desired, [first, second]) = (read(&two()), pair_hosts());
+        let keys: Vec<String> = desired.nodes.keys().map(ToString::to_string).collect();
+        let refuses =
+            |count, known: &Observed| check_loss(&desired, &keys[..count], known).has_errors();
+        let both = pair(first.clone(), second);
+        assert!(!refuses(1, &both) && refuses(2, &both));
+        assert!(refuses(1, &pair(first, bare())));
+        assert!(
+            !refuses(2, &lost()),
+            "the replacement of lost hosts loses nothing"
+        );
     }
 }

@@ -6,6 +6,7 @@ use super::{
     checks::{View, check},
     desired::Desired,
     drift::drift,
+    machine,
     origin_checks::Answers,
     plan::{announce_creation, announce_standby, plan},
     status::status,
@@ -31,6 +32,10 @@ impl OnHosts for Desired {
 
     fn name(&self) -> &Name {
         &self.name
+    }
+
+    fn check_machine_loss(&self, nodes: &[String], known: &Observed) -> Problems {
+        machine::check_loss(self, nodes, known)
     }
 
     fn nodes(&self) -> &BTreeMap<NodeKey, Node> {

@@ -57,9 +57,10 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// The number of hosts that it can lose, if it would not survive the additional loss of these hosts.
-    fn tolerance_exceeded_by(&self, _lost: &[String], _known: &Observed) -> Option<usize> {
-        None
+    /// Refuses a run that may destroy the machines of these nodes, if the resource would not survive that. Core replaces
+    /// machines before it calls the resources on them, so the plan is the last chance.
+    fn check_machine_loss(&self, _nodes: &[String], _known: &Observed) -> Problems {
+        Problems::default()
     }
 
     /// Whether the change to `desired` takes several updates, whose order depends on what the hosts report.

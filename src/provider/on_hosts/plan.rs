@@ -189,7 +189,10 @@ async fn plan_change<K: Kind>(
     let stores_settings = stores_settings(prior, planned);
     let before = K::read(prior, &setup.archives(), &mut Diagnostics::new()).desired;
     if let Some(before) = &before {
-        guard(before, known, &change.config, prior, diagnostics);
+        let uncertain = nodes::uncertain(prior.get("nodes"), change.config.get("nodes"));
+        diagnostics.extend(diagnostics::problems(
+            before.check_machine_loss(&uncertain, known),
+        ));
     }
     // Also while inputs are unknown: Core plans again during the apply, and compares the results.
     planned.set("drift", Value::List(Vec::new()));
@@ -273,33 +276,6 @@ async fn plan_change<K: Kind>(
         }
     }
     outlook.consent
-}
-
-/// Core replaces machines before it calls the resources on them, so the plan is the last chance to refuse replacing
-/// more than the resource can lose.
-fn guard<D: OnHosts>(
-    before: &D,
-    known: &Observed,
-    config: &Value,
-    prior: &Value,
-    diagnostics: &mut Diagnostics,
-) {
-    let uncertain = nodes::uncertain(prior.get("nodes"), config.get("nodes"));
-    let Some(spare) = before.tolerance_exceeded_by(&uncertain, known) else {
-        return;
-    };
-    let (what, count) = (titled::<D>(before.name().as_str()), before.nodes().len());
-    let summary = format!("{what} could lose its data in this run");
-    let detail = format!(
-        "This run may replace or destroy the machines of nodes {}. That would happen before the provider can \
-         protect the cluster, which has {count} members and can lose {spare}. Nothing was changed.\nHint: \
-         Change the image or settings of one machine at a time, and apply without -target, which skips this \
-         check. If you are only adding machines, apply with -target=MACHINES first, unless that plan destroys \
-         one. To shrink or move the cluster, first unset machine on those nodes and apply. Then change the \
-         nodes, with the IDs of the new machines, and apply. Destroy the old machines last.",
-        uncertain.join(", "),
-    );
-    diagnostics.push(Diagnostic::error(summary, detail).at(Path::attribute("nodes")));
 }
 
 /// Observes the hosts whose connection settings changed. The refresh used the old settings, and the new ones may lead

@@ -11,6 +11,7 @@ pub(crate) mod gateway;
 pub(crate) mod leftovers;
 pub(crate) mod loopback;
 pub(crate) mod lost_ledger;
+pub(crate) mod machine_loss;
 pub(crate) mod membership;
 pub(crate) mod migration;
 pub(crate) mod password_only;

@@ -1,0 +1,51 @@
+//! Runs that may destroy more machines than the cluster can lose.
+
+use formats::quorum::Quorum;
+
+use crate::{
+    etcd_cluster::change::Desired, name::NodeKey, observation::observed::Observed,
+    problem::Problems,
+};
+
+impl Desired {
+    /// The number of hosts that it can lose, if it would not survive the additional loss of these hosts.
+    pub(crate) fn tolerance_exceeded_by(
+        &self,
+        lost_nodes: &[String],
+        known: &Observed,
+    ) -> Option<usize> {
+        let quorum = Quorum::of(self.nodes.len());
+        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) = self.nodes.keys().partition(|key| {
+            lost_nodes
+                .iter()
+                .any(|lost_nodes| lost_nodes == key.as_str())
+        });
+        // Without quorum no member is healthy, and any copy of the data may be the last one.
+        let matters = |key: &&NodeKey| known.is_healthy(key) || known.has_data(self, key);
+        let left = left.iter().filter(|key| known.is_healthy(key)).count();
+        (lost.iter().any(matters) && !quorum.is_met_by(left)).then_some(quorum.fault_tolerance())
+    }
+}
+
+pub(crate) fn check(before: &Desired, nodes: &[String], known: &Observed) -> Problems {
+    let mut problems = Problems::default();
+    let Some(spare) = before.tolerance_exceeded_by(nodes, known) else {
+        return problems;
+    };
+    let count = before.nodes.len();
+    let detail = format!(
+        "This run may replace or destroy the machines of nodes {}. That would happen before the provider can \
+         protect the cluster, which has {count} members and can lose {spare}. Nothing was changed.\nHint: \
+         Change the image or settings of one machine at a time, and apply without -target, which skips this \
+         check. If you are only adding machines, apply with -target=MACHINES first, unless that plan destroys \
+         one. To shrink or move the cluster, first unset machine on those nodes and apply. Then change the \
+         nodes, with the IDs of the new machines, and apply. Destroy the old machines last.",
+        nodes.join(", "),
+    );
+    problems.error(
+        &["nodes"],
+        format!("Cluster {} could lose its data in this run", before.name),
+        detail,
+    );
+    problems
+}
