@@ -1,11 +1,11 @@
 //! The state of a configured provider: SSH profiles, the connection pool and downloads.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeSet, HashMap},
     sync::{Arc, Mutex},
 };
 
-use host::{Pool, Target};
+use host::{HostKey, Pool, Target};
 use planner::{config::node::NodeConfig, release::checksums::Archives};
 use tf_plugin::{Diagnostic, Diagnostics};
 use tokio::sync::watch;
@@ -39,6 +39,8 @@ pub(crate) struct Context {
     pub(crate) names: Names,
     /// The objects in the state that this run has encountered.
     pub(crate) in_state: InState,
+    /// The errors of the hosts that a refresh found with another key than their `host_key`.
+    pub(crate) wrong_keys: Mutex<HashMap<(String, HostKey), Diagnostic>>,
     /// The Talos image files that objects in this run use.
     pub(crate) claims: Claims,
 }

@@ -2,7 +2,7 @@
 
 use std::{
     env,
-    sync::{Arc, PoisonError, RwLock},
+    sync::{Arc, Mutex, PoisonError, RwLock},
 };
 
 use async_trait::async_trait;
@@ -122,6 +122,7 @@ impl EtcdProvider {
             stop: watch::Sender::new(false),
             names: Names::default(),
             in_state: InState::default(),
+            wrong_keys: Mutex::default(),
             claims: Claims::default(),
         }))
     }

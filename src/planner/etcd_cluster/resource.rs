@@ -93,11 +93,6 @@ impl OnHosts for Desired {
         machine_loss::check(self, nodes, known)
     }
 
-    /// A node with an unchanged `host` stays on its machine, even if its address changes.
-    fn stays(was: &Node, now: &Node) -> bool {
-        was.address == now.address || was.host == now.host
-    }
-
     fn is_split(&self, desired: &Self) -> bool {
         (SPLIT.applies)(self, desired)
     }

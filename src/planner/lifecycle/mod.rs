@@ -5,6 +5,7 @@ pub mod check;
 pub mod clock;
 pub mod creation;
 pub(crate) mod finding;
+pub mod identity;
 pub mod on_hosts;
 pub mod state_age;
 pub(crate) mod step;

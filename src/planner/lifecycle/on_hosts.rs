@@ -78,9 +78,9 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Whether a node stays on the same machine.
+    /// Whether a node stays on the same machine. With an unchanged `host` it does, even if its address changes.
     fn stays(was: &Node, now: &Node) -> bool {
-        was.address == now.address
+        was.address == now.address || was.host == now.host
     }
 
     /// Whether it works without this node, so that a host that does not respond quickly can be

@@ -50,6 +50,13 @@ impl Observed {
         self
     }
 
+    /// Replaces all that is known about the machine of a node, except for its revocations.
+    pub fn replace_machine(&mut self, key: &NodeKey, host: Fact<HostFacts>) {
+        self.revoked = self.revoked();
+        self.machines.remove(key);
+        self.hosts.insert(key.clone(), host);
+    }
+
     /// Adds serial numbers that are known to be revoked.
     #[must_use]
     pub fn with_revoked(mut self, serials: &BTreeSet<u64>) -> Self {

@@ -195,18 +195,6 @@ pub(crate) fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
     uncertain.map(|(key, _)| key.clone()).collect()
 }
 
-/// Nodes of `configurations` whose hosts are reached otherwise than before.
-pub(crate) fn rerouted(
-    prior: &Value,
-    nodes: &BTreeMap<String, NodeConfig>,
-) -> BTreeMap<String, NodeConfig> {
-    let before = read(prior, &mut Diagnostics::new()).entries;
-    let way = |config: &NodeConfig| (config.host.clone(), config.port, config.ssh_profile.clone());
-    let mut changed = nodes.clone();
-    changed.retain(|key, config| before.get(key).is_some_and(|old| way(old) != way(config)));
-    changed
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,6 +6,7 @@ mod create;
 mod delete;
 mod generation;
 mod joining;
+mod machines;
 pub(crate) mod observe;
 mod plan;
 mod read;
@@ -315,6 +316,9 @@ fn stored<K: Kind>(
         if values.get(name).is_unknown() {
             values.set(name, value);
         }
+    }
+    if values.get("change_plan").is_unknown() {
+        values.set("change_plan", change.prior.get("change_plan").clone());
     }
     K::set_observed(&mut values, desired, &observed);
     values.set("drift", Value::List(Vec::new()));

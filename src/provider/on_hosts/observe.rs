@@ -3,11 +3,14 @@
 use std::time::Duration;
 
 use host::proto::ObserveRequest;
-use planner::{name::NodeKey, observation::facts::Fact};
+use planner::{config::node::NodeConfig, name::NodeKey, observation::facts::Fact};
 use tf_plugin::{Diagnostic, Diagnostics, Severity};
 
 use crate::{
+    config::nodes::Nodes,
+    context::Context,
     lifecycle::diagnostics::{HostError, ToDiagnostic, sentence},
+    mutex::held,
     remote::{facts::Facts, hosts::Hosts},
 };
 
@@ -72,7 +75,7 @@ pub(crate) fn unobserved(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -
 
 /// Warns about the hosts that a refresh could not observe. Two cases are errors. Unreadable records do not repair
 /// themselves. A host key mismatch means an attacker or a reinstalled host, and a plan based on the last known state
-/// would be wrong for both.
+/// would be wrong for both. A refresh cannot see whether `host_key` changes, so it leaves that error to [`refuse_wrong_keys`].
 pub(crate) fn warn_unobserved(
     hosts: &Hosts,
     facts: &Facts,
@@ -100,7 +103,11 @@ pub(crate) fn warn_unobserved(
             Some(error) => error.diagnostic(summary),
             None => Diagnostic::error(summary, sentence(why)),
         };
-        if is_broken || is_wrong_key {
+        let target = hosts.target(key);
+        if let Some(expected) = target.host_key.clone().filter(|_| is_wrong_key) {
+            held(&hosts.context().wrong_keys)
+                .insert((target.host.clone(), expected), diagnostic.clone());
+        } else if is_broken || is_wrong_key {
             diagnostics.push(diagnostic);
             continue;
         }
@@ -109,4 +116,17 @@ pub(crate) fn warn_unobserved(
         diagnostics.push(diagnostic);
     }
     diagnostics
+}
+
+/// An error for each node that still has a `host_key` that its host did not present during the refresh.
+pub(super) fn refuse_wrong_keys(context: &Context, nodes: &Nodes, diagnostics: &mut Diagnostics) {
+    let wrong_keys = held(&context.wrong_keys);
+    let error = |node: &NodeConfig| {
+        wrong_keys
+            .get(&(node.host.clone(), node.host_key.as_ref()?.parse().ok()?))
+            .cloned()
+    };
+    for error in nodes.entries.values().filter_map(error) {
+        diagnostics.push(error);
+    }
 }

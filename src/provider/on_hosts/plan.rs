@@ -8,14 +8,19 @@ use planner::{
         clock,
         on_hosts::{OnHosts, View, departures},
     },
-    observation::{facts::Fact, generation::Generation, observed::Observed},
+    observation::{generation::Generation, observed::Observed},
 };
 use tf_plugin::{
     Diagnostic, Diagnostics, Mode, Path, Value,
     provider::{Change, Plan},
 };
 
-use super::{Kind, Read, Target, generation, observe::probe, titled};
+use super::{
+    Kind, Read, Target, generation,
+    machines::Machines,
+    observe::{probe, refuse_wrong_keys},
+    titled,
+};
 use crate::{
     clock::now_ms,
     config::{
@@ -29,7 +34,7 @@ use crate::{
         import,
         outcome::stores_settings,
     },
-    remote::{hosts::Hosts, session},
+    remote::session,
 };
 
 pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
@@ -187,7 +192,14 @@ async fn plan_change<K: Kind>(
 ) -> Consent {
     let prior = &change.prior;
     let stores_settings = stores_settings(prior, planned);
-    let before = K::read(prior, &setup.archives(), &mut Diagnostics::new()).desired;
+    let machines = match ready(setup) {
+        Ok(context) => {
+            refuse_wrong_keys(&context, &read.nodes, diagnostics);
+            Machines::observe::<K>(&context, prior, known, read, diagnostics).await
+        }
+        Err(_) => Machines::unchanged(prior, known),
+    };
+    let before = K::read(&machines.prior, &setup.archives(), &mut Diagnostics::new()).desired;
     if let Some(before) = &before {
         let uncertain = nodes::uncertain(prior.get("nodes"), change.config.get("nodes"));
         diagnostics.extend(diagnostics::problems(
@@ -210,14 +222,15 @@ async fn plan_change<K: Kind>(
     };
     let mut view = View {
         before,
-        known: known.clone(),
+        known: machines.known,
+        connection_changed: !machines.probed.is_empty(),
         // Core also plans an update before a destroy, which can succeed only with this setting.
         stores_settings_only: stores_settings
             || planned.get("forget_unreachable").as_bool() == Some(true),
         ..View::of(configured, known.clone())
     };
     if let Some(target) = target::<K>(setup, read, &view.desired, diagnostics) {
-        observe_rerouted::<K>(&target, prior, read, &mut view, diagnostics).await;
+        view.observed.hosts.extend(machines.probed);
         let former = view.before.as_ref().map(OnHosts::claimed_ports);
         let mut ports = view.desired.claimed_ports();
         ports.retain(|(_, port)| {
@@ -260,6 +273,12 @@ async fn plan_change<K: Kind>(
         change_plan::list_steps(&what, &outlook.steps, diagnostics);
         change_plan::announce(planned, prior, outlook.steps);
     }
+    if machines.is_pending {
+        computed::unknown(planned, &["change_plan"]);
+        let detail = "A node has a new machine, which has not been observed yet. If the apply finds an empty machine, it \
+                      installs the node there again. The plan cannot list those steps.";
+        diagnostics.warning(format!("{what}: a machine may be replaced"), detail);
+    }
     // The refreshed status describes the prior configuration, even if an interrupted apply left no steps.
     let is_changed =
         view.has_new_machine() || view.before.is_some_and(|before| before.is_other(desired));
@@ -276,34 +295,4 @@ async fn plan_change<K: Kind>(
         }
     }
     outlook.consent
-}
-
-/// Observes the hosts whose connection settings changed. The refresh used the old settings, and the new ones may lead
-/// to another machine.
-async fn observe_rerouted<K: Kind>(
-    target: &Target<K::Desired>,
-    prior: &Value,
-    read: &Read<K::Desired>,
-    view: &mut View<K::Desired>,
-    diagnostics: &mut Diagnostics,
-) {
-    let way = nodes::rerouted(prior.get("nodes"), &read.nodes.entries);
-    view.connection_changed = !way.is_empty();
-    let Ok(hosts) = Hosts::new(target.hosts.context(), &way) else {
-        return;
-    };
-    let desired = &target.desired;
-    let request = |key: &_| K::request(desired, key, Stage::PlanChange);
-    let facts = probe(&hosts, &desired.owner(), request, diagnostics).await;
-    for (key, fact) in &facts {
-        if let Fact::Unknown(why) = fact {
-            let host = &hosts.target(key).host;
-            let warning = Diagnostic::warning(
-                format!("Cannot verify that {host} is the machine of node \"{key}\""),
-                diagnostics::sentence(why),
-            );
-            diagnostics.push(warning.at(Path::attribute("nodes").key(key.as_str())));
-        }
-    }
-    view.observed.hosts.extend(facts);
 }

@@ -17,7 +17,8 @@ use tf_plugin::{
 };
 
 use super::{
-    Job, Kind, Target, delete::remove_from_hosts, generation, observe::unobserved, stored,
+    Job, Kind, Target, delete::remove_from_hosts, generation, machines::Machines,
+    observe::unobserved, stored,
 };
 use crate::{
     config::timeouts::{self, limits},
@@ -33,6 +34,16 @@ use crate::{
 pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcome {
     let mut collected = Diagnostics::new();
     let consent = Observed::load_consent(&change.private);
+    if let (Ok(context), Ok(Some(known))) = (ready(setup), Observed::load(&change.private)) {
+        // The plan has reported the problems.
+        let ignored = &mut Diagnostics::new();
+        let planned = K::read(&change.planned, &context.archives, ignored);
+        let machines =
+            Machines::observe::<K>(&context, &change.prior, &known, &planned, ignored).await;
+        if !machines.probed.is_empty() {
+            (change.prior, change.private) = (machines.prior, machines.known.store());
+        }
+    }
     for planned in partial_plans::<K>(setup, &change).await {
         let part = Change {
             planned,
