@@ -305,6 +305,27 @@ pub(crate) fn refuse_unreachable_new_hosts<D: OnHosts>(view: &View<D>, problems:
     }
 }
 
+/// Refuses to leave a host that the refresh could not reach, if the resource would leave something behind that must not stay.
+pub fn check_departures<D: OnHosts>(view: &View<D>) -> Problems {
+    let mut problems = Problems::default();
+    let Some(before) = view.before.as_ref().filter(|_| !D::LEAVES_DEAD_HOSTS) else {
+        return problems;
+    };
+    for key in before.leaving(&view.desired) {
+        if let Some(Fact::Unknown(why)) = view.known.hosts.get(&key) {
+            problems.error(
+                &["nodes"],
+                format!("Cannot remove the {} from {}", D::WHAT, before.label(&key)),
+                format!(
+                    "The host could not be observed: {why}. Nothing was changed.\nHint: If the host is permanently lost, set \
+                     forget_unreachable = true. Its files then stay on its disk."
+                ),
+            );
+        }
+    }
+    problems
+}
+
 /// Refuses to work on a host that has the resource's file at `path` but no ledger entry for it.
 pub(crate) fn refuse_missing_ledger_entry<D: OnHosts>(
     view: &View<D>,

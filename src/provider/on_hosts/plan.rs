@@ -6,7 +6,7 @@ use planner::{
     lifecycle::{
         check::Stage,
         clock,
-        on_hosts::{OnHosts, View, departures},
+        on_hosts::{OnHosts, View, check_departures, departures},
     },
     observation::{generation::Generation, observed::Observed},
 };
@@ -220,13 +220,13 @@ async fn plan_change<K: Kind>(
         Some(before) => desired.clone().succeeding(before),
         None => desired.clone(),
     };
+    let forgets_unreachable = planned.get("forget_unreachable").as_bool() == Some(true);
     let mut view = View {
         before,
         known: machines.known,
         connection_changed: !machines.probed.is_empty(),
         // Core also plans an update before a destroy, which can succeed only with this setting.
-        stores_settings_only: stores_settings
-            || planned.get("forget_unreachable").as_bool() == Some(true),
+        stores_settings_only: stores_settings || forgets_unreachable,
         ..View::of(configured, known.clone())
     };
     if let Some(target) = target::<K>(setup, read, &view.desired, diagnostics) {
@@ -251,6 +251,9 @@ async fn plan_change<K: Kind>(
     let problems = K::Desired::check(Stage::PlanChange, &view);
     diagnostics.extend(diagnostics::problems(problems));
     K::set_derived(planned, desired);
+    if !forgets_unreachable {
+        diagnostics.extend(diagnostics::problems(check_departures(&view)));
+    }
     let mut outlook = K::Desired::outlook(&view);
     let departures = departures(&view);
     let place = if K::Desired::LEAVES_LAST {

@@ -301,6 +301,9 @@ impl Run {
             error.contains(&format!("Set version to a 3.{} release", version.minor))
         }) {
             world.desired.version.clone_from(version);
+        } else if error.contains("from an image without the cluster") {
+            let clone = world.desired.nodes.keys().next_back().cloned();
+            world.rebuild(&clone.expect("the new node"));
         } else if error.contains("firewall") && world.blocks_configured_port() {
             for host in world.hosts.values_mut() {
                 host.firewall = None;

@@ -249,10 +249,10 @@ const CHECKS: &[Check<View>] = &[
     row(&[Stage::Read, Stage::Change], |view, problems| {
         check_other_cluster(&view.desired, &view.observed, problems);
     }),
-    // A plan only rechecks machines if the route to a host changed. The refresh has checked the
+    // A plan only rechecks machines if a host is new or its route changed. The refresh has checked the
     // others.
     row(&[Stage::PlanChange], |view, problems| {
-        if view.connection_changed {
+        if view.connection_changed || !view.joining.is_empty() {
             check_machines(&view.desired, &view.observed, &view.known, problems);
         }
     }),

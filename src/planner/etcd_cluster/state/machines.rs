@@ -29,6 +29,16 @@ pub(crate) fn check_machines(
             clone(desired, observed, (other, key), problems);
             continue;
         }
+        if let Some(original) = copied_member(observed, key) {
+            let summary = format!(
+                "Host {} is a clone of the machine of node \"{original}\"",
+                desired.nodes[key].host
+            );
+            let detail = "It has a copy of that member's keys and data. Nothing was changed.\nHint: Create the machine from an \
+                          image without the cluster.";
+            problems.error(&["nodes", key.as_str(), "host"], summary, detail);
+            continue;
+        }
         if is_leftover(desired, observed, before, key) {
             let host = &desired.nodes[key].host;
             let summary = format!("Host {host} still has files of another node");
@@ -128,6 +138,16 @@ fn reasons<'a>(
 fn has_own_manifest(observed: &Observed, key: &NodeKey) -> bool {
     let manifest = observed.manifest(key);
     manifest.is_some_and(|manifest| manifest.node == *key)
+}
+
+/// The node whose manifest is on this node's host, while that node's own machine has it too.
+fn copied_member(observed: &Observed, key: &NodeKey) -> Option<NodeKey> {
+    let original = observed.manifest(key)?.node;
+    let (one, other) = (observed.host(&original)?, observed.host(key)?);
+    (has_own_manifest(observed, &original)
+        && one.machine_id == other.machine_id
+        && is_clone(one, other))
+    .then_some(original)
 }
 
 /// Whether the host has files of a node that was reverted, or removed while the host was unreachable.
