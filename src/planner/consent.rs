@@ -85,7 +85,8 @@ impl Consent {
         self.0.is_empty()
     }
 
-    pub(crate) fn extend(&mut self, other: Self) {
+    /// Adds the disruptions of another preview.
+    pub fn extend(&mut self, other: Self) {
         self.0.extend(other.0);
     }
 

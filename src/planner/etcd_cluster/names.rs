@@ -23,10 +23,7 @@ pub const DIRECTORIES: [(&str, u32); 4] = [
 pub const GROUP: &str = "etcd";
 pub use crate::pki::renewal::TIMER_HELPER;
 
-/// The command that removes a resource from the host it runs on, and moves its data aside.
-pub fn leave_command(owner: &str, id: &str) -> String {
-    format!("sudo {TIMER_HELPER} leave {owner} {id}")
-}
+pub use crate::lifecycle::on_hosts::leave_command;
 
 /// `etcd-<cluster>`, shortened if it is too long: the user of the members of a new cluster.
 pub fn user(cluster: &Name) -> String {

@@ -1,24 +1,57 @@
-//! Which machine is behind a node whose settings have changed.
+//! Which machine is behind a node.
 
 use crate::{
     config::node::NodeConfig,
+    consent::Consent,
+    lifecycle::on_hosts::{OnHosts, View, leave_command},
     name::NodeKey,
-    observation::{facts::HostFacts, observed::Observed},
+    observation::{
+        facts::{Fact, HostFacts},
+        observed::Observed,
+    },
+    problem::Problems,
 };
 
-/// A machine, compared with the one that its node had at the last refresh.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// What a machine is to the node whose settings lead to it.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeIdentity {
-    /// The same machine under the same `host`.
+    /// It has the node's manifest.
     Same,
-    /// The same machine under another `host`. It no longer answers under the previous one.
+    /// The node's machine under another `host`.
     Readdressed,
     /// An empty machine under the same `host`, as a changed `machine` or `host_key` has announced.
     Rebuilt,
-    /// Any other machine. The resource decides whether the node can move there.
-    Other,
+    /// A copy of the machine of this node, which still answers.
+    Cloned(NodeKey),
+    /// It has the manifest of this other node.
+    Foreign(NodeKey),
+    /// The node has not been on it, or has not finished its move there.
+    New,
     /// It could not be observed.
     Unknown,
+}
+
+impl NodeIdentity {
+    /// What one observation shows. [`NodeChange::identify`] also compares it with the one before.
+    pub fn of(key: &NodeKey, observed: &Observed) -> Self {
+        let Some(host) = observed.host(key) else {
+            return Self::Unknown;
+        };
+        match host.node() {
+            None => Self::New,
+            Some(node) if node == *key => Self::Same,
+            Some(node) if is_copy(host, observed.host(&node)) => Self::Cloned(node),
+            Some(node) => Self::Foreign(node),
+        }
+    }
+}
+
+fn is_copy(host: &HostFacts, original: Option<&HostFacts>) -> bool {
+    original.is_some_and(|original| {
+        original.node() == host.node()
+            && original.machine_id == host.machine_id
+            && original.is_separate_from(host)
+    })
 }
 
 /// The settings of a node in the state and in the plan.
@@ -54,78 +87,134 @@ impl NodeChange<'_> {
             || (self.announces_machine() && known.host(self.key).is_none())
     }
 
-    /// Identifies `host`, which the new settings lead to. `id` is the resource's ID.
-    pub fn identify(self, id: &str, known: &Observed, host: Option<&HostFacts>) -> NodeIdentity {
-        let Some(host) = host else {
-            return NodeIdentity::Unknown;
-        };
-        // An ID that several nodes had identifies none of them.
-        let had_machine = known
-            .hosts
-            .keys()
-            .filter(|key| known.machine(key) == Some(&host.machine_id));
-        let is_own =
-            had_machine.eq([self.key]) && host.owner.as_ref().is_some_and(|owner| owner.id == id);
-        match (self.was.host == self.now.host, is_own) {
-            (true, true) => NodeIdentity::Same,
-            (true, false) if host.owner.is_none() && self.announces_machine() => {
+    /// Whether the node was found under both hosts. Only a fresh observation of the previous one can tell a clone from a new address.
+    pub fn is_found_twice(self, known: &Observed, probed: &Observed) -> bool {
+        self.was.host != self.now.host
+            && [known, probed]
+                .iter()
+                .all(|facts| NodeIdentity::of(self.key, facts) == NodeIdentity::Same)
+    }
+
+    /// Identifies the machine in `probed`, which the new settings lead to. `previous` is what the previous settings lead to now.
+    pub fn identify(
+        self,
+        known: &Observed,
+        probed: &Observed,
+        previous: Option<&HostFacts>,
+    ) -> NodeIdentity {
+        let (key, keeps_host) = (self.key, self.was.host == self.now.host);
+        match (NodeIdentity::of(key, probed), probed.host(key)) {
+            (NodeIdentity::New, _) if keeps_host && self.announces_machine() => {
                 NodeIdentity::Rebuilt
             }
-            // Otherwise it may be a clone.
-            (false, true) if known.host(self.key).is_none() && !self.has_other_machine() => {
-                NodeIdentity::Readdressed
+            (NodeIdentity::Same, Some(host)) if !keeps_host => {
+                if known.own_machine(key) != Some(&host.machine_id) {
+                    NodeIdentity::New
+                } else if is_copy(host, previous) {
+                    NodeIdentity::Cloned(key.clone())
+                } else {
+                    NodeIdentity::Readdressed
+                }
             }
-            _ => NodeIdentity::Other,
+            (identity, _) => identity,
         }
     }
+}
+
+/// What an apply has to disrupt if it finds these machines empty. The last plan can run while they are still booting.
+pub fn consent_if_rebuilt<D: OnHosts>(view: &View<D>, keys: &[NodeKey]) -> Consent {
+    let mut view = view.clone();
+    for key in keys {
+        view.observed
+            .replace_machine(key, Fact::Known(HostFacts::default()));
+    }
+    D::outlook(&view).consent
+}
+
+/// Refuses to put a node on the clone of another node's machine, because two machines must not share a key.
+pub fn refuse_clones<D: OnHosts>(view: &View<D>, new_hosts: &Observed) -> Problems {
+    let (mut observed, mut problems) = (view.observed.clone(), Problems::default());
+    observed.hosts.extend(new_hosts.hosts.clone());
+    for key in new_hosts.hosts.keys() {
+        if let NodeIdentity::Cloned(original) = NodeIdentity::of(key, &observed) {
+            let (desired, what) = (&view.desired, D::WHAT);
+            problems.error(
+                &["nodes", key.as_str(), "host"],
+                format!("Host {} is a clone of the machine of node \"{original}\"", desired.nodes()[key].host),
+                format!(
+                    "It has a copy of that node's keys and files. Nothing was changed.\nHint: Create the machine from an image \
+                     without the {what}. Or give the clone its own /etc/machine-id, and run this on it:\n  {}",
+                    leave_command(&desired.owner(), desired.id())
+                ),
+            );
+        }
+    }
+    problems
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::observation::facts::{Fact, OwnerFact};
+    use crate::observation::facts::OwnerFact;
+
+    fn key(text: &str) -> NodeKey {
+        NodeKey::parse(text).expect("a key")
+    }
+
+    /// Node 1 leads to a machine with this ID and address, and with the manifest of `node`.
+    fn at(machine_id: &str, address: &str, node: Option<&str>) -> Observed {
+        let host = HostFacts {
+            machine_id: machine_id.to_owned(),
+            addresses: vec![address.to_owned()],
+            owner: node.map(|node| OwnerFact {
+                id: String::new(),
+                manifest: format!(r#"{{"node":"{node}"}}"#),
+            }),
+            ..HostFacts::default()
+        };
+        Observed::of([(key("1"), Fact::Known(host))].into())
+    }
 
     #[test]
-    fn identifies_a_machine_by_its_settings_its_id_and_its_ledger() {
-        use NodeIdentity::{Other, Readdressed, Rebuilt, Same, Unknown};
-        let key = &NodeKey::parse("1").expect("a key");
+    fn identifies_a_machine_by_its_settings_its_id_and_its_manifest() {
+        use NodeIdentity::{Cloned, Foreign, New, Readdressed, Rebuilt, Same, Unknown};
         let node = |host: &str, machine: &str| NodeConfig {
             host: host.to_owned(),
             machine: Some(machine.to_owned()),
             ..NodeConfig::default()
         };
-        let host = |machine_id: &str, owner: Option<&str>| HostFacts {
-            machine_id: machine_id.to_owned(),
-            owner: owner.map(|id| OwnerFact {
-                id: id.to_owned(),
-                ..OwnerFact::default()
-            }),
-            ..HostFacts::default()
-        };
-        let (own, empty, foreign) = (
-            host("m", Some("id")),
-            host("n", None),
-            host("m", Some("another")),
-        );
-        let answers = Observed::of([(key.clone(), Fact::Known(own.clone()))].into());
-        let down = Observed::of([(key.clone(), Fact::Unknown(String::new()))].into())
-            .remembering(&answers);
-        for (now, known, found, expected) in [
-            (node("a", "vm2"), &answers, Some(&own), Same),
-            (node("a", "vm2"), &answers, Some(&empty), Rebuilt),
-            (node("a", "vm2"), &down, None, Unknown),
-            (node("a", "vm1"), &down, Some(&empty), Other),
-            (node("b", "vm1"), &down, Some(&own), Readdressed),
-            (node("b", "vm1"), &down, Some(&foreign), Other),
-            (node("b", "vm1"), &answers, Some(&own), Other),
-            (node("b", "vm2"), &down, Some(&own), Other),
+        let (own, moved) = (&at("m", "a", Some("1")), &at("m", "b", Some("1")));
+        let (empty, other) = (&at("n", "a", None), &at("n", "a", Some("2")));
+        let down = &Observed::of([(key("1"), Fact::Unknown(String::new()))].into());
+        for (now, refreshed, probed, expected) in [
+            (node("a", "vm2"), own, own, Same),
+            (node("a", "vm2"), own, empty, Rebuilt),
+            (node("a", "vm2"), down, down, Unknown),
+            (node("a", "vm1"), down, empty, New),
+            (node("b", "vm1"), down, moved, Readdressed),
+            // Its disk is attached to a new VM.
+            (node("b", "vm2"), down, moved, Readdressed),
+            // Another machine has taken its address.
+            (node("b", "vm1"), empty, moved, Readdressed),
+            (node("b", "vm1"), other, moved, Readdressed),
+            // It answers under both hosts.
+            (node("b", "vm1"), moved, moved, Readdressed),
+            (node("b", "vm1"), own, moved, Cloned(key("1"))),
+            (node("b", "vm1"), down, other, Foreign(key("2"))),
+            // An interrupted move has written the manifest.
+            (node("b", "vm1"), down, &at("n", "b", Some("1")), New),
         ] {
             let change = NodeChange {
-                key,
+                key: &key("1"),
                 was: &node("a", "vm1"),
                 now: &now,
             };
-            assert_eq!(change.identify("id", known, found), expected, "{now:?}");
+            let known = refreshed.clone().remembering(own);
+            assert_eq!(
+                change.identify(&known, probed, known.host(change.key)),
+                expected,
+                "{now:?}"
+            );
         }
     }
 }

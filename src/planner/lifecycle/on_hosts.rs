@@ -14,6 +14,7 @@ use crate::{
     },
     name::{Name, NodeKey},
     observation::{facts::Fact, observed::Observed},
+    pki::renewal::TIMER_HELPER,
     problem::Problems,
 };
 
@@ -180,6 +181,11 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
 /// The owner name of a resource in the hosts' ledgers.
 pub fn owner<D: OnHosts>(name: &Name) -> String {
     format!("{}/{name}", D::KIND)
+}
+
+/// The command that removes a resource from the host it runs on, and moves its data aside.
+pub fn leave_command(owner: &str, id: &str) -> String {
+    format!("sudo {TIMER_HELPER} leave {owner} {id}")
 }
 
 /// A part of a change that is applied and stored by itself.

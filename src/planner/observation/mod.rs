@@ -2,6 +2,7 @@
 
 pub mod facts;
 pub mod generation;
+mod machine;
 pub mod observed;
 pub mod previous_ca;
 pub(crate) mod private_state;

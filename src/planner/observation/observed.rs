@@ -19,7 +19,7 @@ use crate::{
 pub struct Observed {
     /// Facts by node key.
     pub hosts: BTreeMap<NodeKey, Fact<HostFacts>>,
-    /// The last known machine IDs of nodes that could not be observed this time.
+    /// The last known machine IDs of nodes that were not found on their hosts this time.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     machines: BTreeMap<NodeKey, String>,
     /// The serial numbers that earlier observations found revoked, for hosts that replace all others.
@@ -37,17 +37,29 @@ impl Observed {
         }
     }
 
-    /// Adds the last known machine IDs of unobserved hosts, so that a refresh during an outage does
-    /// not forget which machine a member is on. Revocations are kept as well.
+    /// Adds the last known machine IDs of the nodes that were not found, so that a refresh during an outage or a change of
+    /// addresses does not forget which machine a member is on. Revocations are kept as well.
     #[must_use]
     pub fn remembering(mut self, before: &Self) -> Self {
-        let unobserved = self.hosts.keys().filter(|key| self.machine(key).is_none());
+        let missing = self.hosts.keys().filter(|key| {
+            self.machine(key).is_none()
+                || (self.machine(key) != before.own_machine(key)
+                    && self.host(key).and_then(HostFacts::node).as_ref() != Some(key))
+        });
         let known =
-            unobserved.filter_map(|key| Some((key.clone(), before.machine(key)?.to_owned())));
+            missing.filter_map(|key| Some((key.clone(), before.own_machine(key)?.to_owned())));
         let known: Vec<_> = known.collect();
         self.machines.extend(known);
         self.revoked.extend(before.revoked());
         self
+    }
+
+    /// The ID of the machine on which a node was last found, even if its host is now another one.
+    pub(crate) fn own_machine(&self, key: &NodeKey) -> Option<&str> {
+        self.machines
+            .get(key)
+            .map(String::as_str)
+            .or_else(|| self.machine(key))
     }
 
     /// Replaces all that is known about the machine of a node, except for its revocations.

@@ -5,6 +5,7 @@ use planner::{
     lifecycle::{
         check::Stage,
         clock,
+        identity::refuse_clones,
         on_hosts::{OnHosts as _, View},
     },
     observation::{facts::Fact, observed::Observed},
@@ -67,6 +68,10 @@ pub(crate) async fn check_joining<K: Kind>(
         joining,
         ..View::of(view.desired.clone(), Observed::of(facts.clone()))
     };
+    diagnostics.extend(diagnostics::problems(refuse_clones(
+        view,
+        &new_hosts.observed,
+    )));
     let skew = clock::warn(&view.desired, &new_hosts.observed, &(started_ms..=now_ms()));
     diagnostics.extend(diagnostics::problems(skew));
     let problems = K::Desired::check(Stage::PlanJoin, &new_hosts);

@@ -8,6 +8,7 @@ use planner::{
         identity::{NodeChange, NodeIdentity},
         on_hosts::OnHosts as _,
     },
+    name::NodeKey,
     observation::{facts::Fact, observed::Observed},
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
@@ -23,11 +24,11 @@ use crate::{
 pub(super) struct Machines {
     /// The prior state. A readdressed node has its new `host` and its previous addresses, so that only those change.
     pub(super) prior: Value,
-    /// The facts of the refresh, except that a rebuilt node has those of its new machine.
+    /// The facts of the refresh, except that a rebuilt or readdressed node has those of its machine.
     pub(super) known: Observed,
     pub(super) probed: Facts,
-    /// A node has another `machine` that is not there yet, so the steps can change until the apply.
-    pub(super) is_pending: bool,
+    /// The nodes whose new `machine` is not there yet, so that the steps can change until the apply.
+    pub(super) pending: Vec<NodeKey>,
 }
 
 impl Machines {
@@ -36,7 +37,7 @@ impl Machines {
             prior: prior.clone(),
             known: known.clone(),
             probed: Facts::new(),
-            is_pending: false,
+            pending: Vec::new(),
         }
     }
 
@@ -70,11 +71,22 @@ impl Machines {
         let desired = desired.clone().succeeding(before);
         let request = |key: &_| K::request(&desired, key, Stage::PlanChange);
         machines.probed = probe(&hosts, &desired.owner(), request, diagnostics).await;
+        let probed = Observed::of(machines.probed.clone());
+        let twice = changes
+            .iter()
+            .filter(|change| change.is_found_twice(known, &probed));
+        let twice = twice
+            .map(|change| (change.key.to_string(), change.was.clone()))
+            .collect();
+        let previous = Observed::of(match Hosts::new(context, &twice) {
+            Ok(hosts) => probe(&hosts, &desired.owner(), request, &mut Diagnostics::new()).await,
+            Err(_) => Facts::new(),
+        });
         for change @ NodeChange { key, was, now } in changes {
             let Some(fact) = machines.probed.get(key) else {
                 continue;
             };
-            match change.identify(before.id(), known, fact.known()) {
+            match change.identify(known, &probed, previous.host(key)) {
                 NodeIdentity::Readdressed => {
                     let (mut nodes, previous) = (
                         machines.prior.get("nodes").plain().clone(),
@@ -86,12 +98,16 @@ impl Machines {
                     node.set("advertise", Value::string(&previous.advertise));
                     nodes.set(key.as_str(), node);
                     machines.prior.set("nodes", nodes);
+                    machines.known.replace_machine(key, fact.clone());
                 }
                 NodeIdentity::Rebuilt => machines.known.replace_machine(key, fact.clone()),
-                NodeIdentity::Same | NodeIdentity::Unknown => {
-                    machines.is_pending |= change.has_other_machine() && was.host == now.host;
+                NodeIdentity::Same | NodeIdentity::Unknown
+                    if change.has_other_machine() && was.host == now.host =>
+                {
+                    machines.pending.push(key.clone());
                 }
-                NodeIdentity::Other => {}
+                // The resource decides whether the node can move there.
+                _ => {}
             }
             if let Fact::Unknown(why) = fact {
                 let summary = format!(

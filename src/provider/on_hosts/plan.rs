@@ -6,6 +6,7 @@ use planner::{
     lifecycle::{
         check::Stage,
         clock,
+        identity::consent_if_rebuilt,
         on_hosts::{OnHosts, View, check_departures, departures},
     },
     observation::{generation::Generation, observed::Observed},
@@ -276,7 +277,10 @@ async fn plan_change<K: Kind>(
         change_plan::list_steps(&what, &outlook.steps, diagnostics);
         change_plan::announce(planned, prior, outlook.steps);
     }
-    if machines.is_pending {
+    if !machines.pending.is_empty() {
+        outlook
+            .consent
+            .extend(consent_if_rebuilt(&view, &machines.pending));
         computed::unknown(planned, &["change_plan"]);
         let detail = "A node has a new machine, which has not been observed yet. If the apply finds an empty machine, it \
                       installs the node there again. The plan cannot list those steps.";

@@ -66,6 +66,18 @@ impl World {
         );
     }
 
+    /// A copy of the machine takes its place, and generates its own ID.
+    pub(crate) fn renew_machine_id(&mut self, key: &NodeKey) {
+        let machine_id = Node::at(self.next_address()).machine_id;
+        self.change_machine(
+            key,
+            Node {
+                machine_id,
+                ..self.nodes[key].clone()
+            },
+        );
+    }
+
     /// Gives the machine of `key` a copy of another one's disk. The copied services cannot bind their addresses.
     pub(crate) fn copy_disk(&mut self, original: &NodeKey, key: &NodeKey) {
         let Host {

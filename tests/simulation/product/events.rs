@@ -209,7 +209,12 @@ fn change(event: Event, world: &mut World, user: &mut User) -> Option<()> {
         }
         Event::Readdress => {
             let keys = hosts(world, user);
-            let moved = match world.choose(&["one", "one", "all"]) {
+            let moved = match world.choose(&["one", "one", "all", "copy"]) {
+                "copy" => {
+                    let key = world.choose(&members(world));
+                    (world.spare_voters() > 0).then(|| world.renew_machine_id(&key))?;
+                    vec![key]
+                }
                 "one" => vec![world.choose(&keys)],
                 _ => keys,
             };

@@ -1,7 +1,7 @@
 //! Checks that a cluster can be created on its hosts. They run at plan time and again before the
 //! first step.
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::collections::BTreeMap;
 
 use crate::{
     config::node::Node,
@@ -12,9 +12,7 @@ use crate::{
         render::files::{InitialState, files},
         spec::trust::Trust,
         state::{
-            machines::{clone, is_clone},
-            port_conflict, reachability, resolution,
-            root_certificate::check_root,
+            machines::clone, port_conflict, reachability, resolution, root_certificate::check_root,
         },
     },
     host::{disk_space, unmanaged},
@@ -55,7 +53,10 @@ pub(crate) fn admit(
         if !host.machine_id.is_empty()
             && let Some(other) = machines.insert(&host.machine_id, key)
         {
-            if observed.host(other).is_some_and(|one| is_clone(one, host)) {
+            if observed
+                .host(other)
+                .is_some_and(|one| one.is_separate_from(host))
+            {
                 clone(desired, observed, (other, key), problems);
             } else {
                 problems.error(
@@ -171,12 +172,7 @@ pub(crate) fn check_name(
 }
 
 fn check_address(node: &Node, host: &HostFacts, key: &NodeKey, problems: &mut Problems) {
-    let own = |address: &String| {
-        address
-            .parse::<IpAddr>()
-            .is_ok_and(|own| own == node.address)
-    };
-    if !host.addresses.is_empty() && !host.addresses.iter().any(own) {
+    if host.lacks_address(node.address) {
         problems.error(
             &["nodes", key.as_str(), "address"],
             format!("Host {} has no address {}", node.host, node.address),

@@ -239,13 +239,16 @@ const CHECKS: &[Check<View>] = &[
             report_lost_ledger(&view.desired, key, problems);
         }
     }),
-    row(&[Stage::Read], |view, problems| {
-        for key in orphaned(&view.desired, &view.observed) {
-            if !view.observed.is_gone() {
-                report_unmanaged_data(&view.desired, key, problems);
+    row(
+        &[Stage::Read, Stage::PlanChange, Stage::Change],
+        |view, problems| {
+            for key in orphaned(&view.desired, &view.observed) {
+                if !view.observed.is_gone() && !view.joining.contains(key) {
+                    report_unmanaged_data(&view.desired, key, problems);
+                }
             }
-        }
-    }),
+        },
+    ),
     row(&[Stage::Read, Stage::Change], |view, problems| {
         check_other_cluster(&view.desired, &view.observed, problems);
     }),

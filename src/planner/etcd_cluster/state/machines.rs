@@ -1,7 +1,7 @@
 //! Verifies that each host is its node's machine. This runs before any change: a swapped or mistyped host would get
 //! another member's files, and the right member would appear to have lost its data.
 
-use std::{collections::BTreeMap, fmt, net::IpAddr};
+use std::{collections::BTreeMap, fmt};
 
 use crate::{
     config::node::Node,
@@ -11,6 +11,7 @@ use crate::{
         names,
         state::membership::unknown_members,
     },
+    lifecycle::identity::NodeIdentity,
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
     problem::Problems,
@@ -29,14 +30,10 @@ pub(crate) fn check_machines(
             clone(desired, observed, (other, key), problems);
             continue;
         }
-        if let Some(original) = copied_member(observed, key) {
-            let summary = format!(
-                "Host {} is a clone of the machine of node \"{original}\"",
-                desired.nodes[key].host
-            );
-            let detail = "It has a copy of that member's keys and data. Nothing was changed.\nHint: Create the machine from an \
-                          image without the cluster.";
-            problems.error(&["nodes", key.as_str(), "host"], summary, detail);
+        if matches!(NodeIdentity::of(key, observed), NodeIdentity::Cloned(_))
+            && desired.change.new_nodes.contains(key)
+        {
+            // `refuse_clones` reports it.
             continue;
         }
         if is_leftover(desired, observed, before, key) {
@@ -108,7 +105,7 @@ fn reasons<'a>(
     let mut machines: BTreeMap<&str, &NodeKey> = desired
         .nodes
         .keys()
-        .filter(|key| has_own_manifest(observed, key))
+        .filter(|key| NodeIdentity::of(key, observed) == NodeIdentity::Same)
         .filter_map(|key| Some((observed.host(key)?.machine_id.as_str(), key)))
         .filter(|(id, _)| !id.is_empty())
         .collect();
@@ -119,35 +116,18 @@ fn reasons<'a>(
         };
         // A host with this node's manifest is its machine. A lost address affects only this member, and a machine ID is
         // just a file that can be copied or regenerated.
-        let mismatch = || {
-            duplicate_machine(observed, key, host, &mut machines)
+        let why = match NodeIdentity::of(key, observed) {
+            NodeIdentity::Same => None,
+            NodeIdentity::Cloned(other) | NodeIdentity::Foreign(other) => {
+                Some(Why::Other(format!("it has the member of node \"{other}\"")))
+            }
+            _ => duplicate_machine(observed, key, host, &mut machines)
                 .or_else(|| moved(desired, key, host, before).map(Why::Other))
-                .or_else(|| missing_address(node, host).map(Why::Other))
-        };
-        let why = if has_own_manifest(observed, key) {
-            None
-        } else {
-            other_node(key, observed).map(Why::Other).or_else(mismatch)
+                .or_else(|| missing_address(node, host).map(Why::Other)),
         };
         found.extend(why.map(|why| (key, why)));
     }
     found
-}
-
-/// Whether the host has this node's manifest.
-fn has_own_manifest(observed: &Observed, key: &NodeKey) -> bool {
-    let manifest = observed.manifest(key);
-    manifest.is_some_and(|manifest| manifest.node == *key)
-}
-
-/// The node whose manifest is on this node's host, while that node's own machine has it too.
-fn copied_member(observed: &Observed, key: &NodeKey) -> Option<NodeKey> {
-    let original = observed.manifest(key)?.node;
-    let (one, other) = (observed.host(&original)?, observed.host(key)?);
-    (has_own_manifest(observed, &original)
-        && one.machine_id == other.machine_id
-        && is_clone(one, other))
-    .then_some(original)
 }
 
 /// Whether the host has files of a node that was reverted, or removed while the host was unreachable.
@@ -157,7 +137,7 @@ fn is_leftover(desired: &Desired, observed: &Observed, before: &Observed, key: &
             .machine(node)
             .is_some_and(|id| Some(id) != observed.machine(key))
     };
-    other_node(key, observed).is_some()
+    matches!(NodeIdentity::of(key, observed), NodeIdentity::Foreign(_))
         && before.members().is_some()
         && before.hosts.keys().all(is_elsewhere)
         && unknown_members(desired, before).is_empty()
@@ -168,12 +148,6 @@ fn no_member_at(desired: &Desired, before: &Observed, key: &NodeKey) -> bool {
     let url = desired.peer_url(&desired.nodes[key]);
     let mut members = before.members().into_iter().flatten();
     !members.any(|member| member.peer_urls.contains(&url))
-}
-
-/// Detects the manifest of another node.
-fn other_node(key: &NodeKey, observed: &Observed) -> Option<String> {
-    let other = observed.manifest(key)?.node;
-    (other != *key).then(|| format!("it has the member of node \"{other}\""))
 }
 
 /// Detects another node on the same machine or on a clone of it.
@@ -189,7 +163,7 @@ fn duplicate_machine<'a>(
     let other = machines.insert(&host.machine_id, key)?;
     let is_clone = observed
         .host(other)
-        .is_some_and(|other| is_clone(other, host));
+        .is_some_and(|other| other.is_separate_from(host));
     Some(if is_clone {
         Why::Clone(other)
     } else {
@@ -198,11 +172,6 @@ fn duplicate_machine<'a>(
             host.machine_id
         ))
     })
-}
-
-/// Whether two hosts with the same machine ID are separate machines, judging by their addresses.
-pub(crate) fn is_clone(one: &HostFacts, other: &HostFacts) -> bool {
-    !one.addresses.is_empty() && !other.addresses.is_empty() && one.addresses != other.addresses
 }
 
 /// Reports, on the second node, that two hosts are clones of one disk.
@@ -239,9 +208,7 @@ fn moved(desired: &Desired, key: &NodeKey, host: &HostFacts, before: &Observed) 
     }
     let is_same = !host.machine_id.is_empty() && before.machine(key) == Some(&host.machine_id);
     is_same.then(|| {
-        "it is the node's previous machine. To give the member a new address on the same machine, first change \
-         `address` and apply, then change `host`"
-            .to_owned()
+        "it has the machine id of the node's previous machine, but not its member".to_owned()
     })
 }
 
@@ -264,12 +231,7 @@ fn missing_address(node: &Node, host: &HostFacts) -> Option<String> {
 
 /// Describes a host that lacks its node's address.
 pub(crate) fn no_address(node: &Node, host: &HostFacts) -> Option<String> {
-    let own = |address: &String| {
-        let parsed = address.parse::<IpAddr>();
-        parsed.is_ok_and(|own| own == node.address)
-    };
-    let is_missing = !host.addresses.is_empty() && !host.addresses.iter().any(own);
-    is_missing.then(|| {
+    host.lacks_address(node.address).then(|| {
         format!(
             "no address {} (it has {})",
             node.address,

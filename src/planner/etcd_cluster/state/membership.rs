@@ -120,17 +120,17 @@ fn is_of(desired: &Desired, observed: &Observed, key: &NodeKey, member: &MemberF
     if is_named(desired, key, member) {
         return true;
     }
-    if is_of_node(desired, member) {
+    // The new machine of a node may have a copy of its former member's disk.
+    if is_of_node(desired, member) || is_former(desired, member) {
         return false;
     }
     // An entry with another node's peer URL was ruled out above, even if that member answers on this host.
     let answers = observed
         .member(key)
         .is_some_and(|etcd| etcd.member_id == member.id);
-    // A recorded URL is stale if the node has another member by now, or is about to get one on another host.
+    // A recorded URL is stale if the node has another member by now.
     let mut listed = observed.members().into_iter().flatten();
-    let is_noted = !is_former(desired, member)
-        && !listed.any(|other| is_named(desired, key, other))
+    let is_noted = !listed.any(|other| is_named(desired, key, other))
         && member
             .peer_urls
             .iter()
