@@ -228,6 +228,12 @@ pub struct ObserveRequest {
     /// used.
     #[prost(message, repeated, tag = "45")]
     pub peer_ports: ::prost::alloc::vec::Vec<EtcdQuery>,
+    /// An "address:port" to listen on, so that other hosts can test whether they reach it.
+    #[prost(string, tag = "46")]
+    pub listen_on: ::prost::alloc::string::String,
+    /// How long to listen after the response. 0 closes the listener of an earlier request.
+    #[prost(uint32, tag = "47")]
+    pub listen_ms: u32,
 }
 /// The listen addresses of a member.
 #[allow(clippy::all)]

@@ -8,6 +8,7 @@ mod etcd;
 mod file;
 mod firewall;
 mod host;
+mod listener;
 mod peer_port;
 mod processes;
 #[cfg(test)]
@@ -17,7 +18,7 @@ mod served_certificate;
 mod space;
 mod unresponsive;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use tokio::task::{self, JoinError};
 
@@ -41,6 +42,9 @@ pub(crate) async fn observe(
     root: &Root,
     request: ObserveRequest,
 ) -> Result<ObserveResponse, Failed> {
+    if let Ok(address) = request.listen_on.parse() {
+        listener::hold(address, Duration::from_millis(request.listen_ms.into())).await;
+    }
     let ledger = Ledger::current(root)?;
     ledger.seed_hash_cache();
     let members =

@@ -84,7 +84,9 @@ pub use state::manifest::Manifest;
 pub use state::membership::absent;
 pub use state::old_cluster::{OldPeer, may_have_old_members, old_peer};
 pub use state::origin::{Origin, Pair};
-pub use state::reachability::{cut_off, firewall_hint as firewall_hint_for_peers, peer_ports};
+pub use state::reachability::{
+    cut_off, firewall_hint as firewall_hint_for_peers, former_peer_ports, peer_ports,
+};
 pub use step::{Removal, Step};
 pub use takeover::{
     Credentials, needs_copies, options_of, original_certificates, server_certificates,

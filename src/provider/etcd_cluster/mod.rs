@@ -8,6 +8,7 @@ mod config;
 mod final_snapshot;
 pub(crate) mod migration;
 mod observe;
+mod peer_probe;
 mod questions;
 mod restore;
 mod schema;
@@ -122,6 +123,9 @@ impl Kind for EtcdCluster {
         } else {
             observe::all(&target.hosts, &target.desired, limit, false).await
         };
+        if stage == Stage::Change {
+            peer_probe::add(&target.hosts, &target.desired, &mut facts).await;
+        }
         ca_firewalls::add(&target.ca, &mut facts).await;
         (facts, failures)
     }

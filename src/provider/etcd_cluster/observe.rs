@@ -333,12 +333,11 @@ pub(super) fn access(paths: Vec<String>, user: &str) -> ObserveRequest {
     }
 }
 
-/// Queries whether the members' new ports are free and reachable from their peers.
+/// Queries whether the members' new ports are free, and whether their names resolve.
 pub(super) fn places(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     ObserveRequest {
         ports: desired.ports().into_iter().map(u32::from).collect(),
         names: desired.peer_names(key),
-        dials: peer_ports(desired, key),
         firewall_address: desired.nodes[key].address.to_string(),
         ..ObserveRequest::default()
     }

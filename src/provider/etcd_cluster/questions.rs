@@ -16,7 +16,7 @@ use planner::{
 use semver::Version;
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
-use super::{EtcdCluster, certify, observe, restore};
+use super::{EtcdCluster, certify, observe, peer_probe, restore};
 use crate::{
     download::{self, Project, Release},
     lifecycle::diagnostics,
@@ -154,6 +154,7 @@ async fn query_addresses(target: &Target<Desired>, view: &mut View) {
     let has_other_ports = before.is_some_and(|before| before.ports() != desired.ports());
     if has_other_ports || !desired.change.former_places.is_empty() {
         view.answers.places = answers(target, |key| observe::places(desired, key)).await;
+        peer_probe::add(&target.hosts, desired, &mut view.answers.places.hosts).await;
     }
 }
 

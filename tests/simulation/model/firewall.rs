@@ -34,7 +34,7 @@ impl World {
             .then(|| self.unit_name(key))
     }
 
-    /// Adds the results of the probes from `from` to hosts that have a firewall.
+    /// Adds the results of the probes from `from` to other hosts.
     pub(crate) fn probe_firewalls(
         &self,
         from: &NodeKey,
@@ -44,22 +44,30 @@ impl World {
         for dial in dials {
             let resolved = names::resolve(dial);
             let (address, port) = resolved.rsplit_once(':').unwrap_or_default();
-            let key = self
+            let found = self
                 .nodes
                 .iter()
-                .find(|(_, node)| node.address == address)
-                .map(|(key, _)| key);
-            let Some((key, firewall)) =
-                key.and_then(|key| Some((key, self.hosts[key].firewall.as_ref()?)))
-            else {
-                continue;
-            };
-            let is_blocked = key != from && self.is_blocked(key, dial);
-            if !self.hosts[key].is_powered || (is_blocked && !firewall.rejects) {
+                .find(|(_, node)| node.addresses().iter().any(|own| own == address));
+            let Some((key, _)) = found else {
                 response
                     .cut_off
                     .insert(dial.clone(), "timed out".to_owned());
-            } else if is_blocked || self.listener(key, port).is_none() {
+                continue;
+            };
+            let (host, is_blocked) = (&self.hosts[key], key != from && self.is_blocked(key, dial));
+            let drops = host
+                .firewall
+                .as_ref()
+                .is_some_and(|firewall| !firewall.rejects);
+            let is_held = host
+                .held_ports
+                .get(&resolved)
+                .is_some_and(|until_ms| self.now_ms < *until_ms);
+            if !host.is_powered || (is_blocked && drops) {
+                response
+                    .cut_off
+                    .insert(dial.clone(), "timed out".to_owned());
+            } else if is_blocked || (self.listener(key, port).is_none() && !is_held) {
                 response.refused.push(dial.clone());
             } else {
                 response.accepted.push(dial.clone());

@@ -49,6 +49,10 @@ impl World {
         if !request.files.is_empty() {
             self.host(key).has_unobserved_fault = false;
         }
+        let until_ms = self.now_ms + i64::from(request.listen_ms);
+        self.host(key)
+            .held_ports
+            .insert(request.listen_on.clone(), until_ms);
         let host = &self.hosts[key];
         let node = &self.nodes[key];
         let address = node.host.clone();

@@ -184,6 +184,8 @@ pub(crate) struct Host {
     pub(crate) locks: BTreeMap<String, Lock>,
     pub(crate) ca: Option<CaCopy>,
     pub(crate) firewall: Option<Firewall>,
+    /// The helper's temporary listeners, with the time at which each closes.
+    pub(crate) held_ports: BTreeMap<String, i64>,
     /// Addresses that the machine had before it was readdressed.
     pub(crate) former_addresses: Vec<String>,
     /// Space in the member's database file that a defragmentation frees.
@@ -217,6 +219,7 @@ impl Host {
             locks: BTreeMap::new(),
             ca: None,
             firewall: None,
+            held_ports: BTreeMap::new(),
             former_addresses: Vec::new(),
             fragmented_bytes: 0,
         }

@@ -40,6 +40,13 @@ impl World {
         !self.hosts.values().all(Host::answers)
     }
 
+    fn has_blocked_member(&self) -> bool {
+        self.hosts.keys().any(|key| {
+            self.process(key)
+                .is_some_and(|process| self.is_blocked(key, process.peer_url()))
+        })
+    }
+
     /// Whether a firewall blocks a configured port. The same apply could open it, so a plan need not refuse.
     fn blocks_configured_port(&self) -> bool {
         let desired = &self.desired;
@@ -136,6 +143,9 @@ impl Run {
         self.settle().await?;
         if keeps_quorum && !self.world().has_quorum() {
             return Err(Check::Safety.finding("the apply has left the cluster without quorum"));
+        }
+        if self.world().has_blocked_member() {
+            return Err(Check::Safety.finding("the apply has moved a member to a blocked port"));
         }
         let nodes = self.world().desired.nodes.len();
         if let Outcome::Failed(text) = &outcome

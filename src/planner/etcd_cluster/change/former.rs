@@ -1,5 +1,7 @@
 //! Members that the configuration removes, moves or readdresses.
 
+use std::net::SocketAddr;
+
 use crate::name::NodeKey;
 
 /// A member as the previous configuration described it.
@@ -24,6 +26,8 @@ pub struct Former {
 pub struct FormerPlace {
     /// The local endpoint that the helper used.
     pub endpoint: String,
+    /// Where it listened for peers.
+    pub(crate) listener: SocketAddr,
     /// The peer URL in the member list.
     pub(crate) peer_url: String,
     /// The address and advertised name, which stay in the member's certificates until it restarts.

@@ -55,6 +55,7 @@ pub(crate) fn forces_new_cluster(before: &Desired, desired: &Desired) -> bool {
 fn place(desired: &Desired, node: &Node) -> FormerPlace {
     FormerPlace {
         endpoint: desired.local_endpoint(node),
+        listener: (node.address, desired.peer_port).into(),
         peer_url: desired.peer_url(node),
         names: [node.address.to_string(), node.advertise.clone()],
     }

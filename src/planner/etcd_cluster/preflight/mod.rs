@@ -170,6 +170,7 @@ const CHECKS: &[Check<View>] = &[
         if let Some(before) = &view.before {
             let observed_now = with_answers(view, &view.answers.places);
             admit_readdressed(before, &view.desired, &observed_now, problems);
+            readdress::refuse_duplicates(&view.desired, &observed_now, problems);
             readdress::require_quorum(before, &view.desired, &view.observed, problems);
         }
     }),

@@ -13,7 +13,8 @@ use crate::{
         },
         state::{
             machines::no_address,
-            reachability::{cut_off, firewall_hint},
+            peer_urls::has_lost_address,
+            reachability::{cut_off, firewall_hint, former_peer_ports},
             resolution,
         },
     },
@@ -101,6 +102,28 @@ pub(crate) fn require_quorum(
             "The cluster has no quorum to change its addresses",
             detail,
         );
+    }
+}
+
+/// Refuses to start a member at a new address while it may still run on another machine. It would vote twice.
+pub(crate) fn refuse_duplicates(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    for (key, former) in &desired.change.former_places {
+        let port = former.listener.to_string();
+        let mut hosts = desired.nodes.keys().filter_map(|key| observed.host(key));
+        if has_lost_address(desired, observed, key)
+            && former_peer_ports(desired).contains(&port)
+            && hosts.any(|host| host.accepted.contains(&port))
+        {
+            problems.error(
+                &["nodes", key.as_str(), "host"],
+                format!("The member of node \"{key}\" may still run at its previous address"),
+                format!(
+                    "{port} accepts connections, so {} may be a clone of its machine. Nothing was changed.\nHint: Stop what \
+                     listens there, or replace the member by giving the node an empty machine.",
+                    desired.nodes[key].host
+                ),
+            );
+        }
     }
 }
 

@@ -29,6 +29,14 @@ pub(crate) fn is_renamed(desired: &Desired, observed: &Observed, key: &NodeKey) 
         || is_other("initial-advertise-peer-urls", &desired.peer_url(node))
 }
 
+/// Whether the machine of a node no longer has the address at which its member listened before this change.
+pub(crate) fn has_lost_address(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
+    let both = observed
+        .host(key)
+        .zip(desired.change.former_places.get(key));
+    both.is_some_and(|(host, former)| host.lacks_address(former.listener.ip()))
+}
+
 /// Whether a member must start at its previous address: its peers expect it there, and the member list cannot change
 /// without quorum.
 pub(crate) fn is_expected_back(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {

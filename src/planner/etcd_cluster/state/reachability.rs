@@ -21,12 +21,28 @@ pub fn peer_ports(desired: &Desired, key: &NodeKey) -> Vec<String> {
         .collect()
 }
 
+/// The previous peer addresses that no node has any longer.
+pub fn former_peer_ports(desired: &Desired) -> Vec<String> {
+    let listeners = desired
+        .change
+        .former_places
+        .values()
+        .map(|place| place.listener);
+    let vacated = listeners.filter(|listener| {
+        desired
+            .nodes
+            .values()
+            .all(|node| node.address != listener.ip())
+    });
+    vacated.map(|listener| listener.to_string()).collect()
+}
+
 fn own_port(desired: &Desired, node: &Node) -> String {
     host_port(&node.address.to_string(), desired.peer_port)
 }
 
 /// Why a port that is open on its own host is refused from another one.
-const REJECTED: &str = "the member listens, but a firewall rejects the connection";
+const REJECTED: &str = "the port is open, but a firewall rejects the connection";
 
 /// Whether a firewall rejects the connections of one node to the peer port of another.
 fn is_rejected(desired: &Desired, observed: &Observed, from: &NodeKey, to: &NodeKey) -> bool {
@@ -40,8 +56,7 @@ fn is_rejected(desired: &Desired, observed: &Observed, from: &NodeKey, to: &Node
             .is_some_and(|host| host.refused.contains(&peer_port(desired, node)))
 }
 
-/// Why no further member may move to another port or address: peers cannot reach one that has moved. This can only be
-/// detected once a member listens there.
+/// Why no further member may move to another port or address: peers cannot reach one that has moved.
 pub(crate) fn rejected_move(desired: &Desired, observed: &Observed) -> Option<String> {
     let keys = || desired.nodes.keys();
     let moved = keys()
@@ -194,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn probes_ip_addresses_but_not_dns_names() {
+    fn probes_addresses_and_names() {
         let mut config = config(3);
         let node = |config: &mut crate::etcd_cluster::Config, key: &str, name: &str| {
             config.nodes.get_mut(key).expect("a node").advertise = Some(name.to_owned());
@@ -204,7 +219,7 @@ mod tests {
         let desired = read(&config);
         assert_eq!(
             peer_ports(&desired, &key("1")),
-            ["[fd00::3]:2380", "10.0.1.11:2380"]
+            ["db2.example:2380", "[fd00::3]:2380", "10.0.1.11:2380"]
         );
     }
 
@@ -221,7 +236,7 @@ mod tests {
         assert_eq!(rejected_move(&desired, &facts), None);
         host_mut(&mut facts, "2").accepted.push(port);
         expect![[r#"
-            blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the member listens, but a firewall rejects the connection); open TCP port 2480 between all hosts of the cluster. No host firewall was detected on 10.0.1.12, so check the security group or network firewall
+            blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the port is open, but a firewall rejects the connection); open TCP port 2480 between all hosts of the cluster. No host firewall was detected on 10.0.1.12, so check the security group or network firewall
         "#]].assert_eq(&planned(&desired, &facts));
     }
 }

@@ -350,3 +350,21 @@ fn member_with_a_new_port_is_not_mistaken_for_its_replacement() {
         "absent"
     );
 }
+
+#[test]
+fn a_member_does_not_start_on_a_clone_while_the_original_listens() {
+    let (desired, mut observed) = changed(|desired| {
+        desired.nodes.get_mut(&key("3")).expect("a node").address = [10, 0, 2, 13].into();
+    });
+    let is_refused = |observed: &Observed| {
+        let mut problems = Problems::default();
+        refuse_duplicates(&desired, observed, &mut problems);
+        problems.has_errors()
+    };
+    host_mut(&mut observed, "1").accepted = vec!["10.0.1.13:2380".to_owned()];
+    assert!(!is_refused(&observed), "the machine still has that address");
+    host_mut(&mut observed, "3").addresses = vec!["10.0.2.13".to_owned()];
+    assert!(is_refused(&observed));
+    host_mut(&mut observed, "1").accepted.clear();
+    assert!(!is_refused(&observed));
+}
