@@ -21,6 +21,8 @@ etcd-node, the helper of terraform-provider-etcd on this host
                            defragment a member's database, if it is needed and all members are healthy
   etcd-node rehearse NAME  test the schedule's newest backup by restoring it into a temporary member
   etcd-node leave OWNER ID remove a resource that `status` lists from this host, and move its data aside
+  etcd-node proxy ADDRESS FROM=TO...
+                           connect a member to peers that have new addresses, during an apply
   etcd-node serve NONCE    serve the provider on standard input and output
   etcd-node --version      print the version
 ";
@@ -42,6 +44,7 @@ enum Command<'a> {
         cluster: &'a str,
         ca: &'a str,
     },
+    Proxy(&'a str, Vec<&'a str>),
     Rehearse(&'a str),
     Defragment(&'a str),
     Leave {
@@ -76,6 +79,7 @@ fn parse<'a>(args: &[&'a str]) -> Result<Command<'a>, String> {
             is_forced: !options.is_empty(),
         }),
         ["issue", "--cluster", cluster, "--ca", ca] => Ok(Command::Issue { cluster, ca }),
+        ["proxy", address, routes @ ..] => Ok(Command::Proxy(address, routes.to_vec())),
         ["rehearse", name] => Ok(Command::Rehearse(name)),
         ["defragment", configuration] => Ok(Command::Defragment(configuration)),
         ["serve", nonce] => Ok(Command::Serve(nonce)),
@@ -154,6 +158,7 @@ async fn run(command: Command<'_>) -> Result<String, String> {
         Command::Backup { name, is_forced } => Box::pin(node::backup(name, is_forced)).await,
         Command::Delta { name, is_forced } => Box::pin(node::save_delta(name, is_forced)).await,
         Command::Issue { cluster, ca } => node::issue(cluster, ca),
+        Command::Proxy(address, routes) => node::proxy(address, &routes).await,
         Command::Rehearse(name) => Box::pin(node::rehearse(name)).await,
         Command::Defragment(configuration) => Box::pin(node::defragment(configuration)).await,
         Command::Renew {

@@ -15,6 +15,7 @@ pub(crate) enum Disruption {
         version: Option<String>,
     },
     RestartAll,
+    Reconnect,
     Defragment {
         node: NodeKey,
     },

@@ -69,6 +69,7 @@ fn broken_rule(evidence: Evidence<'_>, step: &Step) -> Option<&'static str> {
         | Step::TakeOver {
             node, tolerance, ..
         } => availability::disrupt(evidence, node, *tolerance),
+        Step::Reconnect { nodes } => availability::reconnect(evidence, nodes),
         Step::RestartTogether { .. } => availability::restart_all(evidence),
         Step::MoveLeader { to: node, .. }
         | Step::KeepSnapshot { node, .. }

@@ -60,6 +60,7 @@ pub use render::install::{
     ownership_transfer, prepared, remove_borrowed_client, spare_old_directory, tmpfiles_rule,
     to_start, units, user, written,
 };
+pub use render::proxy::written_with_proxy;
 pub use render::restoration::{
     Restoration, Shutdown, backup_in_progress, backup_to_restore, is_up_without_data,
     revision_bump, shutdown,

@@ -40,6 +40,11 @@ pub fn unit(cluster: &Name, key: &NodeKey) -> String {
     format!("{}.service", member(cluster, key))
 }
 
+/// The unit of the member's temporary peer proxy.
+pub(crate) fn proxy_unit(cluster: &Name, key: &NodeKey) -> String {
+    format!("peer-proxy-{}", unit(cluster, key))
+}
+
 /// The path of the snapshot during a restore.
 pub(crate) fn restored(cluster: &Name, key: &NodeKey) -> String {
     format!("{HOME}/restore-{}.db", member(cluster, key))

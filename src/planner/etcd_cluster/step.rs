@@ -122,6 +122,7 @@ pub enum Step {
     /// Updates a member's peer URL in the member list.
     UpdateMember {
         node: NodeKey,
+        /// 0 in a preview without the member list.
         member_id: u64,
         peer_url: String,
     },
@@ -136,6 +137,8 @@ pub enum Step {
     },
     /// Stops all reachable members and starts them concurrently, when peers reject their certificates.
     RestartTogether { nodes: Vec<NodeKey> },
+    /// Starts members at their new addresses, with a proxy through which they find each other at the previous ones.
+    Reconnect { nodes: Vec<NodeKey> },
     /// Stops a member that is no longer in the member list.
     StopMember { node: NodeKey },
     /// Moves aside a data directory that belongs to no member.
@@ -216,6 +219,7 @@ impl Step {
             | Self::ChangeDisks { .. }
             | Self::RemoveMember { .. }
             | Self::AddLearner { .. }
+            | Self::Reconnect { .. }
             | Self::RestartTogether { .. }
             | Self::RetireMember { .. }
             | Self::RemoveOldMember { .. }
@@ -263,6 +267,7 @@ impl Step {
             | Self::RestoreMembers { .. }
             | Self::StartMembers { .. }
             | Self::AwaitHealthy { .. }
+            | Self::Reconnect { .. }
             | Self::RestartTogether { .. } => None,
         }
     }
@@ -272,6 +277,7 @@ impl Step {
         match self {
             Self::StartMembers { nodes }
             | Self::AwaitHealthy { nodes }
+            | Self::Reconnect { nodes }
             | Self::RestartTogether { nodes } => nodes.first(),
             _ => self.node().filter(|_| self.disrupts()),
         }
@@ -295,6 +301,7 @@ impl Step {
                 user,
                 version,
             },
+            Self::Reconnect { .. } => Disruption::Reconnect,
             Self::RestartTogether { .. } => Disruption::RestartAll,
             Self::Defragment { node, .. } => Disruption::Defragment { node },
             Self::Compact { .. } => Disruption::Compact,

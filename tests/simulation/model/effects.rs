@@ -197,6 +197,15 @@ impl World {
 
     /// Checks that the member may be stopped now, and remembers that the provider has stopped it.
     pub(crate) fn disrupt(&mut self, key: &NodeKey, what: &str) -> CallResult {
+        // A member that has lost its address serves no one.
+        let host = &self.hosts[key];
+        if !host.former_addresses.is_empty()
+            && self
+                .process(key)
+                .is_none_or(|process| host.has_lost_address(process.peer_url()))
+        {
+            return Ok(());
+        }
         self.check_can_disrupt(key, what)?;
         let process = self.process(key).map(|process| process.member_id);
         if process.is_some_and(|id| self.votes(id)) {

@@ -52,10 +52,13 @@ impl World {
         self.reinstall(key);
     }
 
-    /// Moves a machine to a new address. It keeps its disk.
-    pub(crate) fn readdress(&mut self, key: &NodeKey) {
-        let (former, address) = (self.nodes[key].clone(), self.next_address());
+    /// Moves a machine to another address. It keeps its disk.
+    pub(crate) fn readdress(&mut self, key: &NodeKey, address: String) {
+        let former = self.nodes[key].clone();
         self.host(key).former_addresses.extend(former.addresses());
+        self.host(key)
+            .former_addresses
+            .retain(|lost| *lost != address);
         self.change_machine(
             key,
             Node {

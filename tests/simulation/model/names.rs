@@ -26,6 +26,10 @@ pub(crate) fn unit_file(unit: &str) -> String {
     format!("/etc/systemd/system/{unit}")
 }
 
+pub(crate) fn proxy_unit_file(key: &NodeKey) -> String {
+    unit_file(&format!("peer-proxy-{}", unit(key)))
+}
+
 pub(crate) fn configuration(key: &NodeKey) -> String {
     format!("/etc/etcd/{}-conf.yaml", member(key))
 }

@@ -110,6 +110,8 @@ pub(crate) struct Process {
     pub(crate) since_ms: i64,
     /// Its peers were connected when its peer URL changed in the member list, and they keep those connections.
     pub(crate) keeps_connections: bool,
+    /// It was started with `HTTPS_PROXY`.
+    pub(crate) uses_proxy: bool,
 }
 
 impl Process {

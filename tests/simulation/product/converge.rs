@@ -311,6 +311,8 @@ impl Run {
             error.contains(&format!("Set version to a 3.{} release", version.minor))
         }) {
             world.desired.version.clone_from(version);
+        } else if error.contains("Also change peer_port") {
+            world.desired.peer_port += 100;
         } else if error.contains("from an image without the cluster") {
             let clone = world.desired.nodes.keys().next_back().cloned();
             world.rebuild(&clone.expect("the new node"));

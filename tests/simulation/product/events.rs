@@ -207,21 +207,7 @@ fn change(event: Event, world: &mut World, user: &mut User) -> Option<()> {
             let key = expendable_host(world, user)?;
             world.rebuild(&key);
         }
-        Event::Readdress => {
-            let keys = hosts(world, user);
-            let moved = match world.choose(&["one", "one", "all", "copy"]) {
-                "copy" => {
-                    let key = world.choose(&members(world));
-                    (world.spare_voters() > 0).then(|| world.renew_machine_id(&key))?;
-                    vec![key]
-                }
-                "one" => vec![world.choose(&keys)],
-                _ => keys,
-            };
-            for key in &moved {
-                world.readdress(key);
-            }
-        }
+        Event::Readdress => readdress(world, user)?,
         Event::Clone => {
             let mut originals = members(world);
             originals.retain(|key| key.as_str() != STANDBY_HOST);
@@ -239,6 +225,31 @@ fn change(event: Event, world: &mut World, user: &mut User) -> Option<()> {
         | Event::SavePlan
         | Event::StaleState
         | Event::EmptyState => unreachable!("{event} runs the CLI"),
+    }
+    Some(())
+}
+
+fn readdress(world: &mut World, user: &User) -> Option<()> {
+    let (keys, members) = (hosts(world, user), members(world));
+    let moved = match world.choose(&["one", "one", "most", "all", "copy", "swap"]) {
+        "one" => vec![world.choose(&keys)],
+        "most" => members[1..].to_vec(),
+        "all" => keys,
+        "copy" => {
+            let key = world.choose(&members);
+            (world.spare_voters() > 0).then(|| world.renew_machine_id(&key))?;
+            vec![key]
+        }
+        _ => {
+            let [first, second] = [0, 1].map(|index| world.nodes[&members[index]].address.clone());
+            world.readdress(&members[0], second);
+            world.readdress(&members[1], first);
+            Vec::new()
+        }
+    };
+    for key in &moved {
+        let address = world.next_address();
+        world.readdress(key, address);
     }
     Some(())
 }

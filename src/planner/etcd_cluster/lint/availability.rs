@@ -67,6 +67,24 @@ pub(super) fn restart_all(evidence: Evidence<'_>) -> Option<&'static str> {
     (serving > 0 && !exceptions.is_together).then_some("a member is serving clients")
 }
 
+/// Several members may stop at once if they have lost their addresses, and none serves.
+pub(super) fn reconnect(evidence: Evidence<'_>, nodes: &[NodeKey]) -> Option<&'static str> {
+    let may_be_reachable = |node| {
+        let both = evidence
+            .observed
+            .host(node)
+            .zip(evidence.desired.change.former_places.get(node));
+        both.is_none_or(|(host, former)| !host.lacks_address(former.listener.ip()))
+    };
+    if nodes.iter().any(may_be_reachable) {
+        return Some("a member may still have its previous address");
+    }
+    evidence
+        .healthy_with_old()
+        .next()
+        .map(|_| "a member is serving clients")
+}
+
 /// A member must have quorum to lead, to provide a snapshot or to change the storage version.
 pub(super) fn rely_on(evidence: Evidence<'_>, node: &NodeKey) -> Option<&'static str> {
     let is_healthy = evidence.observed.member(node).is_some_and(has_quorum);

@@ -13,7 +13,8 @@ use crate::{
     name::NodeKey,
 };
 
-/// With this option, etcd removes all other members at startup and keeps the entries in its log.
+/// With this option, etcd removes all other members at startup. It discards the entries above its stored commit index,
+/// which can include acknowledged writes.
 pub const FORGETS_OTHERS: &str = "force-new-cluster: true\n";
 
 /// Plans the recovery. An interrupted one (`is_resumed`) continues regardless of what the members report.

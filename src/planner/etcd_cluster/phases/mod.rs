@@ -15,6 +15,7 @@ pub(crate) mod operation;
 pub(crate) mod plan;
 pub(crate) mod prepare_hosts;
 pub(crate) mod prepare_upgrade;
+pub(crate) mod reconnect;
 pub(crate) mod remove_members;
 pub(crate) mod repair_corruption;
 pub(crate) mod restart_all;

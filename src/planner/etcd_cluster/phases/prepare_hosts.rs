@@ -10,6 +10,7 @@ use crate::{
             draft::Draft,
             join_members::{can_run, is_empty_without_quorum},
             move_data::replaces_start,
+            reconnect::stranded,
             restart_all,
         },
         render::{files::fingerprint, running::has_ownership_mismatch},
@@ -154,6 +155,7 @@ fn defers_certificates(state: &ClusterState<'_>, findings: &Findings<'_>, key: &
     findings.needs_restart(key)
         && can_run(state, key)
         && is_renamed(state.desired, &state.observed, key)
+        && !stranded(state).contains(&key)
 }
 
 /// Whether files are written only right before the restart that tests them. An option that etcd rejects must stop one
@@ -171,6 +173,7 @@ fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey
     // The file may be the only thing that identifies this member in the member list.
     if (findings.has(key, Remedy::Update) && findings.needs_restart(key))
         || is_expected_back(desired, observed, key)
+        || stranded(state).contains(&key)
     {
         return true;
     }

@@ -115,7 +115,9 @@ fn disrupt(state: &ClusterState<'_>, key: &NodeKey, plan: &mut Draft<'_>) -> Res
     })?;
     let url_update = peer_url_update(state, key)?.filter(|_| needs_restart);
     deferred_certificates(state, key, plan);
-    plan.extend(url_update);
+    if let Some(step) = url_update {
+        plan.push_once(step);
+    }
     deferred_files(state, key, plan);
     plan.extend(move_leader_first(state, key));
     let outages = [

@@ -3,9 +3,9 @@
 use crate::etcd_cluster::phases::{
     bootstrap, check_ports, compact, detect_split_brain, disarm_alarm,
     draft::{Phase, When},
-    join_members, migrate, move_data, operation, prepare_hosts, prepare_upgrade, remove_members,
-    repair_corruption, restart_all, restart_on_request, restore, rolling_restart, start_members,
-    take_over,
+    join_members, migrate, move_data, operation, prepare_hosts, prepare_upgrade, reconnect,
+    remove_members, repair_corruption, restart_all, restart_on_request, restore, rolling_restart,
+    start_members, take_over,
     transitions::{
         migrate_certificates,
         move_nodes::{self, Split},
@@ -55,6 +55,9 @@ pub(crate) const PHASES: &[Phase] = &[
     // Marks members for the rolling restart below.
     Phase::Steps(When::Existing, restart_on_request::plan),
 
+    // Ends what `reconnect::plan` has begun.
+    Phase::Gate(When::Existing, reconnect::update_peer_urls),
+
     // Users, binaries, certificates and files. No client notices these steps.
     Phase::Steps(When::Existing, prepare_hosts::skip_futile_repairs),
     Phase::Steps(When::Existing, prepare_hosts::defer_peer_certificates),
@@ -66,7 +69,9 @@ pub(crate) const PHASES: &[Phase] = &[
     Phase::Steps(When::Creation, bootstrap::start),
 
     // Only in a CA rotation, when the old certificates allow no quorum.
-    Phase::Gate(When::Existing,  restart_all::plan),
+    Phase::Gate(When::Existing, restart_all::plan),
+    // Only when so many machines have lost their addresses that no quorum can change the member list.
+    Phase::Gate(When::Existing, reconnect::plan),
 
     // Dead members count against the quorum, so they leave first. If they cannot, only `REPAIRS` follow.
     Phase::Gate(When::Existing,  remove_members::dead),

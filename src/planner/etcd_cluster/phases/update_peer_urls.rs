@@ -19,7 +19,8 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         .filter(|key| !findings.needs_restart(key))
     {
         match peer_url_update(state, key) {
-            Ok(step) => plan.extend(step),
+            Ok(Some(step)) => plan.push_once(step),
+            Ok(None) => {}
             Err(blocker) => plan.block(blocker),
         }
     }

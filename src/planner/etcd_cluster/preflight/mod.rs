@@ -171,7 +171,6 @@ const CHECKS: &[Check<View>] = &[
             let observed_now = with_answers(view, &view.answers.places);
             admit_readdressed(before, &view.desired, &observed_now, problems);
             readdress::refuse_duplicates(&view.desired, &observed_now, problems);
-            readdress::require_quorum(before, &view.desired, &view.observed, problems);
         }
     }),
     row(&[Stage::PlanChange], |view, problems| {

@@ -12,7 +12,6 @@ use crate::{
             nodes::{former_places, joining, staying},
         },
         state::{
-            machines::no_address,
             peer_urls::has_lost_address,
             reachability::{cut_off, firewall_hint, former_peer_ports},
             resolution,
@@ -49,8 +48,8 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
                 &["nodes", key.as_str()],
                 format!("{url} is the current peer URL of node \"{other}\""),
                 "Members are updated one at a time, and two members cannot share a peer URL. \
-                 Nothing was changed.\nHint: First give one of the two nodes a temporary name in \
-                 advertise, and apply.",
+                 Nothing was changed.\nHint: Also change peer_port, or give the nodes names in \
+                 advertise. A later apply can revert that.",
             );
         }
     }
@@ -70,37 +69,6 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
                  apply, give both the old and the new endpoints to all clients outside this \
                  configuration, such as Kubernetes API servers:\n  {old},{new}"
             ),
-        );
-    }
-}
-
-/// Refuses new addresses if members have lost their previous ones and the others have no quorum, which a change of a peer URL needs.
-pub(crate) fn require_quorum(
-    before: &Desired,
-    desired: &Desired,
-    observed: &Observed,
-    problems: &mut Problems,
-) {
-    let lost = staying(before, desired).filter(|(key, was, now)| {
-        was.address != now.address
-            && observed
-                .host(key)
-                .is_some_and(|host| no_address(was, host).is_some())
-    });
-    let lost: Vec<String> = lost
-        .map(|(_, was, now)| format!("{} to {}", was.address, now.host))
-        .collect();
-    if !lost.is_empty() && desired.nodes.len() > 1 && observed.members().is_none() {
-        let detail = format!(
-            "The members can change their peer URLs only while they have quorum at their previous addresses. Nothing was \
-             changed.\nHint: Start any member that is down, and add the previous addresses to the hosts again: {}. Set address \
-             to the new ones and apply, then change host and apply. Remove the previous addresses last.",
-            lost.join(", ")
-        );
-        problems.error(
-            &["nodes"],
-            "The cluster has no quorum to change its addresses",
-            detail,
         );
     }
 }

@@ -151,7 +151,8 @@ fn needs_root_role(preview: &Preview, plan: &Plan) -> Option<String> {
         Step::PrepareHost { .. } | Step::InstallTmpfilesRule { .. } | Step::InstallBinaries { .. } | Step::IssueCertificate { .. }
  | Step::WriteFiles { .. } | Step::EnableUnits { .. } | Step::RestoreMembers { .. } | Step::ForceNewCluster { .. } | Step::KeepCertificates { .. }
  | Step::Adopt { .. } | Step::RetireJob { .. } | Step::TakeOver { .. } | Step::StartMembers { .. } | Step::AwaitHealthy { .. } | Step::FinishBootstrap { .. }
- | Step::RestartMember { .. } | Step::RestartTogether { .. } | Step::StopMember { .. } | Step::SetDataAside { .. } | Step::ChangeDisks { .. } | Step::ClaimCreation { .. }
+ | Step::RestartMember { .. } | Step::Reconnect { .. }
+        | Step::RestartTogether { .. } | Step::StopMember { .. } | Step::SetDataAside { .. } | Step::ChangeDisks { .. } | Step::ClaimCreation { .. }
  // Without the role the step is left out, and a leader that stops hands over by itself.
  | Step::MoveLeader { .. } => false,
     };

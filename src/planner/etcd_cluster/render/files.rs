@@ -26,6 +26,8 @@ use crate::{
     pki::renewal::Renewal,
 };
 
+pub(super) const NO_PROXY: &str = "UnsetEnvironment=HTTP_PROXY HTTPS_PROXY http_proxy https_proxy";
+
 /// Before or after the cluster's first quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InitialState {
@@ -331,7 +333,7 @@ fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {
          Group={group}\n\
          {needs_database}\
          ExecStart=/opt/bin/etcd-{version} --config-file={configuration}\n\
-         UnsetEnvironment=HTTP_PROXY HTTPS_PROXY http_proxy https_proxy\n\
+         {NO_PROXY}\n\
          Restart=always\n\
          RestartSec=2s\n\
          TimeoutStartSec=infinity\n\
@@ -379,6 +381,7 @@ pub(crate) fn significant_lines(unit: &str) -> Vec<&str> {
         "AssertPathExists=",
         "RequiresMountsFor=",
         "User=",
+        "Environment=HTTPS_PROXY=",
         "OnCalendar=",
         // Renewal units of older releases have no sandbox.
         "ProtectSystem=",

@@ -18,7 +18,10 @@ use crate::{
         state::old_cluster::spares_home,
         state::{origin::Origin, peer_urls::is_expected_back},
     },
-    host::{item::Item, rendered_file::RenderedFile},
+    host::{
+        item::Item,
+        rendered_file::{RenderedFile, unit_path},
+    },
     name::NodeKey,
     observation::observed::Observed,
 };
@@ -147,7 +150,11 @@ pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Ite
             target: format!("/etc/systemd/system/{unit}"),
             is_courtesy: false,
         });
-    let items = gateway::prerequisites(desired, key).into_iter();
+    // First, because only the member's unit shows that there is a proxy.
+    let proxy = Item::Absent(unit_path(&names::proxy_unit(&desired.name, key)));
+    let items = [proxy]
+        .into_iter()
+        .chain(gateway::prerequisites(desired, key));
     let items = items.chain(files.map(Item::File)).chain(configured);
     let unwanted = defragmentation::unwanted(desired)
         .into_iter()

@@ -89,6 +89,7 @@ fn sentence(step: &Step) -> String {
             user,
             version,
         } => restart(node, *tolerance, user.as_deref(), version.as_deref()),
+        Step::Reconnect { nodes } => reconnection(nodes),
         Step::RestartTogether { .. } => FULL_RESTART.to_owned(),
         Step::StopMember { node } => format!("stop node {node}, which is not in the member list"),
         Step::SetDataAside { node } => format!("move the data directory of node {node} aside"),
@@ -129,6 +130,13 @@ fn defragmentation(node: &NodeKey, tolerance: Option<usize>) -> String {
     format!(
         "defragment the database of node {node}; {}",
         meanwhile(tolerance)
+    )
+}
+
+fn reconnection(nodes: &[NodeKey]) -> String {
+    format!(
+        "reconnect {} at the new addresses through a temporary proxy; the outage lasts until then",
+        list(nodes)
     )
 }
 

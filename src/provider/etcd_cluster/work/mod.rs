@@ -6,6 +6,7 @@ mod install;
 mod maintenance;
 mod members;
 mod migration;
+mod reconnect;
 mod replay;
 mod restore;
 mod rollout;
@@ -335,6 +336,7 @@ impl ClusterWork<'_> {
                 peer_url,
             } => self.update_member(node, *member_id, peer_url).await,
             Step::RestartMember { node, user, .. } => self.restart(node, user.is_some()).await,
+            Step::Reconnect { nodes } => self.reconnect(nodes).await,
             Step::RestartTogether { nodes } => self.restart_all(nodes).await,
             Step::StopMember { node } => {
                 let unit = names::unit(&self.desired.name, node);

@@ -34,6 +34,9 @@ impl World {
         let process = self
             .process(key)
             .ok_or_else(|| format!("{key} does not run"))?;
+        if process.uses_proxy || host.files.contains_key(&names::proxy_unit_file(key)) {
+            return Err(format!("{key} still has its proxy"));
+        }
         self.check_takeover(key)?;
         self.check_trust(key, process)?;
         // An adopted member keeps its options, and two members cannot be restarted for them.

@@ -39,6 +39,7 @@ impl World {
                 let member = members.find(|member| member.id == process.member_id);
                 let is_found = member.is_some_and(|member| {
                     (process.keeps_connections
+                        || self.is_routed(key, process, &member.peer_url)
                         || names::resolve(&member.peer_url) == process.peer_url())
                         && !self.hosts[*key].has_lost_address(process.peer_url())
                 });
@@ -58,6 +59,27 @@ impl World {
             !is_blocked || !std::mem::replace(&mut has_blocked, true)
         });
         self.largest_trusting_group(keys)
+    }
+
+    /// Whether the proxies lead from the URL in the member list to a member, and its certificate is valid for that URL.
+    fn is_routed(&self, key: &NodeKey, process: &Process, url: &str) -> bool {
+        if !process.uses_proxy {
+            return false;
+        }
+        let host = &self.hosts[key];
+        let [from, to] = [
+            url,
+            process.options["initial-advertise-peer-urls"].trim_matches('"'),
+        ]
+        .map(|url| url.trim_start_matches("https://"));
+        let certificate = host.certificates.get(&process.peer_tls.certificate_path);
+        let mut valid_for = certificate
+            .iter()
+            .flat_map(|found| found.fact.ip_addresses.iter().chain(&found.fact.dns_names));
+        host.files
+            .get(&names::proxy_unit_file(key))
+            .is_some_and(|unit| unit.content.contains(&format!(" {from}={to}")))
+            && valid_for.any(|name| from.starts_with(&format!("{name}:")))
     }
 
     /// Whether the member's peer certificate is valid for the address on which it listens.

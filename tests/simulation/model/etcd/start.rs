@@ -42,6 +42,7 @@ impl World {
             return Ok(());
         };
         let asserts = unit.content.contains("AssertPathExists=");
+        let uses_proxy = unit.content.contains("Environment=HTTPS_PROXY=");
         let joins = host.files.contains_key(&names::joining(key));
         if asserts && host.data.is_none() && !joins {
             // systemd does not retry a failed assertion.
@@ -133,6 +134,7 @@ impl World {
             user,
             since_ms: 0,
             keeps_connections: false,
+            uses_proxy,
         });
         Ok(())
     }
