@@ -724,6 +724,10 @@ pub struct UnitFact {
     /// Why systemd could not set up its process; empty if it could. Only for units in `reasons`.
     #[prost(string, tag = "20")]
     pub setup_error: ::prost::alloc::string::String,
+    /// It is a member that exits because its data is older than what its peers know of it. Only for
+    /// units in `reasons`.
+    #[prost(bool, tag = "21")]
+    pub has_stale_data: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

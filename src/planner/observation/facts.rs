@@ -290,6 +290,9 @@ pub struct UnitFact {
     /// shows no next run for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_elapsed: bool,
+    /// It is a member that exits because its data is older than what its peers know of it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_stale_data: bool,
 }
 
 impl UnitFact {

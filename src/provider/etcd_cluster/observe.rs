@@ -391,6 +391,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         dials,
         firewall_address,
         names: desired.peer_names(key),
+        reasons: vec![names::unit(&desired.name, key)],
         listeners: vec![listeners(desired, key)],
         files: file_queries(desired, key),
         peers: others.map(|(_, node)| node.address.to_string()).collect(),

@@ -206,6 +206,7 @@ fn unit(fact: proto::UnitFact) -> (String, UnitFact) {
         runs_as: fact.runs_as,
         reason: host::lines(&fact.reason).join("\n"),
         setup_error: host::lines(&fact.setup_error).join("; "),
+        has_stale_data: fact.has_stale_data,
         is_elapsed: fact.sub_state == "elapsed",
     };
     (fact.name, unit)

@@ -4,10 +4,17 @@ use formats::name::NodeKey;
 
 use super::{
     config::Node,
+    names,
     world::{Host, World},
 };
 
 impl Host {
+    /// Whether its member panics at the leader's first heartbeat.
+    pub(crate) fn has_stale_data(&self) -> bool {
+        self.data
+            .is_some_and(|data| Some(data.member_id) == self.reverted_member)
+    }
+
     /// Whether the machine no longer has the address in a URL.
     pub(crate) fn has_lost_address(&self, url: &str) -> bool {
         self.former_addresses
@@ -50,6 +57,15 @@ impl World {
         };
         self.change_machine(key, node);
         self.reinstall(key);
+    }
+
+    /// Boots a machine from a snapshot of its disk that predates the last applies and the member's last writes.
+    pub(crate) fn revert_disk(&mut self, key: &NodeKey) {
+        self.unit(key).process = None;
+        let host = self.host(key);
+        host.files
+            .retain(|path, _| !path.starts_with(names::GENERATIONS));
+        host.reverted_member = host.data.map(|data| data.member_id);
     }
 
     /// Moves a machine to another address. It keeps its disk.

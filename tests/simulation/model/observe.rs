@@ -438,6 +438,10 @@ fn unit(host: &Host, name: &str, now_ms: i64) -> UnitFact {
             .map(|process| process.user.clone())
             .unwrap_or_default(),
         restarts: unit.restarts,
+        has_stale_data: name == host.member_unit
+            && unit.is_up
+            && unit.restarts > 0
+            && host.has_stale_data(),
         ..UnitFact::default()
     }
 }

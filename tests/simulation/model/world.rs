@@ -190,6 +190,8 @@ pub(crate) struct Host {
     pub(crate) held_ports: BTreeMap<String, i64>,
     /// Addresses that the machine had before it was readdressed.
     pub(crate) former_addresses: Vec<String>,
+    /// The member whose data here was reverted to an earlier state.
+    pub(crate) reverted_member: Option<u64>,
     /// Space in the member's database file that a defragmentation frees.
     pub(crate) fragmented_bytes: i64,
 }
@@ -223,6 +225,7 @@ impl Host {
             firewall: None,
             held_ports: BTreeMap::new(),
             former_addresses: Vec::new(),
+            reverted_member: None,
             fragmented_bytes: 0,
         }
     }

@@ -207,6 +207,10 @@ fn change(event: Event, world: &mut World, user: &mut User) -> Option<()> {
             let key = expendable_host(world, user)?;
             world.rebuild(&key);
         }
+        Event::RevertDisk => {
+            let key = world.choose(&members(world));
+            (world.spare_voters() > 0).then(|| world.revert_disk(&key))?;
+        }
         Event::Readdress => readdress(world, user)?,
         Event::Clone => {
             let mut originals = members(world);

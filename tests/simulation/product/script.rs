@@ -53,6 +53,7 @@ named_enum! {
     Forget = "forget",
     LoseHost = "lose-host",
     Rebuild = "rebuild",
+    RevertDisk = "revert-disk",
     Readdress = "readdress",
     Clone = "clone",
     LoseQuorum = "lose-quorum",

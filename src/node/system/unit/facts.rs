@@ -122,6 +122,7 @@ pub(super) fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> 
         runs_as: String::new(),
         reason: String::new(),
         setup_error: String::new(),
+        has_stale_data: false,
     }
 }
 

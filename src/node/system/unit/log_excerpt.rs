@@ -45,6 +45,18 @@ pub(super) fn relevant_lines(log: &str) -> String {
     distinct(plain.map(str::to_owned).collect(), MAX_LINES)
 }
 
+/// Whether a member exits because its log lacks entries that it has acknowledged (`commitTo` in raft's `log.go`), or because its ID has
+/// been removed (`errMemberRemoved`). The latest start may not have got that far, so the one before it counts too.
+pub(super) fn shows_stale_data(log: &str) -> bool {
+    let causes = [
+        "Was the raft log corrupted, truncated, or lost?",
+        "the member has been permanently removed",
+    ];
+    log.rsplit("\nStarting ")
+        .take(2)
+        .any(|start| causes.iter().any(|cause| start.contains(cause)))
+}
+
 /// What systemd logged when it could not set up a process: the failed operation, then the step.
 pub(super) fn setup_failure(log: &str) -> String {
     let lines: Vec<&str> = log.lines().collect();
@@ -136,5 +148,13 @@ etcd-k8s-3.service: Main process exited, code=exited, status=1/FAILURE
     fn shows_a_raw_panic_without_its_stack() {
         let log = PANIC.replace(r#""level":"panic""#, r#""level":"info""#);
         assert_eq!(relevant_lines(&log), "panic: failed to read WAL");
+    }
+
+    #[test]
+    fn only_the_last_two_starts_show_stale_data() {
+        let crash = "panic: tocommit(9) is out of range [lastIndex(7)]. Was the raft log corrupted, truncated, or lost?";
+        let after =
+            |starts| shows_stale_data(&(crash.to_owned() + &"\nStarting etcd...".repeat(starts)));
+        assert_eq!([0, 1, 2].map(after), [true, true, false]);
     }
 }

@@ -256,7 +256,12 @@ pub(crate) fn explain(facts: &mut [UnitFact], names: &[String]) {
         let is_down = matches!(fact.active_state.as_str(), "activating" | "failed");
         if is_down && names.contains(&fact.name) {
             let setup_error = start_failure::setup_error(&fact.name);
-            fact.reason = setup_error.clone().unwrap_or_else(|| tail(&fact.name));
+            let log = journal(&fact.name);
+            fact.has_stale_data = (fact.restarts > 0 || fact.result != "success")
+                && log_excerpt::shows_stale_data(&log);
+            fact.reason = setup_error
+                .clone()
+                .unwrap_or_else(|| log_excerpt::relevant_lines(&log));
             fact.setup_error = setup_error.unwrap_or_default();
         }
     }

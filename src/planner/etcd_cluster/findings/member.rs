@@ -142,6 +142,9 @@ fn rejoin_reason(
     match state.standing(key) {
         Standing::Absent => Some(format!("{name} is not in the member list")),
         Standing::Learner(_) => Some(format!("{name} is a learner and does not vote")),
+        Standing::Voter(_) if state.observed.has_stale_data(key) => Some(format!(
+            "{name} exits because its data is out of date: its disk may have been reverted"
+        )),
         Standing::Voter(_) | Standing::Unknown => desired
             .paths(key)
             .missing(host)

@@ -53,7 +53,11 @@ fn need(state: &ClusterState<'_>, key: &NodeKey) -> Need {
     match state.standing(key) {
         Standing::Unknown => Need::Unknown,
         Standing::Absent => Need::Add,
-        Standing::Voter(member) if has_wal && !state.observed.is_outdated(key) => {
+        Standing::Voter(member)
+            if has_wal
+                && !state.observed.is_outdated(key)
+                && !state.observed.has_stale_data(key) =>
+        {
             Need::FinishJoin(member.id)
         }
         Standing::Voter(member) => Need::Replace(member.id),
@@ -100,6 +104,7 @@ pub(crate) fn can_run(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let is_welcome = match state.standing(key) {
         Standing::Absent => false,
         Standing::Learner(member) => !has_moved(state, key, member),
+        Standing::Voter(_) if state.observed.has_stale_data(key) => false,
         Standing::Voter(_) | Standing::Unknown => true,
     };
     state.has_data(key) && is_welcome

@@ -165,6 +165,14 @@ impl Observed {
             .is_some_and(|(own, now)| own.cluster_id != now.cluster_id && own.cluster_id != 0)
     }
 
+    /// Whether a node's member cannot run with its data, as after its disk was reverted to a snapshot.
+    pub(crate) fn has_stale_data(&self, key: &NodeKey) -> bool {
+        !self.is_healthy(key)
+            && self
+                .host(key)
+                .is_some_and(|host| host.units.values().any(|unit| unit.has_stale_data))
+    }
+
     /// Whether a node's member is a reachable voter with quorum.
     pub fn is_healthy(&self, key: &NodeKey) -> bool {
         self.member(key)

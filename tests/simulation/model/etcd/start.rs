@@ -84,7 +84,8 @@ impl World {
             .token_key(&client_key)
             .filter(|_| !client_tls.requires_certificate)
             .cloned();
-        if host.has_lost_address(&options["listen-peer-urls"])
+        if host.has_stale_data()
+            || host.has_lost_address(&options["listen-peer-urls"])
             || (!client_tls.requires_certificate && token_key.is_none())
         {
             return Ok(());
