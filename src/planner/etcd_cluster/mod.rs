@@ -79,6 +79,7 @@ pub use spec::restore::{Restore, Restored};
 pub use spec::trust::{Trust, roots as kept_roots, server_name, stem as kept_stem};
 pub use spec::{ClientNames, Spec};
 pub use state::configuration_file::other_trusted_roots;
+pub use state::election::election_wait;
 pub use state::healthy_peer::{healthy_peer, healthy_peer_or_self};
 pub use state::interrupted_join::{added, notes_before};
 pub use state::manifest::Manifest;

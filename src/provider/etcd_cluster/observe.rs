@@ -8,8 +8,8 @@ use planner::{
     config::address,
     etcd_cluster::{
         Desired, GatewayFiles, InitialState, Observed, Reach, Role, Trust, added, admitted,
-        defragmentation_units, files, kept_stem, names, old_data_paths, other_trusted_roots,
-        peer_ports, revocation_timer, without_data,
+        defragmentation_units, election_wait, files, kept_stem, names, old_data_paths,
+        other_trusted_roots, peer_ports, revocation_timer, without_data,
     },
     host::disk_space,
     name::NodeKey,
@@ -17,6 +17,7 @@ use planner::{
     release::version,
     revocation,
 };
+use tokio::time::{Instant, sleep};
 
 use crate::{
     lifecycle::diagnostics::HostError,
@@ -60,7 +61,17 @@ pub(super) async fn refresh(
         ca: true,
         commits: false,
     };
-    let (facts, troubles) = Box::pin(with_probes(hosts, desired, limit, probes)).await;
+    let started = Instant::now();
+    let (facts, troubles) = loop {
+        // An unreachable host delays the result, so what counts is when the members were queried.
+        let waited = started.elapsed();
+        let (facts, troubles) = Box::pin(with_probes(hosts, desired, limit, probes)).await;
+        let observed = Observed::of(facts);
+        if waited >= election_wait(desired, &observed).min(limit) {
+            break (observed.hosts, troubles);
+        }
+        sleep(Duration::from_secs(1)).await;
+    };
     (
         add_members_in_rotation(hosts, desired, facts, limit).await,
         troubles,
