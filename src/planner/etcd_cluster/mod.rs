@@ -89,6 +89,7 @@ pub use state::origin::{Origin, Pair};
 pub use state::reachability::{
     cut_off, firewall_hint as firewall_hint_for_peers, former_peer_ports, peer_ports,
 };
+pub use state::versions::downgrade_blocks_start;
 pub use step::{Removal, Step};
 pub use takeover::{
     Credentials, needs_copies, options_of, original_certificates, server_certificates,

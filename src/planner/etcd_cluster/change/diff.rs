@@ -21,6 +21,7 @@ impl Change {
             new_nodes: desired.nodes.keys().filter(is_new).cloned().collect(),
             former_places: former_places(before, desired),
             former_issuer: is_other_ca.then(|| before.issuer.clone()),
+            is_downgrade: desired.version.minor < before.version.minor,
             has_new_roots: before.trusted_roots != desired.trusted_roots,
             is_renewed: desired.renew_trigger.is_some()
                 && desired.renew_trigger != before.renew_trigger,

@@ -55,6 +55,8 @@ pub struct Change {
     pub former_places: BTreeMap<NodeKey, FormerPlace>,
     /// The previous CA, if the change rotates it.
     pub former_issuer: Option<Issuer>,
+    /// `version` has a lower minor version than before.
+    pub is_downgrade: bool,
     /// `trusted_roots` has changed.
     pub has_new_roots: bool,
     /// `renew_trigger` has changed.

@@ -3,7 +3,12 @@
 use semver::Version;
 
 use crate::{
-    etcd_cluster::{change::Desired, names, step::Step},
+    etcd_cluster::{
+        change::Desired,
+        names,
+        state::membership::{Standing, standing},
+        step::Step,
+    },
     name::NodeKey,
     observation::{facts::EtcdFact, observed::Observed},
     release::version,
@@ -27,6 +32,17 @@ pub(crate) fn running(desired: &Desired, observed: &Observed, key: &NodeKey) -> 
 /// Whether a member runs a version other than the configured one.
 pub(crate) fn runs_another(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     running(desired, observed, key).is_some_and(|running| running != desired.version)
+}
+
+/// Whether a downgrade must be cancelled before the member of a node starts.
+///
+/// While a downgrade is enabled and has taken effect, a new member of either version refuses to join (`allowedVersionRange`), and 3.5
+/// does not report that state. Cancelling is safe once the learner is listed: the cluster version rises only if every member has
+/// reported a newer one (`decideClusterVersion`).
+pub fn downgrade_blocks_start(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
+    desired.change.is_downgrade
+        && matches!(standing(desired, observed, key), Standing::Learner(_))
+        && !observed.has_data(desired, key)
 }
 
 /// The step that enables a downgrade before the first member runs the older version, or cancels a downgrade that is no

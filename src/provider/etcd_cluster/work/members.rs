@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use host::proto::{
     AddLearnerRequest, EtcdQuery, MemberRequest, ObserveRequest, SetDataAsideRequest, UnitFact,
-    control_unit_request::Verb, failure::Kind,
+    control_unit_request::Verb, failure::Kind, maintain_request::Work,
 };
 use planner::{
     etcd_cluster::{self as cluster, Note, Observed, names},
@@ -56,6 +56,10 @@ fn is_down(unit: &UnitFact) -> bool {
 impl ClusterWork<'_> {
     /// A stopped member starts with the content of its files, so record that first.
     pub(super) async fn start(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        if cluster::downgrade_blocks_start(self.desired, &held(&self.last), key) {
+            self.maintain(&self.healthy_peer(key)?, Work::CancelDowngrade, "")
+                .await?;
+        }
         let items = cluster::to_start(self.desired, &held(&self.last), key);
         self.write_with_note(key, Note::Started, self.request(items))
             .await?;

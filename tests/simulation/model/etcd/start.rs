@@ -110,6 +110,10 @@ impl World {
             }
             // Its peers report that it was removed.
             Some(_) => return Ok(()),
+            // "incompatible with current running cluster" (`allowedVersionRange`)
+            None if self.downgrade_target.is_some() && self.cluster_minor != version.minor + 1 => {
+                return Ok(());
+            }
             None => match self.bootstrap(key, &options)? {
                 Some(id) => id,
                 None => return Ok(()),
