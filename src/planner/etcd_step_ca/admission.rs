@@ -46,7 +46,8 @@ pub(super) fn admit(
                     format!("CA {} already exists on {}", desired.name, node.host),
                     format!(
                         "This provider created it, but it is not in this state. Nothing was \
-                         changed.\nHint: Import it with the ID {}@{}.",
+                         changed.\nHint: Import it with the ID {}@{}. If you have only renamed the resource, add \
+                         a `moved` block instead.",
                         desired.name, node.host
                     ),
                 );

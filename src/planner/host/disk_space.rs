@@ -10,6 +10,31 @@ pub const BINARIES: (&str, u64) = ("/opt", 300 << 20);
 /// leaves a data directory that it can never open.
 pub const DATA: (&str, u64) = ("/var/lib/etcd", 200 << 20);
 
+/// etcd allocates the next segment of its write-ahead log at this size, and exits if that fails.
+const WAL_SEGMENT_BYTES: u64 = 64_000_000;
+
+/// Warns about the observed file systems that are too full for a member to run.
+pub(crate) fn warn_if_full(what: &str, name: &str, host: &HostFacts, problems: &mut Problems) {
+    let full = host
+        .space
+        .iter()
+        .filter(|(_, space)| space.free_bytes < WAL_SEGMENT_BYTES && !space.read_only);
+    let full: Vec<String> = full
+        .map(|(path, space)| format!("{} MiB in {path}", space.free_bytes >> 20))
+        .collect();
+    if !full.is_empty() {
+        problems.warning(
+            &[],
+            format!("{what}: a disk of {name} is full"),
+            format!(
+                "Free space: {}. A member exits when it cannot write, and an apply cannot repair that.\nHint: Delete other \
+                 files or enlarge the disk, then apply.",
+                full.join(", ")
+            ),
+        );
+    }
+}
+
 /// Collects the problems of the observed file systems.
 pub(crate) fn check(
     name: &str,
@@ -98,6 +123,31 @@ mod tests {
                 ..enough
             }),
             ["/opt on h is mounted noexec"]
+        );
+    }
+
+    #[test]
+    fn a_full_disk_is_named_with_its_paths() {
+        let space = |(path, free_bytes): (&str, u64)| {
+            (
+                path.to_owned(),
+                SpaceFact {
+                    free_bytes,
+                    ..SpaceFact::default()
+                },
+            )
+        };
+        let host = HostFacts {
+            space: [("/opt", 1 << 30), ("/data", 2 << 20)].map(space).into(),
+            ..HostFacts::default()
+        };
+        let mut problems = Problems::default();
+        warn_if_full("Cluster k8s", "db1", &host, &mut problems);
+        assert_eq!(problems.0[0].summary, "Cluster k8s: a disk of db1 is full");
+        assert!(
+            problems.0[0]
+                .detail
+                .starts_with("Free space: 2 MiB in /data. ")
         );
     }
 }

@@ -36,7 +36,8 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
                 format!("{what} {name} already exists on {}", node.host),
                 format!(
                     "This provider created it, but it is not in this state. Nothing was \
-                     changed.\nHint: Import it with the ID {name}@{}.",
+                     changed.\nHint: Import it with the ID {name}@{}. If you have only renamed the resource, add \
+                     a `moved` block instead.",
                     node.host
                 ),
             );

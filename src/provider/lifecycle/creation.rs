@@ -129,7 +129,8 @@ fn replaced(
         format!(
             "If this is a replacement, the existing one is destroyed first, and delete_data \
              decides whether its data is deleted or moved aside. If you meant to add a second \
-             resource, the apply will fail: give it a name other than {name}."
+             resource, the apply will fail: give it a name other than {name}. If you have \
+             renamed the resource, add a `moved` block instead."
         ),
     );
     Ok(Some(id))

@@ -19,7 +19,8 @@ pub(crate) fn protected(state: &Value, what: &str) -> Diagnostics {
         format!("The {what} {name} is protected from deletion"),
         "Nothing was changed.\nHint: To destroy it, set deletion_protection = false, apply, and \
          then destroy. If the plan replaces it unexpectedly, remove the -replace option, or run \
-         the `untaint` command on the resource."
+         the `untaint` command on the resource. If you have renamed it, add a `moved` block \
+         from its previous address to the new one."
             .to_string(),
     )
     .at(Path::attribute("deletion_protection"))

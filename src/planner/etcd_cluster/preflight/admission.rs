@@ -298,6 +298,7 @@ fn check_exists(desired: &Desired, observed: &Observed, id: Option<&str>, proble
         format!(
             "This provider created the cluster, but it is not in this state. Nothing was \
              changed.\nHint: Import it with `tofu import ADDRESS {}@{}`, or choose another name. \
+             If you have only renamed the resource, add a `moved` block instead. \
              A replacement with create_before_destroy also causes this error. In that case, \
              remove the setting and run `tofu state rm ADDRESS` before the import.",
             desired.name,

@@ -17,7 +17,7 @@ use crate::{
             status::{Unavailable, alarm_source, raised, unavailable, why_not_healthy},
         },
     },
-    host::drop_in,
+    host::{disk_space, drop_in},
     name::NodeKey,
     observation::{facts::UnitFact, observed::Observed},
     pki::renewal::check_interval_minutes,
@@ -40,6 +40,7 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
         let Some(host) = observed.host(key) else {
             continue;
         };
+        disk_space::warn_if_full(&what, &node.host, host, problems);
         if let Some(etcd) = &host.etcd
             && is_nearly_full(desired, etcd.database_size_bytes)
         {

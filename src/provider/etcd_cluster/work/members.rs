@@ -31,6 +31,8 @@ const HEALTH_TIMEOUT: Duration = Duration::from_mins(3);
 /// After this delay, peer connectivity is checked once. Members are usually healthy in a third of it.
 const DIAGNOSE_AFTER: Duration = Duration::from_secs(10);
 
+/// How often the peer ports are probed while a promotion keeps failing.
+const PROMOTION_PROBE_INTERVAL: Duration = Duration::from_mins(1);
 /// How long to wait for systemd when a member starts. An immediate crash shows by then, and a slow start is polled
 /// instead.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
@@ -156,12 +158,7 @@ impl ClusterWork<'_> {
         if let Some(waiting) = &mut *held(&self.waiting) {
             waiting.is_diagnosed = true;
         }
-        let diagnose = |key: &_| observe::diagnose_start(self.desired, key);
-        let (facts, _) = self
-            .hosts
-            .observe_all(&self.owner(), OBSERVE_TIMEOUT, diagnose)
-            .await;
-        let observed = Observed::of(facts);
+        let observed = self.diagnose().await;
         let unit = names::unit(&self.desired.name, key);
         let unit_fact = observed.host(key).and_then(|host| host.units.get(&unit));
         if let Some(fact) = unit_fact.filter(|fact| !fact.setup_error.is_empty()) {
@@ -179,28 +176,17 @@ impl ClusterWork<'_> {
             *held(&self.waiting) = None;
             return refusal.into();
         }
-        let mut cut_off = cluster::cut_off(self.desired, &observed, &[key]);
-        let mut firewall_hint = String::new();
-        if !cut_off.is_empty() {
-            // A member that started listening between two probes looks like a firewall, so probe again.
-            let (facts, _) = self
-                .hosts
-                .observe_all(&self.owner(), OBSERVE_TIMEOUT, diagnose)
-                .await;
-            let again = Observed::of(facts);
-            cut_off = cluster::cut_off(self.desired, &again, &[key]);
-            firewall_hint = cluster::firewall_hint_for_peers(self.desired, &again);
+        // A member that started listening between two probes looks like a firewall, so probe again.
+        if !cluster::cut_off(self.desired, &observed, &[key]).is_empty()
+            && let Some(error) = self.blocked_port(&[key], &lacks).await
+        {
+            *held(&self.waiting) = None;
+            return error;
         }
-        if cut_off.is_empty() && !is_over {
+        if !is_over {
             return HostError::NotYet(lacks);
         }
         *held(&self.waiting) = None;
-        if !cut_off.is_empty() {
-            return HostError::Refused {
-                why: format!("{}; {lacks}", cut_off.join("; ")),
-                hint: firewall_hint,
-            };
-        }
         let reason = unit_fact.map_or("", |unit| &unit.reason);
         let log_excerpt = match reason {
             "" => String::new(),
@@ -237,6 +223,26 @@ impl ClusterWork<'_> {
             ),
             hint,
         }
+    }
+
+    async fn diagnose(&self) -> Observed {
+        let request = |key: &_| observe::diagnose_start(self.desired, key);
+        Observed::of(
+            self.hosts
+                .observe_all(&self.owner(), OBSERVE_TIMEOUT, request)
+                .await
+                .0,
+        )
+    }
+
+    /// The error for `symptom`, if peer connections to or from these nodes are blocked.
+    async fn blocked_port(&self, keys: &[&NodeKey], symptom: &str) -> Option<HostError> {
+        let observed = self.diagnose().await;
+        let cut_off = cluster::cut_off(self.desired, &observed, keys);
+        (!cut_off.is_empty()).then(|| HostError::Refused {
+            why: format!("{}; {symptom}", cut_off.join("; ")),
+            hint: cluster::firewall_hint_for_peers(self.desired, &observed),
+        })
     }
 
     /// Adds a hint for a member that crashes repeatedly, whose data may be corrupt.
@@ -446,7 +452,6 @@ impl ClusterWork<'_> {
             let lacks = format!("{} has no data yet", self.desired.label(key));
             return Err(self.not_healthy_error(key, lacks).await);
         }
-        *held(&self.waiting) = None;
         self.ensure(key, cluster::before_promotion(self.desired, key))
             .await?;
         let request = MemberRequest {
@@ -454,20 +459,36 @@ impl ClusterWork<'_> {
             member_id,
             peer_urls: Vec::new(),
         };
-        self.hosts
+        let call = self
+            .hosts
             .call(&via, "PromoteLearner", |mut client| async move {
                 client.promote_learner(request).await
-            })
-            .await
-            .map_err(|error| {
-                // Transferring a large database takes longer than the usual wait for a "not yet" response.
-                if runs && error.line().contains(LEARNER_NOT_READY) {
-                    HostError::NotYet(error.line())
-                } else {
-                    error
-                }
-            })?;
-        Ok(Ensure::Updated)
+            });
+        let Err(error) = call.await else {
+            *held(&self.waiting) = None;
+            return Ok(Ensure::Updated);
+        };
+        // Transferring a large database takes longer than the usual wait for a "not yet" response.
+        let is_behind = runs && error.line().contains(LEARNER_NOT_READY);
+        let since = held(&self.waiting).get_or_insert_with(Waiting::new).since;
+        if since.elapsed() >= PROMOTION_PROBE_INTERVAL
+            || (!is_behind && self.hosts.retry(&error) == Retry::Permanent)
+        {
+            *held(&self.waiting) = None;
+            // A follower forwards the request to the leader's peer port.
+            let involved = [key, &via];
+            if let Some(blocked) = self
+                .blocked_port(&involved[..if is_behind { 1 } else { 2 }], &error.line())
+                .await
+            {
+                return Err(blocked);
+            }
+        }
+        Err(if is_behind {
+            HostError::NotYet(error.line())
+        } else {
+            error
+        })
     }
 
     /// Whether a joining member has its own data yet, and whether it is running.
