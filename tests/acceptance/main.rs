@@ -23,6 +23,7 @@ mod installation;
 mod killed;
 mod logins;
 mod lost_ca;
+mod machines;
 mod members;
 mod migration;
 mod names;
