@@ -100,6 +100,11 @@ pub(crate) fn update_peer_urls(state: &ClusterState<'_>, plan: &mut Draft<'_>) -
         has_lost_address(desired, observed, key) && outdated(desired, observed, key).is_some()
     });
     for key in lost.filter(|_| !proxied.is_empty()) {
+        if !state.nodes().any(|key| state.is_healthy(key)) {
+            plan.push_once(Step::AwaitHealthy {
+                nodes: proxied.iter().copied().cloned().collect(),
+            });
+        }
         match peer_url_update(state, key) {
             Ok(step) => plan.extend(step),
             Err(blocker) => return plan.stop_if([blocker]),

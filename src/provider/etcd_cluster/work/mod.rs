@@ -28,8 +28,8 @@ use async_trait::async_trait;
 use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::Work as Care};
 use planner::{
     etcd_cluster::{
-        Desired, InitialState, Note, Notes, Observed, Removal, Run, Step, may_hold_data, names,
-        remaining_after,
+        Blocker, Desired, InitialState, Note, Notes, Observed, Removal, Run, Step, may_hold_data,
+        names, remaining_after,
     },
     host::item::Item,
     name::NodeKey,
@@ -198,11 +198,15 @@ impl<'a> ClusterWork<'a> {
         })
     }
 
-    /// Detects a brief loss of quorum that this change has just caused.
-    fn brief_quorum_loss(&self, observed: &Observed) -> Option<HostError> {
-        let changed = (*held(&self.changed))?;
-        let waits = observed.members().is_none() && changed.elapsed() < ELECTION;
-        waits.then(|| HostError::NotYet("no member reports a quorum yet".to_owned()))
+    /// Detects what a restart causes for a moment: an election, or a port that opens between the probes of two hosts.
+    fn transient_fault(&self, observed: &Observed, blocked: &[Blocker]) -> Option<HostError> {
+        let is_recent = (*held(&self.changed))?.elapsed() < ELECTION;
+        let why = match blocked {
+            _ if observed.members().is_none() => "no member reports a quorum yet",
+            [Blocker::PeerPortRejected { .. }] => "a restarted member is not reachable yet",
+            _ => return None,
+        };
+        is_recent.then(|| HostError::NotYet(why.to_owned()))
     }
 }
 
@@ -236,7 +240,7 @@ impl Work for ClusterWork<'_> {
             && !plan.blocked.is_empty()
             && let Some(error) = self
                 .became_unreachable(troubles)
-                .or_else(|| self.brief_quorum_loss(&observed))
+                .or_else(|| self.transient_fault(&observed, &plan.blocked))
         {
             return Err(error);
         }
