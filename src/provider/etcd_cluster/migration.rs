@@ -219,6 +219,7 @@ pub(super) async fn withdraw(
         view: View::of(desired.clone(), observed),
         config: state,
         announced: Some(plan.consent()),
+        is_partial: false,
     };
     let limits = timeouts::limits(context, state, "delete");
     let result = Box::pin(work::converge_once(&job, limits)).await;

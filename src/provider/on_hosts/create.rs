@@ -101,6 +101,7 @@ async fn create_locked<K: Kind>(
         view,
         config: &change.config,
         announced: None,
+        is_partial: false,
     };
     let mut ran = K::run(job, limits(context, &change.planned, "create")).await;
     let what = format!("Creation of {} {}", K::Desired::WHAT, desired.name());

@@ -41,7 +41,8 @@ pub(super) fn age(state: &Value, observed: &Observed) -> StateAge {
 fn digest<K: Kind>(config: &Value) -> String {
     let mut config = config.clone();
     K::schema().block.nullify_write_only(&mut config);
-    for name in SETTINGS.into_iter().chain(["restore"]) {
+    config.set("restore", config.get("restore").get("trigger").clone());
+    for name in SETTINGS {
         config.set(name, Value::Null);
     }
     let mut arguments = to_json(&config);

@@ -243,6 +243,8 @@ pub(crate) struct Job<'a, D: OnHosts> {
     pub(crate) config: &'a Value,
     /// The disruptions that the plan announced; `None` for a creation, which is unrestricted.
     pub(crate) announced: Option<Consent>,
+    /// Whether another update follows in the same apply.
+    pub(crate) is_partial: bool,
 }
 
 impl<D: OnHosts> Job<'_, D> {

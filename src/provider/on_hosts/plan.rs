@@ -65,8 +65,10 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
             Ok(known) => {
                 let known = known.unwrap_or_default();
                 let age = generation::age(&change.prior, &known);
-                // Core plans again once all values are known.
-                if change.config.is_wholly_known() {
+                // Core plans again once all values are known, but has replaced machines by then.
+                let uncertain =
+                    nodes::uncertain(change.prior.get("nodes"), change.config.get("nodes"));
+                if change.config.is_wholly_known() || !uncertain.is_empty() {
                     diagnostics.extend(generation::check::<K>(
                         &change.prior,
                         Some(&change.config),

@@ -164,6 +164,7 @@ async fn try_update<K: Kind>(
         view,
         config: &change.config,
         announced: Some(consent.clone()),
+        is_partial: !change.planned.get(generation::NAME).is_unknown(),
     };
     let mut ran = K::run(job, limits(&context, &change.planned, "update")).await;
     locked.release().await;

@@ -197,6 +197,7 @@ impl OperationAction {
             view,
             config: &cluster,
             announced: Some(outlook.consent),
+            is_partial: false,
         };
         let limits = timeouts::limits(&context, &cluster, "update");
         let ran = Box::pin(work::run(job, limits, Some(progress))).await;

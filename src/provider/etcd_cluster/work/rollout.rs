@@ -55,7 +55,7 @@ pub(crate) async fn run(
             }
         }
     }
-    if result.is_ok() {
+    if result.is_ok() && !job.is_partial {
         Box::pin(update_records(&job, &apply.observed)).await;
     }
     apply.finish(result)
