@@ -20,7 +20,8 @@ pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -
         let detail = format!(
             "This run may replace or destroy the machines of nodes {}, and no other host is known to have the keys. Nothing \
              was changed.\nHint: Add a standby on another machine to nodes, and apply that first. If the machines keep their \
-             disks, or you will restore the CA from a backup, apply them first with -target=MACHINES.",
+             disks, or you will restore the CA from a backup, unset machine on those nodes, and apply the machines first \
+             with -target=MACHINES.",
             holders.join(", ")
         );
         problems.error(

@@ -131,6 +131,26 @@ pub fn consent_if_rebuilt<D: OnHosts>(view: &View<D>, keys: &[NodeKey]) -> Conse
     D::outlook(&view).consent
 }
 
+/// Refuses to move a node to what turns out to be its own machine, after the probe of `keys` has failed. The move would
+/// remove the node from that machine.
+pub fn refuse_unidentified<D: OnHosts>(view: &View<D>, keys: &[NodeKey], problems: &mut Problems) {
+    let Some(before) = &view.before else { return };
+    for key in keys {
+        let host = &view.desired.nodes()[key].host;
+        let is_own = |facts: &HostFacts| view.known.own_machine(key) == Some(&facts.machine_id);
+        if before.nodes()[key].host != *host
+            && NodeIdentity::of(key, &view.observed) == NodeIdentity::Same
+            && view.observed.host(key).is_some_and(is_own)
+        {
+            problems.error(
+                &["nodes", key.as_str(), "host"],
+                format!("Host {host} answered too late to be identified"),
+                format!("It is the machine of node \"{key}\", or a copy of it. The node was not changed.\nHint: Apply again."),
+            );
+        }
+    }
+}
+
 /// Refuses to put a node on the clone of another node's machine, because two machines must not share a key.
 pub fn refuse_clones<D: OnHosts>(view: &View<D>, new_hosts: &Observed) -> Problems {
     let (mut observed, mut problems) = (view.observed.clone(), Problems::default());

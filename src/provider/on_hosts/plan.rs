@@ -204,7 +204,13 @@ async fn plan_change<K: Kind>(
     };
     let before = K::read(&machines.prior, &setup.archives(), &mut Diagnostics::new()).desired;
     if let Some(before) = &before {
-        let uncertain = nodes::uncertain(prior.get("nodes"), change.config.get("nodes"));
+        let mut uncertain = nodes::uncertain(prior.get("nodes"), change.config.get("nodes"));
+        // The previous machine still answers, so Core has yet to replace it.
+        let doomed = machines
+            .pending
+            .iter()
+            .filter(|key| machines.probed[*key].known().is_some());
+        uncertain.extend(doomed.map(ToString::to_string));
         diagnostics.extend(diagnostics::problems(
             before.check_machine_loss(&uncertain, known),
         ));

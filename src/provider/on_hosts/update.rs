@@ -7,8 +7,10 @@ use planner::{
     etcd_cluster::names,
     lifecycle::{
         check::Stage,
+        identity::refuse_unidentified,
         on_hosts::{OnHosts, PartialUpdate, View},
     },
+    name::NodeKey,
     observation::observed::Observed,
 };
 use tf_plugin::{
@@ -34,12 +36,18 @@ use crate::{
 pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcome {
     let mut collected = Diagnostics::new();
     let consent = Observed::load_consent(&change.private);
+    let mut unidentified = Vec::new();
     if let (Ok(context), Ok(Some(known))) = (ready(setup), Observed::load(&change.private)) {
         // The plan has reported the problems.
         let ignored = &mut Diagnostics::new();
         let planned = K::read(&change.planned, &context.archives, ignored);
         let machines =
             Machines::observe::<K>(&context, &change.prior, &known, &planned, ignored).await;
+        let unknown = machines
+            .probed
+            .iter()
+            .filter(|(_, fact)| fact.known().is_none());
+        unidentified.extend(unknown.map(|(key, _)| key.clone()));
         if !machines.probed.is_empty() {
             (change.prior, change.private) = (machines.prior, machines.known.store());
         }
@@ -49,7 +57,7 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
             planned,
             ..change.clone()
         };
-        match try_update::<K>(setup, &part, &consent).await {
+        match try_update::<K>(setup, &part, &consent, &unidentified).await {
             Ok(outcome) => {
                 collected.extend(outcome.diagnostics);
                 (change.prior, change.private) = (outcome.state, outcome.private);
@@ -60,7 +68,7 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
             }
         }
     }
-    let result = try_update::<K>(setup, &change, &consent).await;
+    let result = try_update::<K>(setup, &change, &consent, &unidentified).await;
     let mut outcome = updated(change, result);
     collected.extend(std::mem::take(&mut outcome.diagnostics));
     outcome.diagnostics = collected;
@@ -107,6 +115,7 @@ async fn try_update<K: Kind>(
     setup: &Setup,
     change: &Change,
     consent: &Consent,
+    unidentified: &[NodeKey],
 ) -> Result<Outcome, Diagnostics> {
     if let Some(outcome) = without_hosts(change) {
         return Ok(outcome);
@@ -139,7 +148,8 @@ async fn try_update<K: Kind>(
     if behind.has_errors() {
         return Err(behind);
     }
-    let problems = K::Desired::check(Stage::Change, &view);
+    let mut problems = K::Desired::check(Stage::Change, &view);
+    refuse_unidentified(&view, unidentified, &mut problems);
     if problems.has_errors() {
         return Err(diagnostics::problems(problems));
     }

@@ -38,7 +38,8 @@ pub(crate) fn check(before: &Desired, nodes: &[String], known: &Observed) -> Pro
          protect the cluster, which has {count} members and can lose {spare}. Nothing was changed.\nHint: \
          Change the image or settings of one machine at a time, and apply without -target, which skips this \
          check. If you are only adding machines, apply with -target=MACHINES first, unless that plan destroys \
-         one. To shrink or move the cluster, first unset machine on those nodes and apply. Then change the \
+         one. If the machines keep their disks, or to shrink or move the cluster, \
+         first unset machine on those nodes and apply. Then change the \
          nodes, with the IDs of the new machines, and apply. Destroy the old machines last.",
         nodes.join(", "),
     );
