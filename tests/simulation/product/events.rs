@@ -235,10 +235,15 @@ fn change(event: Event, world: &mut World, user: &mut User) -> Option<()> {
 
 fn readdress(world: &mut World, user: &User) -> Option<()> {
     let (keys, members) = (hosts(world, user), members(world));
-    let moved = match world.choose(&["one", "one", "most", "all", "copy", "swap"]) {
+    let moved = match world.choose(&["one", "one", "most", "all", "copy", "swap", "survivors"]) {
         "one" => vec![world.choose(&keys)],
         "most" => members[1..].to_vec(),
         "all" => keys,
+        "survivors" => {
+            let lost = expendable_host(world, user)?;
+            world.assign_new_host(&lost);
+            members.into_iter().filter(|key| *key != lost).collect()
+        }
         "copy" => {
             let key = world.choose(&members);
             (world.spare_voters() > 0).then(|| world.renew_machine_id(&key))?;

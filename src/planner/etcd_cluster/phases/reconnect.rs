@@ -141,7 +141,7 @@ mod tests {
         }
         without_quorum(&mut facts);
         let desired = desired.succeeding(&before);
-        expect![[r#"
+        expect![[r"
             issue the peer certificate of node 2
             issue the server certificate of node 2
             issue the peer certificate of node 3
@@ -156,13 +156,13 @@ mod tests {
             write configuration and units on node 3
             restart node 3; 0 further failures tolerated meanwhile
             wait until node 3 is healthy
-        "#]].assert_eq(&planned(&desired, &facts));
+        "]].assert_eq(&planned(&desired, &facts));
         lose(&mut facts, "1");
         lose(&mut facts, "2");
-        expect![[r#"
+        expect![[r"
             issue the peer certificate of node 3
             issue the server certificate of node 3
             blocked: node 3 (10.0.1.13) cannot become healthy yet: 1 of 3 members are known to have their data, and quorum requires 2
-        "#]].assert_eq(&planned(&desired, &facts));
+        "]].assert_eq(&planned(&desired, &facts));
     }
 }

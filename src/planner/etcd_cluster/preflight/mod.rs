@@ -94,6 +94,7 @@ const CHECKS: &[Check<View>] = &[
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
             refuse(before, &view.desired, problems);
+            readdress::refuse_other_members(before, &view.desired, &view.known, problems);
             migration::check_change(before, &view.desired, problems);
             migration::check_confirmation(&view.desired, &view.observed, problems);
             admin_user::check(before, &view.desired, &view.observed, problems);

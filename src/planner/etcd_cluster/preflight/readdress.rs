@@ -23,23 +23,46 @@ use crate::{
     problem::Problems,
 };
 
+const ONE_AT_A_TIME: &str = "Members are reached at their old addresses until each one has been updated. Apply the new \
+    ports and addresses first, then this change. Nothing was changed.";
+
+/// Refuses other members together with new ports or addresses. Only a lost host may go while machines have lost their
+/// addresses, because neither change can finish without the other.
+pub(crate) fn refuse_other_members(
+    before: &Desired,
+    desired: &Desired,
+    known: &Observed,
+    problems: &mut Problems,
+) {
+    let (places, leaving) = (former_places(before, desired), before.leaving(desired));
+    let is_forced = places
+        .keys()
+        .any(|key| has_lost_address(desired, known, key));
+    let is_lost = |key: &NodeKey| is_forced && leaving.contains(key) && known.host(key).is_none();
+    let is_combined = !places.is_empty()
+        && !leaving
+            .iter()
+            .chain(joining(before, desired).nodes.keys())
+            .all(is_lost);
+    problems.reject_combined_changes(
+        "ports or addresses",
+        ONE_AT_A_TIME,
+        [("nodes", is_combined)],
+    );
+}
+
 /// Refuses changes that cannot be combined with new ports or addresses, and warns about new client
 /// endpoints.
 pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems) {
     if former_places(before, desired).is_empty() {
         return;
     }
-    let changes_members =
-        !before.leaving(desired).is_empty() || !joining(before, desired).nodes.is_empty();
     let is_restored = before.restore_trigger() != desired.restore_trigger();
     let others = [
         ("version", before.version != desired.version),
-        ("nodes", changes_members),
         ("restore", is_restored),
     ];
-    let hint = "Members are reached at their old addresses until each one has been updated. Apply the \
-         new ports and addresses first, then this change. Nothing was changed.";
-    problems.reject_combined_changes("ports or addresses", hint, others);
+    problems.reject_combined_changes("ports or addresses", ONE_AT_A_TIME, others);
     for (key, _, now) in staying(before, desired) {
         let url = desired.peer_url(now);
         let mut others = before.nodes.iter().filter(|(other, _)| *other != key);

@@ -1,7 +1,7 @@
 use super::*;
 use crate::{
     config::node::Node,
-    etcd_cluster::fixture::{desired, key},
+    etcd_cluster::fixture::{desired, key, observed},
     problem::Problem,
 };
 
@@ -12,6 +12,7 @@ fn check(change: impl Fn(&mut Desired)) -> Vec<String> {
     change(&mut configured);
     let mut problems = Problems::default();
     refuse(&prior, &configured, &mut problems);
+    readdress::refuse_other_members(&prior, &configured, &observed(&prior), &mut problems);
     let line = |problem: Problem| {
         let kind = if problem.is_error { "" } else { "warning " };
         format!("{kind}{}: {}", problem.place.join("."), problem.summary)
