@@ -35,6 +35,7 @@ mod on_hosts;
 mod pki;
 mod provider;
 mod remote;
+mod restore;
 mod talos_artifact;
 
 pub use clock::simulate_clock;

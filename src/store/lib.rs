@@ -7,6 +7,7 @@ mod backup_key;
 mod bucket;
 mod checked;
 mod compression;
+pub mod database;
 mod delta;
 mod directory;
 mod download;

@@ -24,9 +24,9 @@ Text of an unmanaged | planner/etcd_cluster/takeover/options/yaml.rs | MAX_BYTES
 YAML nodes of that | planner/etcd_cluster/takeover/options/yaml.rs | MAX_NODES
 Nesting of that | planner/etcd_cluster/takeover/options/yaml.rs | MAX_DEPTH
 A snapshot | provider/backup/snapshot.rs | MAX_BYTES
-The manifest of a backup | provider/etcd_cluster/restore/mod.rs | MAX_MANIFEST_BYTES
-The `.sha256` file | provider/etcd_cluster/restore/etcd_ansible.rs | MAX_CHECKSUM_FILE_BYTES
-An etcd-ansible backup | provider/etcd_cluster/restore/backup.rs | ENVELOPE
+The manifest of a backup | provider/restore/mod.rs | MAX_MANIFEST_BYTES
+The `.sha256` file | provider/restore/etcd_ansible.rs | MAX_CHECKSUM_FILE_BYTES
+An etcd-ansible backup | provider/restore/backup.rs | ENVELOPE
 Objects in | store/bucket.rs | MAX_LISTED
 A release archive | provider/download/cache.rs | ARCHIVE_MIB
 A release archive, unpacked | node/install/archive.rs | LIMIT_MIB

@@ -5,11 +5,12 @@
 
 use std::{io, ops::ControlFlow, path::Path};
 
-use super::{
-    bolt::Database,
-    capture::Gap,
+use store::database::{
+    Database,
     mvcc::{KEYS, compacted_revision, revision_of},
 };
+
+use super::capture::Gap;
 use crate::files::bounded;
 
 /// The member's heap grows by about four times the backlog: it decodes the records, encodes the response, and collects

@@ -9,9 +9,9 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use etcd_client::{Client, Event, EventType, GetOptions, WatchOptions};
 use formats::backup::delta::{Entry, membership};
 use futures::future::try_join_all;
+use store::database::line::{FORMAT, Key, Line};
 use tokio::{sync::mpsc, time::timeout};
 
-use super::line::{FORMAT, Key, Line};
 use crate::client::PROBE_KEY;
 
 /// For every 1,000 revisions that it sends, a member reads all remaining ones while it blocks writes

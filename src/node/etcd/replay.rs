@@ -2,11 +2,13 @@
 
 use std::{fs, io::BufReader};
 
-use store::Pieces;
+use store::{
+    Pieces,
+    database::{self, ReplayError},
+};
 
 use super::restore::{check_space, storage_version};
 use crate::{
-    delta::{self, ReplayError},
     failure::Failed,
     files::root::Root,
     install::Chunks,
@@ -31,7 +33,7 @@ pub(crate) fn replay(
     }
     let ids = account::ids(root, &staged.user, &staged.group)?;
     let deltas = BufReader::new(Pieces::new(chunks));
-    let replayed = delta::replay(&place, deltas, header.revision).map_err(|error| match error {
+    let replayed = database::replay(&place, deltas, header.revision).map_err(|error| match error {
         ReplayError::Io(error) => Failed::io("applying the deltas to", &place, &error),
         other => Failed::new(Kind::ChecksumMismatch, &staged.path, format!("the deltas cannot be applied: {other}"))
             .hint("Choose an earlier time or revision, or set restore.from to a snapshot without a target."),

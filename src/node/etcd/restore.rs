@@ -12,12 +12,10 @@ use std::{
 };
 
 use formats::backup::revision_flags;
-use store::Checked;
+use store::{Checked, database::Database};
 
 use crate::{
-    backup,
-    delta::Database,
-    disk_space,
+    backup, disk_space,
     failure::Failed,
     files::{atomic, ownership::Ids, root::Root, tree::Tree},
     install::{self, Chunks},

@@ -10,7 +10,6 @@ pub(crate) mod migration;
 mod observe;
 mod peer_probe;
 mod questions;
-mod restore;
 mod schema;
 mod state;
 mod takeover;
@@ -42,6 +41,7 @@ use crate::{
     },
     on_hosts::{Job, Kind, Read, RunResult, Target},
     remote::{facts::Facts, hosts::Hosts},
+    restore,
 };
 
 pub(crate) struct EtcdCluster;

@@ -16,12 +16,13 @@ use planner::{
 use semver::Version;
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
-use super::{EtcdCluster, certify, observe, peer_probe, restore};
+use super::{EtcdCluster, certify, observe, peer_probe};
 use crate::{
     download::{self, Project, Release},
     lifecycle::diagnostics,
     on_hosts::{Target, check_joining, observe::probe},
     remote::facts::{Facts, architectures, from_response},
+    restore,
 };
 
 /// Timeout for observing a new host of a cluster.

@@ -3,10 +3,13 @@
 use planner::options::{self, EtcdOption};
 use tf_plugin::{Attribute, Block, Schema, Type};
 
-use super::{final_snapshot, restore};
-use crate::config::{
-    attributes::{self, ISSUER_REFERENCE},
-    issuer_handle, timeouts,
+use super::final_snapshot;
+use crate::{
+    config::{
+        attributes::{self, ISSUER_REFERENCE},
+        issuer_handle, timeouts,
+    },
+    restore,
 };
 
 pub(super) fn schema() -> Schema {

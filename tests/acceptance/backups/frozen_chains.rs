@@ -95,7 +95,7 @@ fn replay(folder: &Path, identity: &str) -> Outcome {
             identity,
         )?);
     }
-    node::delta::replay(database.path(), &changes[..], recovery.revision)?;
+    store::database::replay(database.path(), &changes[..], recovery.revision)?;
     assert!(String::from_utf8_lossy(&fs::read(&database)?).contains(MARKER));
     Ok(())
 }

@@ -12,13 +12,12 @@ use formats::{
     },
     timestamp::rfc3339,
 };
-use store::{Bucket, Opened, Pieces, copy_in_pieces};
+use store::{Bucket, Opened, Pieces, copy_in_pieces, database::replay};
 use tokio::{sync::mpsc, task::spawn_blocking};
 
 use super::{MAX_MANIFEST_BYTES, RestoreTest, compare, damaged, identity};
 use crate::{
     backup::{chain, destination::store_failure, source},
-    delta::replay,
     failure::Failed,
     files::root::Root,
 };

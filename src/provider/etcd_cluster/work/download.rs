@@ -4,7 +4,7 @@ use host::proto::{DownloadSnapshotRequest, StageHeader, StageSnapshotResponse, f
 use planner::name::NodeKey;
 
 use super::ClusterWork;
-use crate::{etcd_cluster::restore::Backup, lifecycle::diagnostics::HostError};
+use crate::{lifecycle::diagnostics::HostError, restore::Backup};
 
 impl ClusterWork<'_> {
     /// Stages the snapshot on a host. Returns `None` if it must be streamed instead.

@@ -10,7 +10,7 @@ use planner::{
 use tokio::io::{DuplexStream, duplex};
 
 use super::ClusterWork;
-use crate::{etcd_cluster::restore::Backup, lifecycle::diagnostics::HostError};
+use crate::{lifecycle::diagnostics::HostError, restore::Backup};
 
 const BUFFER_BYTES: usize = 256 << 10;
 

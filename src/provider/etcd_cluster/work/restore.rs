@@ -14,9 +14,9 @@ use planner::{
 
 use super::{ClusterWork, held};
 use crate::{
-    etcd_cluster::restore::{self, Backup},
     lifecycle::{diagnostics::HostError, executor::Ensure},
     remote::requests::control,
+    restore::{self, Backup},
 };
 
 impl ClusterWork<'_> {

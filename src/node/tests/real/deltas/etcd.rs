@@ -202,9 +202,9 @@ pub(super) fn replayed(
     snapshot: &[u8],
     deltas: &[u8],
     target: i64,
-) -> Result<Vec<u8>, node::delta::ReplayError> {
+) -> Result<Vec<u8>, store::database::ReplayError> {
     let file = tempfile::NamedTempFile::new().expect("a file");
     fs::write(file.path(), snapshot).expect("space");
-    node::delta::replay(file.path(), deltas, target)?;
+    store::database::replay(file.path(), deltas, target)?;
     Ok(fs::read(file.path()).expect("the result"))
 }

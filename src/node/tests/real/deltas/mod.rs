@@ -8,7 +8,8 @@ use etcd_client::{
     CompactionOptions, DeleteOptions, LeaseGrantOptions, LeaseStatus, PutOptions, Txn, TxnOp,
 };
 use formats::backup::delta::Kind;
-use node::delta::{Backlog, CaptureError, Gap, ReplayError};
+use node::delta::{Backlog, CaptureError, Gap};
+use store::database::ReplayError;
 
 async fn newest() -> Etcd {
     Etcd::start(&releases().pop().expect("a version"), None).await

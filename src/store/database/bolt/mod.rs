@@ -10,4 +10,4 @@ mod properties;
 mod tree;
 
 pub(super) use tree::Appender;
-pub(crate) use tree::Database;
+pub use tree::Database;

@@ -41,12 +41,12 @@ pub(super) enum Key {
     Salted(String),
 }
 
-pub(in super::super) struct Backup {
+pub(crate) struct Backup {
     pub(super) place: Place,
     /// The name shown to the user.
-    pub(in super::super) name: String,
+    pub(crate) name: String,
     /// `None` for a file without a manifest.
-    pub(in super::super) manifest: Option<Manifest>,
+    pub(crate) manifest: Option<Manifest>,
     pub(super) key: Key,
     /// The plaintext of a backup that cannot be decrypted as a stream.
     pub(super) whole: OnceCell<Arc<[u8]>>,
@@ -54,28 +54,28 @@ pub(in super::super) struct Backup {
     pub(super) stored_size: u64,
     /// Set for an offline backup of etcd-ansible, which is a database file without the checksum of a
     /// snapshot: the SHA-256 of that file, or empty if it is unknown.
-    pub(in super::super) offline_sha256: Option<String>,
-    pub(in super::super) replay: Replay,
+    pub(crate) offline_sha256: Option<String>,
+    pub(crate) replay: Replay,
 }
 
 /// What follows the snapshot in a point-in-time recovery.
 #[derive(Default)]
-pub(in super::super) struct Replay {
+pub(crate) struct Replay {
     /// In order.
-    pub(in super::super) deltas: Vec<Backup>,
+    pub(crate) deltas: Vec<Backup>,
     /// The last revision to apply.
-    pub(in super::super) revision: i64,
+    pub(crate) revision: i64,
     /// The name of the snapshot with that revision.
     pub(super) name: Option<String>,
     /// Sentences for the plan.
-    pub(in super::super) description: String,
+    pub(crate) description: String,
 }
 
 type Pieces = mpsc::Receiver<io::Result<Vec<u8>>>;
 
 impl Backup {
     /// Approximate size of the database in bytes, if it is known before reading.
-    pub(in super::super) fn size(&self) -> u64 {
+    pub(crate) fn size(&self) -> u64 {
         let manifest = self.manifest.as_ref();
         manifest.map_or(self.stored_size, |manifest| manifest.size)
     }
@@ -113,7 +113,7 @@ impl Backup {
     }
 
     /// SHA-256 of the database; empty if only the snapshot itself contains it.
-    pub(in super::super) fn sha256(&self) -> String {
+    pub(crate) fn sha256(&self) -> String {
         let recorded = self.manifest.as_ref().map(|manifest| &manifest.sha256);
         recorded
             .or(self.offline_sha256.as_ref())
@@ -122,7 +122,7 @@ impl Backup {
     }
 
     /// What a host needs to download and decrypt this one backup by itself, if that is possible.
-    pub(in super::super) async fn access(&self) -> Result<Option<(Link, FileKey)>, store::Error> {
+    pub(crate) async fn access(&self) -> Result<Option<(Link, FileKey)>, store::Error> {
         let (Place::Bucket { bucket, path }, Key::Identity(identity), None) =
             (&self.place, &self.key, &self.offline_sha256)
         else {
@@ -136,7 +136,7 @@ impl Backup {
     }
 
     /// Streams the decrypted snapshot. On failure the reader ends early, and the task returns the error.
-    pub(in super::super) async fn read(
+    pub(crate) async fn read(
         &self,
     ) -> Result<
         (

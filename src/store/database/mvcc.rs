@@ -4,7 +4,8 @@ use std::io;
 
 use super::bolt::Database;
 
-pub(super) const KEYS: &[u8] = b"key";
+/// The bucket with the changes of all keys.
+pub const KEYS: &[u8] = b"key";
 pub(super) const LEASES: &[u8] = b"lease";
 const META: &[u8] = b"meta";
 
@@ -20,13 +21,14 @@ pub(super) fn record_key(revision: i64, index: i64, is_deletion: bool) -> Vec<u8
     .concat()
 }
 
-pub(super) fn revision_of(key: &[u8]) -> i64 {
+/// The revision in the key of a record.
+pub fn revision_of(key: &[u8]) -> i64 {
     key.first_chunk()
         .map_or(0, |bytes| i64::from_be_bytes(*bytes))
 }
 
 /// The revision up to which records may have been removed. It is at least 1, the revision of an empty database.
-pub(super) fn compacted_revision(database: &Database) -> io::Result<i64> {
+pub fn compacted_revision(database: &Database) -> io::Result<i64> {
     let meta = database.read(META)?;
     let names = [&b"finishedCompactRev"[..], &b"scheduledCompactRev"[..]];
     let known = names.iter().filter_map(|name| meta.get(*name));

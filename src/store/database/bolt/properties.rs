@@ -9,7 +9,7 @@ use super::{
     Database,
     page::{Element, Node},
 };
-use crate::delta::{
+use crate::database::{
     ReplayError,
     line::{Key, Line},
     replay,

@@ -2,7 +2,7 @@
 
 mod backup;
 mod etcd_ansible;
-pub(super) mod point_in_time;
+pub(crate) mod point_in_time;
 
 use std::path::PathBuf;
 
@@ -15,7 +15,7 @@ use store::{Bucket, KmsCiphertext};
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
 use tokio::sync::OnceCell;
 
-pub(super) use backup::Backup;
+pub(crate) use backup::Backup;
 use backup::{Key, Place, Replay, read_beside};
 
 use crate::{
@@ -29,7 +29,7 @@ const SEALED: &str = ".age";
 /// Largest manifest, in bytes.
 const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 
-pub(super) fn block() -> NestedBlock {
+pub(crate) fn block() -> NestedBlock {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
     let mut attributes = vec![
         Attribute::required(
@@ -111,7 +111,7 @@ pub(super) fn block() -> NestedBlock {
 }
 
 /// Checks a new or changed block. Validation would also refuse an unused block that an earlier release accepted.
-pub(super) fn check_change(prior: &Value, planned: &Value) -> Problems {
+pub(crate) fn check_change(prior: &Value, planned: &Value) -> Problems {
     let (mut problems, block) = (Problems::default(), planned.get("restore"));
     if block != prior.get("restore") {
         problems.extend_in("restore", bucket::check_ca_certificate(block));
@@ -121,7 +121,7 @@ pub(super) fn check_change(prior: &Value, planned: &Value) -> Problems {
 
 /// Why a backup cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Error {
+pub(crate) enum Error {
     /// The store or KMS failed.
     #[error(transparent)]
     Store(#[from] store::Error),
@@ -151,7 +151,7 @@ pub(super) enum Error {
 
 impl Error {
     /// The summary of the diagnostic, and the attribute of the `restore` block to attach it to.
-    pub(super) fn headline(&self) -> (&'static str, &'static str) {
+    pub(crate) fn headline(&self) -> (&'static str, &'static str) {
         const UNDECRYPTABLE: &str = "The backup cannot be decrypted";
         match self {
             Self::Identity(_) => ("Invalid age identity", "identity"),
@@ -178,7 +178,7 @@ impl Error {
         }
     }
 
-    pub(super) fn hint(&self) -> String {
+    pub(crate) fn hint(&self) -> String {
         match self {
             Self::Store(_) if self.is_permanent() => {
                 "Choose another backup, or set restore.identity to the key of this one.".to_owned()
@@ -196,7 +196,7 @@ impl Error {
     }
 
     /// Whether no other resource of the same apply can fix it, as one that creates a bucket or a file could.
-    pub(super) fn is_permanent(&self) -> bool {
+    pub(crate) fn is_permanent(&self) -> bool {
         match self {
             Self::Store(error) => {
                 matches!(error.kind, store::Kind::WrongKey | store::Kind::Damaged)
@@ -209,7 +209,7 @@ impl Error {
 
 /// Finds the backup `from` in the configured locations, and checks that it can be decrypted. `id` is the ID of the
 /// cluster, if it exists.
-pub(super) async fn find(
+pub(crate) async fn find(
     config: &Value,
     own_name: &Name,
     id: &str,

@@ -50,7 +50,7 @@ fn revision(block: &Value) -> Option<i64> {
 }
 
 /// Validates the target in the `restore` block of a configuration.
-pub(in super::super) fn check(values: &Value) -> Problems {
+pub(crate) fn check(values: &Value) -> Problems {
     let (block, mut problems) = (values.get("restore"), Problems::default());
     let is_set = |name: &&str| !block.get(name).is_null() && !block.get(name).is_unknown();
     let given: Vec<&str> = ["to_time", "to_revision"]

@@ -4,11 +4,11 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use serde::{Deserialize, Serialize};
 
 /// The format that this version writes. Newer formats are rejected.
-pub(super) const FORMAT: u32 = 1;
+pub const FORMAT: u32 = 1;
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Line {
+pub enum Line {
     /// The first line. The events of revision `from` repeat the end of the previous delta.
     Begin {
         format: u32,
@@ -40,13 +40,13 @@ pub(super) enum Line {
 
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
-pub(super) enum Key {
+pub enum Key {
     Text(String),
     Binary { base64: String },
 }
 
 impl Key {
-    pub(super) fn new(bytes: &[u8]) -> Self {
+    pub fn new(bytes: &[u8]) -> Self {
         match str::from_utf8(bytes) {
             Ok(text) => Self::Text(text.to_owned()),
             Err(_) => Self::Binary {
@@ -55,7 +55,7 @@ impl Key {
         }
     }
 
-    pub(super) fn into_bytes(self) -> Option<Vec<u8>> {
+    pub fn into_bytes(self) -> Option<Vec<u8>> {
         match self {
             Self::Text(text) => Some(text.into_bytes()),
             Self::Binary { base64 } => BASE64_STANDARD.decode(base64).ok(),

@@ -14,18 +14,19 @@ const BUCKET_HEADER_BYTES: usize = 16;
 const MAX_DEPTH: usize = 32;
 
 /// A snapshot, or the database of a member.
-pub(crate) struct Database {
+pub struct Database {
     pages: Pages,
     buckets: Vec<Element>,
 }
 
 impl Database {
     /// Opens a snapshot for appending.
-    pub(crate) fn open(path: &Path) -> io::Result<Self> {
+    pub fn open(path: &Path) -> io::Result<Self> {
         Self::new(File::options().read(true).write(true).open(path)?)
     }
 
-    pub(crate) fn new(file: File) -> io::Result<Self> {
+    /// Reads the list of buckets.
+    pub fn new(file: File) -> io::Result<Self> {
         let (pages, mut buckets) = (Pages::new(file)?, Vec::new());
         collect(&pages, pages.read(pages.root()?)?, 0, &mut buckets)?;
         Ok(Self { pages, buckets })
@@ -48,7 +49,7 @@ impl Database {
     }
 
     /// Reads a whole bucket into memory.
-    pub(crate) fn read(&self, bucket: &[u8]) -> io::Result<BTreeMap<Vec<u8>, Vec<u8>>> {
+    pub fn read(&self, bucket: &[u8]) -> io::Result<BTreeMap<Vec<u8>, Vec<u8>>> {
         let mut elements = Vec::new();
         collect(&self.pages, self.root(bucket)?, 0, &mut elements)?;
         Ok(elements
@@ -58,7 +59,7 @@ impl Database {
     }
 
     /// Visits the keys and values of a bucket in descending order. Holds one page per level.
-    pub(crate) fn visit_backwards(
+    pub fn visit_backwards(
         &self,
         bucket: &[u8],
         mut visit: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,

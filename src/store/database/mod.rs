@@ -1,0 +1,13 @@
+//! The content of backups: etcd's database file, and the deltas that are applied to it.
+
+mod bolt;
+#[expect(
+    missing_docs,
+    reason = "fields are documented where the name is not enough"
+)]
+pub mod line;
+pub mod mvcc;
+mod replay;
+
+pub use bolt::Database;
+pub use replay::{ReplayError, Replayed, replay};
