@@ -10,8 +10,8 @@ mod key;
 mod manifest;
 mod name;
 mod record;
+mod restoration;
 mod retention;
-mod revision;
 mod tiers;
 
 pub use crate::timestamp::rfc3339 as instant;
@@ -26,6 +26,6 @@ pub use key::{BackupKey, ObservedKey};
 pub use manifest::{FORMAT as MANIFEST_FORMAT, Manifest, Sealed};
 pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder};
 pub use record::{FORMAT as RECORD_FORMAT, Record};
+pub use restoration::{REVISION_BUMP, exceeds_quota, revision_flags};
 pub use retention::{Listed, Owner, Rehearsed, UNFINISHED, complete, expired, rehearsed, retained};
-pub use revision::{REVISION_BUMP, revision_flags};
 pub use tiers::Tiers;

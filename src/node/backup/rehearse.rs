@@ -15,7 +15,7 @@ use std::{
 use formats::{
     backup::{
         BackupName, Encryption, Job, Manifest, REVISION_BUMP, Sealed, Secrets, complete,
-        delta::Recovery, folder, revision_flags,
+        delta::Recovery, exceeds_quota, folder, revision_flags,
     },
     name::Name,
     timestamp::rfc3339,
@@ -25,7 +25,7 @@ use tokio::{process::Command, task::spawn_blocking, time::timeout};
 
 use super::{
     destination::{open, store_failure},
-    source,
+    limits, source,
 };
 use crate::{
     clock, disk_space,
@@ -308,6 +308,20 @@ impl RestoreTest<'_> {
         Ok(())
     }
 
+    fn check_quota(&self, size: u64) -> Result<(), Failed> {
+        let limits = limits::read(&self.root.at(&self.job.configuration_file));
+        match exceeds_quota(
+            size,
+            limits
+                .get("quota-backend-bytes")
+                .copied()
+                .unwrap_or_default(),
+        ) {
+            Some([why, hint]) => Err(Failed::new(Kind::DiskFull, "rehearsal", why).hint(hint)),
+            None => Ok(()),
+        }
+    }
+
     /// Tests a CA backup by signing with its keys.
     async fn sign(&self) -> Result<String, Failed> {
         let snapshot = self.snapshot();
@@ -324,6 +338,7 @@ impl RestoreTest<'_> {
     /// Restores twice. The flags of a real restore compact the revision that the manifest describes, so the comparison
     /// needs a restore without them.
     async fn run(&self, binaries: &str) -> Result<String, Failed> {
+        self.check_quota(self.manifest.size)?;
         let (fact, keys) = self.serve(binaries, &[]).await?;
         let found = compare(&fact, keys, self.manifest)?;
         let flags = revision_flags(REVISION_BUMP);

@@ -33,7 +33,7 @@ pub(crate) fn replay(
     }
     let ids = account::ids(root, &staged.user, &staged.group)?;
     let deltas = BufReader::new(Pieces::new(chunks));
-    let replayed = database::replay(&place, deltas, header.revision).map_err(|error| match error {
+    let replayed = database::recover(&place, deltas, header.revision).map_err(|error| match error {
         ReplayError::Io(error) => Failed::io("applying the deltas to", &place, &error),
         other => Failed::new(Kind::ChecksumMismatch, &staged.path, format!("the deltas cannot be applied: {other}"))
             .hint("Choose an earlier time or revision, or set restore.from to a snapshot without a target."),

@@ -1,6 +1,7 @@
 //! The content of backups: etcd's database file, and the deltas that are applied to it.
 
 mod bolt;
+mod compact;
 #[expect(
     missing_docs,
     reason = "fields are documented where the name is not enough"
@@ -10,4 +11,5 @@ pub mod mvcc;
 mod replay;
 
 pub use bolt::Database;
+pub use compact::recover;
 pub use replay::{ReplayError, Replayed, replay};

@@ -237,10 +237,7 @@ impl Replay {
         for id in self.granted.difference(&in_use) {
             self.leases.remove(id.to_be_bytes().as_slice());
         }
-        let mut leases = Appender::empty();
-        for (key, lease) in self.leases {
-            leases.push(&mut self.database, key, lease)?;
-        }
+        let leases = Appender::of(&mut self.database, self.leases)?;
         let (size, sha256) = self
             .database
             .commit([(KEYS, self.keys), (LEASES, leases)])?;

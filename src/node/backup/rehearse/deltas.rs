@@ -12,7 +12,7 @@ use formats::{
     },
     timestamp::rfc3339,
 };
-use store::{Bucket, Opened, Pieces, copy_in_pieces, database::replay};
+use store::{Bucket, Opened, Pieces, copy_in_pieces, database::recover};
 use tokio::{sync::mpsc, task::spawn_blocking};
 
 use super::{MAX_MANIFEST_BYTES, RestoreTest, compare, damaged, identity};
@@ -71,14 +71,15 @@ impl RestoreTest<'_> {
         let (sender, pieces) = mpsc::channel(4);
         let (snapshot, revision) = (self.snapshot(), recovery.revision);
         let replayed = spawn_blocking(move || {
-            replay(&snapshot, BufReader::new(Pieces::new(pieces)), revision)
+            recover(&snapshot, BufReader::new(Pieces::new(pieces)), revision)
         });
         let fed = Box::pin(self.feed(bucket, secrets, recovery, sender)).await;
         let replayed = replayed
             .await
             .map_err(|error| Failed::internal("rehearsal", error))?;
         fed?;
-        replayed.map_err(|error| damaged(&recovery.name(), &error.to_string()))?;
+        let replayed = replayed.map_err(|error| damaged(&recovery.name(), &error.to_string()))?;
+        self.check_quota(replayed.size)?;
         let live = source::find(self.root, &source::request(self.job)).await?;
         let keys = source::count_keys(self.root, &live.query, revision).await;
         let expected = Manifest {

@@ -65,14 +65,7 @@ pub fn too_new(desired: &Desired, written_by: &str) -> Option<Refusal> {
 
 /// Refuses a backup of `size` bytes that does not fit in the quota.
 pub fn too_large(desired: &Desired, size: u64) -> Option<Refusal> {
-    let quota = desired.quota_bytes();
-    (quota != 0 && size >= quota).then(|| Refusal {
-        why: format!(
-            "the backup is {size} bytes and quota_backend_bytes is {quota}, so etcd would reject \
-             every write"
-        ),
-        hint: format!("Set quota_backend_bytes to more than {size}."),
-    })
+    backup::exceeds_quota(size, desired.quota_bytes()).map(|[why, hint]| Refusal { why, hint })
 }
 
 /// The certificate scope of the backed-up cluster, if that cluster had the same name as this one.

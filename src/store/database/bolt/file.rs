@@ -76,6 +76,18 @@ impl Pages {
         })
     }
 
+    /// A file with only the meta pages of this one.
+    pub(super) fn empty_copy(&self, file: File) -> io::Result<Self> {
+        let mut metas = vec![0; 2 * self.page_bytes];
+        self.file.read_exact_at(&mut metas, 0)?;
+        file.write_all_at(&metas, 0)?;
+        Ok(Self {
+            file,
+            count: 2,
+            ..*self
+        })
+    }
+
     /// The page ID of the tree that lists the buckets.
     pub(super) fn root(&self) -> io::Result<u64> {
         number(&self.meta, ROOT_AT, 8)

@@ -28,8 +28,37 @@ impl Database {
     /// Reads the list of buckets.
     pub fn new(file: File) -> io::Result<Self> {
         let (pages, mut buckets) = (Pages::new(file)?, Vec::new());
-        collect(&pages, pages.read(pages.root()?)?, 0, &mut buckets)?;
+        walk(&pages, pages.read(pages.root()?)?, 0, &mut |bucket| {
+            buckets.push(bucket);
+            Ok(())
+        })?;
         Ok(Self { pages, buckets })
+    }
+
+    /// A database in `file` with the same buckets. [`Self::commit`] must replace all of them.
+    pub(crate) fn empty_copy(&self, file: File) -> io::Result<Self> {
+        Ok(Self {
+            pages: self.pages.empty_copy(file)?,
+            buckets: self.buckets.clone(),
+        })
+    }
+
+    pub(crate) fn names(&self) -> Vec<Vec<u8>> {
+        self.buckets
+            .iter()
+            .map(|bucket| bucket.key.clone())
+            .collect()
+    }
+
+    /// Visits the keys and values of a bucket in ascending order. Holds one page per level.
+    pub(crate) fn visit(
+        &self,
+        bucket: &[u8],
+        visit: &mut dyn FnMut(Vec<u8>, Vec<u8>) -> io::Result<()>,
+    ) -> io::Result<()> {
+        walk(&self.pages, self.root(bucket)?, 0, &mut |element| {
+            visit(element.key, element.value)
+        })
     }
 
     fn position(&self, bucket: &[u8]) -> io::Result<usize> {
@@ -50,12 +79,12 @@ impl Database {
 
     /// Reads a whole bucket into memory.
     pub fn read(&self, bucket: &[u8]) -> io::Result<BTreeMap<Vec<u8>, Vec<u8>>> {
-        let mut elements = Vec::new();
-        collect(&self.pages, self.root(bucket)?, 0, &mut elements)?;
-        Ok(elements
-            .into_iter()
-            .map(|element| (element.key, element.value))
-            .collect())
+        let mut all = BTreeMap::new();
+        self.visit(bucket, &mut |key, value| {
+            all.insert(key, value);
+            Ok(())
+        })?;
+        Ok(all)
     }
 
     /// Visits the keys and values of a bucket in descending order. Holds one page per level.
@@ -98,9 +127,9 @@ impl Database {
     }
 
     /// Replaces the content of buckets. Returns the database's size and its SHA-256 in hex.
-    pub(crate) fn commit<const N: usize>(
+    pub(crate) fn commit<'a>(
         mut self,
-        changed: [(&[u8], Appender); N],
+        changed: impl IntoIterator<Item = (&'a [u8], Appender)>,
     ) -> io::Result<(u64, String)> {
         for (bucket, appender) in changed {
             let (position, root) = (self.position(bucket)?, appender.finish(&mut self.pages)?);
@@ -117,16 +146,20 @@ impl Database {
     }
 }
 
-fn collect(pages: &Pages, node: Node, depth: usize, found: &mut Vec<Element>) -> io::Result<()> {
+fn walk(
+    pages: &Pages,
+    node: Node,
+    depth: usize,
+    visit: &mut dyn FnMut(Element) -> io::Result<()>,
+) -> io::Result<()> {
     if node.is_leaf {
-        found.extend(node.elements);
-        return Ok(());
+        return node.elements.into_iter().try_for_each(visit);
     }
     if depth == MAX_DEPTH {
         return Err(corrupt("a branch leads to no leaf"));
     }
     let mut children = node.elements.iter();
-    children.try_for_each(|child| collect(pages, pages.read(child.tag)?, depth + 1, found))
+    children.try_for_each(|child| walk(pages, pages.read(child.tag)?, depth + 1, visit))
 }
 
 /// The right edge of a tree that is being written. It holds about one page per level.
@@ -143,6 +176,18 @@ impl Appender {
                 elements: Vec::new(),
             }],
         }
+    }
+
+    /// A whole bucket.
+    pub(crate) fn of(
+        database: &mut Database,
+        content: BTreeMap<Vec<u8>, Vec<u8>>,
+    ) -> io::Result<Self> {
+        let mut bucket = Self::empty();
+        for (key, value) in content {
+            bucket.push(database, key, value)?;
+        }
+        Ok(bucket)
     }
 
     /// The greatest key, and its value.

@@ -1,0 +1,99 @@
+//! Rewrites a snapshot without its history and its free pages, as a compaction and a defragmentation would.
+
+use std::{
+    collections::HashSet,
+    fs::{self, File},
+    io::{self, BufRead},
+    ops::ControlFlow,
+    os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown},
+    path::Path,
+};
+
+use aws_lc_rs::digest::{SHA256, digest};
+use prost::Message;
+
+use super::{
+    bolt::{Appender, Database},
+    mvcc::{COMPACTED, KEYS, META, record_key, revision_of},
+    replay::{ReplayError, Replayed, replay},
+};
+
+/// Bounds the memory to about 20 MB. More records take more passes over the file.
+const KEYS_PER_PASS: usize = 800_000;
+
+/// The start of `mvccpb.KeyValue`.
+#[derive(Clone, PartialEq, Message)]
+struct Named {
+    #[prost(bytes = "vec", tag = "1")]
+    key: Vec<u8>,
+}
+
+/// Like [`replay`], and keeps only the data at `target`. The copy is written to `<path>.part`, and then renamed. Blocks.
+pub fn recover(path: &Path, deltas: impl BufRead, target: i64) -> Result<Replayed, ReplayError> {
+    replay(path, deltas, target)?;
+    let part = path.with_added_extension("part");
+    let _ = fs::remove_file(&part);
+    let compacted =
+        compact(path, &part, target).and_then(|done| fs::rename(&part, path).map(|()| done));
+    let (size, sha256) = compacted.inspect_err(|_| drop(fs::remove_file(&part)))?;
+    Ok(Replayed { size, sha256 })
+}
+
+fn compact(path: &Path, to: &Path, revision: i64) -> io::Result<(u64, String)> {
+    let (source, original) = (Database::open(path)?, fs::metadata(path)?);
+    let file = File::options()
+        .read(true)
+        .write(true)
+        .create_new(true)
+        .mode(original.mode())
+        .open(to)?;
+    fchown(&file, Some(original.uid()), Some(original.gid()))?;
+    let (mut copy, mut is_live) = (source.empty_copy(file)?, live_records(&source, revision)?);
+    let (names, mut buckets) = (source.names(), Vec::new());
+    for name in &names {
+        let mut bucket = Appender::empty();
+        if name == META {
+            let mut meta = source.read(META)?;
+            meta.extend(COMPACTED.map(|key| (key.to_vec(), record_key(revision, 0, false))));
+            bucket = Appender::of(&mut copy, meta)?;
+        } else {
+            source.visit(name, &mut |key, value| {
+                if name == KEYS && is_live.pop() == Some(false) {
+                    return Ok(());
+                }
+                bucket.push(&mut copy, key, value)
+            })?;
+        }
+        buckets.push((name.as_slice(), bucket));
+    }
+    copy.commit(buckets)
+}
+
+/// For each record, newest first, whether it is the last change of a key that exists. Deletions at `revision` stay too, because
+/// etcdutl takes the revision from the last record.
+fn live_records(database: &Database, revision: i64) -> io::Result<Vec<bool>> {
+    let mut is_live = Vec::new();
+    database.visit_backwards(KEYS, |key, _| {
+        is_live.push(key.len() == record_key(0, 0, false).len() || revision_of(key) == revision);
+        ControlFlow::Continue(())
+    })?;
+    let passes = is_live.len().div_ceil(KEYS_PER_PASS) as u128;
+    for pass in 0..passes {
+        let (mut seen, mut index) = (HashSet::with_capacity(is_live.len().min(KEYS_PER_PASS)), 0);
+        database.visit_backwards(KEYS, |_, record| {
+            // etcdutl reports a record that cannot be decoded.
+            if let Ok(Named { key }) = Named::decode(record) {
+                let hash = u128::from_le_bytes(
+                    *digest(&SHA256, &key)
+                        .as_ref()
+                        .first_chunk()
+                        .expect("32 bytes"),
+                );
+                is_live[index] &= hash % passes != pass || seen.insert(hash);
+            }
+            index += 1;
+            ControlFlow::Continue(())
+        })?;
+    }
+    Ok(is_live)
+}
