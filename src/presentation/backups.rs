@@ -104,12 +104,13 @@ pub fn listings(listings: &[BackupListing], is_detailed: bool, now: Timestamp) -
                     window.from_time.to_string(),
                     window.to_time.to_string(),
                     revisions,
+                    window.cluster_id.clone(),
                 ]
             });
             let _ = write!(
                 text,
                 "\n{}",
-                table(["RECOVERABLE FROM", "TO", "REVISIONS"], rows)
+                table(["RECOVERABLE FROM", "TO", "REVISIONS", "CLUSTER ID"], rows)
             );
         }
     }
@@ -162,6 +163,7 @@ mod tests {
                 passed_restore_test: Some(true),
             }],
             recovery_windows: vec![planner::etcd_status::RecoveryWindow {
+                cluster_id: "0123456789abcdef".to_owned(),
                 from_time: Timestamp(1_797_845_401_000),
                 to_time: Timestamp(1_797_845_641_000),
                 from_revision: 12,
@@ -187,8 +189,8 @@ mod tests {
             2026-12-21T09:30:00Z  2 MiB  passed        2026/12/20261221T093000Z-0123456789abcdef-k8s.db.age
             and 2 older (see --limit)
 
-            RECOVERABLE FROM      TO                    REVISIONS
-            2026-12-21T09:30:01Z  2026-12-21T09:34:01Z  12 to 480
+            RECOVERABLE FROM      TO                    REVISIONS  CLUSTER ID
+            2026-12-21T09:30:01Z  2026-12-21T09:34:01Z  12 to 480  0123456789abcdef
 
             error: k8s: 10.0.1.10 is unreachable
         "]]

@@ -4,9 +4,7 @@ use async_trait::async_trait;
 use futures::future::join_all;
 use planner::{
     backup::{
-        BackupName, Manifest, Rehearsed, complete,
-        delta::{self, Catalog, Window},
-        etcd_ansible, folder, rehearsed,
+        BackupName, Manifest, Rehearsed, complete, delta::Window, etcd_ansible, folder, rehearsed,
     },
     name::Name,
     timestamp::rfc3339,
@@ -210,17 +208,16 @@ async fn find(config: &Value) -> Result<(Vec<Value>, Value, Value), Diagnostic> 
     })?;
     let bucket = Bucket::open(&settings, None).await.map_err(failed)?;
     let folder = folder(&settings.prefix, &name);
-    let files = bucket.list(&folder).await.map_err(failed)?;
-    let completed = complete(&files);
-    let windows = match bucket.list(&delta::folder(&settings.prefix, &name)).await {
-        // A policy that was written for snapshots may cover only their folder.
-        Err(error) if error.kind == store::Kind::Denied => Value::Null,
-        deltas => {
-            let snapshots = completed.iter().map(|(name, _)| name.clone()).collect();
-            let windows = Catalog::read(&deltas.map_err(failed)?).windows(&snapshots);
-            Value::List(windows.iter().rev().map(window_value).collect())
-        }
+    let catalogue = bucket
+        .catalogue(&settings.prefix, &name)
+        .await
+        .map_err(failed)?;
+    let windows = match catalogue.delta_files {
+        Some(_) => Value::List(catalogue.windows().iter().rev().map(window_value).collect()),
+        None => Value::Null,
     };
+    let files = catalogue.files;
+    let completed = complete(&files);
     let rehearsed = rehearsed(&files);
     let described = completed
         .iter()

@@ -5,6 +5,7 @@
 mod backup;
 mod backup_key;
 mod bucket;
+mod catalogue;
 mod checked;
 mod compression;
 pub mod database;

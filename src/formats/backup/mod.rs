@@ -1,5 +1,6 @@
 //! Backup formats: jobs, file names, manifests and retention.
 
+mod catalogue;
 mod compression;
 pub mod delta;
 mod destination;
@@ -15,6 +16,7 @@ mod retention;
 mod tiers;
 
 pub use crate::timestamp::rfc3339 as instant;
+pub use catalogue::{Catalogue, Choice};
 pub use compression::Compression;
 pub use destination::{Destination, Keys, S3Config};
 pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secrets_file};

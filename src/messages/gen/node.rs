@@ -2335,7 +2335,7 @@ pub struct ListBackupsResponse {
 }
 /// A span in which every revision can be restored.
 #[allow(clippy::all)]
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RecoveryWindow {
     #[prost(int64, tag = "1")]
     pub from_s: i64,
@@ -2345,6 +2345,9 @@ pub struct RecoveryWindow {
     pub from_revision: i64,
     #[prost(int64, tag = "4")]
     pub to_revision: i64,
+    /// The cluster that was backed up. It can be an earlier one with the same name.
+    #[prost(string, tag = "5")]
+    pub cluster_id: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

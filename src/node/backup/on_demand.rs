@@ -1,14 +1,12 @@
 //! Takes and lists the backups of an installed schedule for the CLI.
 
 use formats::{
-    backup::{BackupName, Job, Rehearsed, complete, delta::Catalog, folder, rehearsed},
+    backup::{Catalogue, Rehearsed, complete, rehearsed},
     name::Name,
 };
-use store::Bucket;
 use tokio::runtime::Handle;
 
 use super::{
-    chain,
     destination::{directory, open, store_failure},
     job,
     run::run,
@@ -53,34 +51,39 @@ pub(crate) async fn list(
     request: &ListBackupsRequest,
 ) -> Result<ListBackupsResponse, Failed> {
     let (job, secrets) = job::load(root, &parse(&request.schedule)?)?;
-    let mut bucket = None;
-    let files = if request.in_bucket {
+    let catalogue = if request.in_bucket {
         let opened = open(&job, secrets.writing.as_ref()).await;
-        bucket = opened.map_err(store_failure)?;
+        let bucket = opened.map_err(store_failure)?;
         match bucket.as_ref().zip(job.s3.as_ref()) {
-            Some((bucket, s3)) => Some(bucket.list(&folder(&s3.prefix, &job.cluster)).await),
+            Some((bucket, s3)) => Some(bucket.catalogue(&s3.prefix, &job.cluster).await),
             None => None,
         }
     } else {
-        directory(root, &job).map(|directory| directory.list())
+        directory(root, &job)
+            .map(|directory| directory.list().map(|files| Catalogue::new(files, None)))
     };
-    let files = files.ok_or_else(|| {
+    let catalogue = catalogue.ok_or_else(|| {
         let message = format!(
             "backup schedule {} has another destination on this host",
             job.name
         );
         Failed::new(Kind::NotFound, "", message)
     })?;
-    let files = files.map_err(store_failure)?;
-    let (mut backups, tests) = (complete(&files), rehearsed(&files));
+    let catalogue = catalogue.map_err(store_failure)?;
+    let (mut backups, tests) = (complete(&catalogue.files), rehearsed(&catalogue.files));
     backups.retain(|(name, _)| name.cluster_id == job.cluster_id);
-    let mut recovery_windows = Vec::new();
-    if let (Some(bucket), Some(_)) = (&bucket, job.deltas) {
-        recovery_windows = Box::pin(windows(bucket, &job, &backups))
-            .await
-            .map_err(store_failure)?;
-        recovery_windows.truncate(request.limit as usize);
-    }
+    let windows = catalogue
+        .windows()
+        .into_iter()
+        .rev()
+        .take(request.limit as usize);
+    let windows = windows.map(|window| RecoveryWindow {
+        from_s: window.first.at_s,
+        to_s: window.last.at_s,
+        from_revision: window.first_revision,
+        to_revision: window.last.to,
+        cluster_id: window.cluster_id,
+    });
     let latest = backups.iter().take(request.limit as usize);
     let latest = latest.map(|(name, size)| StoredBackup {
         path: name.snapshot(),
@@ -93,23 +96,6 @@ pub(crate) async fn list(
         count: backups.len() as u64,
         total_bytes: backups.iter().map(|(_, size)| size).sum(),
         latest: latest.collect(),
-        recovery_windows,
+        recovery_windows: windows.collect(),
     })
-}
-
-/// The cluster's recovery windows, newest first.
-async fn windows(
-    bucket: &Bucket,
-    job: &Job,
-    backups: &[(BackupName, u64)],
-) -> Result<Vec<RecoveryWindow>, store::Error> {
-    let catalog = Catalog::read(&bucket.list(&chain::cluster_folder(job)).await?);
-    let windows = catalog.windows(&backups.iter().map(|(name, _)| name.clone()).collect());
-    let windows = windows.iter().rev().map(|window| RecoveryWindow {
-        from_s: window.first.at_s,
-        to_s: window.last.at_s,
-        from_revision: window.first_revision,
-        to_revision: window.last.to,
-    });
-    Ok(windows.collect())
 }

@@ -39,6 +39,7 @@ pub use phases::join_members::without_data;
 pub use phases::operation::remaining_after;
 pub use phases::plan::{has_work_without_ca, plan};
 pub use phases::prepare_upgrade::v2_checks;
+pub use phases::restore::is_restore_pending;
 pub use phases::transitions::change_version::{has_settled, version_path};
 pub use phases::transitions::renew_certificates::{stale_port, tls_ports};
 pub use phases::transitions::rotate_ca::has_left;

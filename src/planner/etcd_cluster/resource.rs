@@ -49,6 +49,8 @@ pub struct Answers {
     pub registered: Option<Registered>,
     /// The backup to restore, and its manifest if known.
     pub backup: Option<(String, Option<backup::Manifest>)>,
+    /// That backup is only the latest one so far, and the apply chooses again.
+    pub is_backup_moving: bool,
     /// The hosts of members that an unfinished creation left behind.
     pub left: BTreeMap<NodeKey, Fact<HostFacts>>,
 }

@@ -58,6 +58,8 @@ pub struct StoredBackup {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[allow(missing_docs, reason = "some names need no explanation")]
 pub struct RecoveryWindow {
+    /// It can be an earlier cluster with the same name.
+    pub cluster_id: String,
     pub from_time: Timestamp,
     pub to_time: Timestamp,
     pub from_revision: i64,

@@ -202,8 +202,13 @@ fn restore(values: &Value) -> Option<Restore> {
 fn forget_backup(change: &Change, planned: &mut Value) {
     let trigger = |values: &Value| text(values.get("restore"), "trigger");
     let desired = trigger(planned);
-    if change.prior.is_null() || (desired.is_some() && desired != trigger(&change.prior)) {
-        planned.set(RESTORED, Value::Null);
+    let is_unknown =
+        planned.get("restore").is_unknown() || planned.get("restore").get("trigger").is_unknown();
+    if change.prior.is_null()
+        || is_unknown
+        || (desired.is_some() && desired != trigger(&change.prior))
+    {
+        planned.set(RESTORED, Value::unknown());
     }
 }
 

@@ -10,6 +10,7 @@ pub(crate) mod migration;
 mod observe;
 mod peer_probe;
 mod questions;
+mod restore_plan;
 mod schema;
 mod state;
 mod takeover;
@@ -145,11 +146,13 @@ impl Kind for EtcdCluster {
         takeover::query(target, stage, view).await;
         migration::query(target, stage, view).await;
         migration::note_cutover(target.hosts.context(), &view.desired);
-        questions::query_backup(stage, view, config, diagnostics).await;
+        restore_plan::query(stage, view, config, diagnostics).await;
     }
 
     fn set_answered(planned: &mut Value, view: &View) {
-        if let Some((name, _)) = &view.answers.backup {
+        if let Some((name, _)) = &view.answers.backup
+            && !view.answers.is_backup_moving
+        {
             planned.set(config::RESTORED, Value::string(name));
         }
     }

@@ -6,15 +6,14 @@ use futures::future::join_all;
 use host::proto::ObserveRequest;
 use planner::{
     etcd_cluster::{
-        self as cluster, Answers, Desired, Observed, Registered, View, backup_in_progress,
-        leftovers, names, scope_of,
+        self as cluster, Answers, Desired, Observed, Registered, View, leftovers, names,
     },
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
     observation::facts::Fact,
 };
 use semver::Version;
-use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
+use tf_plugin::{Diagnostic, Diagnostics, Path};
 
 use super::{EtcdCluster, certify, observe, peer_probe};
 use crate::{
@@ -22,7 +21,6 @@ use crate::{
     lifecycle::diagnostics,
     on_hosts::{Target, check_joining, observe::probe},
     remote::facts::{Facts, architectures, from_response},
-    restore,
 };
 
 /// Timeout for observing a new host of a cluster.
@@ -233,115 +231,4 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
         };
         diagnostics.push(diagnostic.at(Path::attribute("version")));
     }
-}
-
-/// Finds the backup to restore, if this plan restores one.
-pub(super) async fn query_backup(
-    stage: Stage,
-    view: &mut View,
-    config: &Value,
-    diagnostics: &mut Diagnostics,
-) {
-    let Some(restore) = &view.desired.restore else {
-        return;
-    };
-    let is_new = matches!(stage, Stage::PlanCreation | Stage::Creation);
-    let before = view
-        .before
-        .as_ref()
-        .and_then(|before| before.restore.as_ref());
-    if !is_new
-        && (restore.trigger.is_none()
-            || before.is_some_and(|before| before.trigger == restore.trigger))
-    {
-        return;
-    }
-    let (name, place) = (
-        &view.desired.name,
-        Path::attribute("restore").member("from"),
-    );
-    if let Some(source_member) = restore.source_member() {
-        let diagnostic = if is_new {
-            let detail = "A new cluster has no members to recover from. Set restore.from to a backup; member:<key> \
-                 applies only to an existing cluster.";
-            Diagnostic::error(format!("There is no member {source_member}"), detail)
-        } else {
-            Diagnostic::warning(
-                format!("Cluster {name} will be recovered from the data of member {source_member}"),
-                "Writes that this member has not received will be lost, and all other members will rejoin \
-                 with its data. Use this only after a permanent loss of quorum.",
-            )
-        };
-        diagnostics.push(diagnostic.at(place));
-        view.answers.backup = Some((restore.from.clone(), None));
-        return;
-    }
-    let chosen =
-        backup_in_progress(&view.desired, &view.observed).unwrap_or_else(|| restore.from.clone());
-    let found = match restore::find(config, name, &view.desired.id, &chosen).await {
-        Ok(found) => found,
-        Err(error) => {
-            let (cause, hint) = (diagnostics::sentence(&error.to_string()), error.hint());
-            let (summary, attribute) = error.headline();
-            // The apply that creates a cluster may also create its backup. An existing cluster must not be stopped for
-            // a missing one.
-            let diagnostic = if is_new && !error.is_permanent() {
-                Diagnostic::warning(summary, format!("{cause} {hint}").trim())
-            } else {
-                let detail = format!("{cause} Nothing was changed. {hint}");
-                Diagnostic::error(summary, detail.trim())
-            };
-            return diagnostics.push(diagnostic.at(Path::attribute("restore").member(attribute)));
-        }
-    };
-    let mut detail = found.manifest.as_ref().map_or_else(
-        || format!("Its size is {} bytes.", found.size()),
-        |manifest| {
-            format!(
-                "It was taken at {} from member {} with etcd {}. Its size is {} bytes, and it contains \
-                 revision {} or later.",
-                planner::timestamp::rfc3339(manifest.taken_ms),
-                manifest.member,
-                manifest.etcd_version,
-                manifest.size,
-                manifest.revision_at_least,
-            )
-        },
-    );
-    if found.offline_sha256.is_some() {
-        detail.push_str(
-            " It is an offline backup: a copy of one member's database file from when the cluster was \
-             unhealthy, which may lack recent writes.",
-        );
-    }
-    if !found.replay.description.is_empty() {
-        detail = format!("{detail} {}", found.replay.description);
-    }
-    let block = config.get("restore");
-    let has_target = !block.get("to_time").is_null() || !block.get("to_revision").is_null();
-    let is_latest = chosen == "latest" || chosen.ends_with("@latest");
-    if is_latest && !has_target && found.replay.revision > 0 {
-        detail = format!(
-            "{detail} If a delta or a backup changes this before the apply, the apply stops without changing \
-             anything. To pin this revision, set from = \"{}\".",
-            found.name
-        );
-    } else if chosen == "latest" && !is_new && !has_target {
-        detail = format!(
-            "{detail} If a scheduled backup completes before the apply, the apply stops without changing \
-             anything. To pin this backup, set from = \"{}\".",
-            found.name
-        );
-    }
-    let summary = format!("Cluster {name} will be restored from {}", found.name);
-    diagnostics.push(Diagnostic::warning(summary, host::shown(&detail)).at(place));
-    let scope = found
-        .manifest
-        .as_ref()
-        .and_then(|manifest| scope_of(&view.desired, manifest));
-    if let Some(restore) = &mut view.desired.restore {
-        restore.scope = scope;
-        restore.from.clone_from(&found.name);
-    }
-    view.answers.backup = Some((found.name, found.manifest));
 }

@@ -2,7 +2,7 @@
 
 use planner::{
     config::node::Node,
-    etcd_cluster::{Desired, Observed, Role, admitted, names},
+    etcd_cluster::{Desired, Observed, Role, admitted, backup_to_restore, names},
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
@@ -113,7 +113,9 @@ pub(super) fn set_observed(state: &mut Value, desired: &Desired, observed: &Obse
         let restore = desired.restore.as_ref();
         state.set(
             RESTORED,
-            restore.map_or(Value::Null, |restore| Value::string(&restore.from)),
+            restore.map_or(Value::Null, |_| {
+                Value::string(backup_to_restore(desired, observed))
+            }),
         );
     }
     computed::set_sentences(state, &desired.drift(observed), &desired.status(observed));

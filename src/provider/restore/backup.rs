@@ -65,8 +65,6 @@ pub(crate) struct Replay {
     pub(crate) deltas: Vec<Backup>,
     /// The last revision to apply.
     pub(crate) revision: i64,
-    /// The name of the snapshot with that revision.
-    pub(super) name: Option<String>,
     /// Sentences for the plan.
     pub(crate) description: String,
 }

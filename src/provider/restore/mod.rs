@@ -7,12 +7,15 @@ pub(crate) mod point_in_time;
 use std::path::PathBuf;
 
 use planner::{
-    backup::{BackupName, Kms, MANIFEST_FORMAT, Manifest, S3, Sealed, complete, delta, folder},
+    backup::{
+        BackupName, Catalogue, Choice, Kms, MANIFEST_FORMAT, Manifest, S3, Sealed, delta, folder,
+    },
+    etcd_cluster::{Desired, Role, admitted},
     name::Name,
     problem::Problems,
 };
 use store::{Bucket, KmsCiphertext};
-use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
+use tf_plugin::{Attribute, Block, Diagnostic, NestedBlock, Nesting, Path, Type, Value};
 use tokio::sync::OnceCell;
 
 pub(crate) use backup::Backup;
@@ -21,6 +24,7 @@ use backup::{Key, Place, Replay, read_beside};
 use crate::{
     backup::{bucket, kms, local_directory},
     config::{attributes::AWS_CREDENTIALS, values::text},
+    lifecycle::diagnostics::sentence,
 };
 
 /// File extension of encrypted snapshots.
@@ -150,6 +154,21 @@ pub(crate) enum Error {
 }
 
 impl Error {
+    /// A warning if the backup `may_appear` before it is needed, and otherwise an error.
+    pub(crate) fn diagnostic(&self, may_appear: bool) -> Diagnostic {
+        let (cause, hint, (summary, attribute)) =
+            (sentence(&self.to_string()), self.hint(), self.headline());
+        let diagnostic = if may_appear && !self.is_permanent() {
+            Diagnostic::warning(summary, format!("{cause} {hint}").trim())
+        } else {
+            Diagnostic::error(
+                summary,
+                format!("{cause} Nothing was changed. {hint}").trim(),
+            )
+        };
+        diagnostic.at(Path::attribute("restore").member(attribute))
+    }
+
     /// The summary of the diagnostic, and the attribute of the `restore` block to attach it to.
     pub(crate) fn headline(&self) -> (&'static str, &'static str) {
         const UNDECRYPTABLE: &str = "The backup cannot be decrypted";
@@ -207,15 +226,39 @@ impl Error {
     }
 }
 
-/// Finds the backup `from` in the configured locations, and checks that it can be decrypted. `id` is the ID of the
-/// cluster, if it exists.
+/// The cluster or CA that is restored.
+pub(crate) struct Subject<'a> {
+    pub(crate) name: &'a Name,
+    /// Empty unless it exists.
+    pub(crate) id: &'a str,
+    /// A restored cluster inherits the name in its client certificates, so this identifies its ancestors.
+    pub(crate) client_name: String,
+}
+
+impl<'a> Subject<'a> {
+    pub(crate) fn named(name: &'a Name, id: &'a str) -> Self {
+        Self {
+            name,
+            id,
+            client_name: String::new(),
+        }
+    }
+
+    pub(crate) fn cluster(desired: &'a Desired) -> Self {
+        Self {
+            client_name: admitted(desired, Role::Client),
+            ..Self::named(&desired.name, &desired.id)
+        }
+    }
+}
+
+/// Finds the backup `from` in the configured locations, and checks that it can be decrypted.
 pub(crate) async fn find(
     config: &Value,
-    own_name: &Name,
-    id: &str,
+    subject: Subject<'_>,
     from: &str,
 ) -> Result<Backup, Error> {
-    let backup = Box::pin(locate(config, own_name, id, from)).await?;
+    let backup = Box::pin(locate(config, &subject, from)).await?;
     let salted = matches!(backup.key, Key::Salted(_)).then(|| backup.name.clone());
     let verified = Box::pin(backup.verified()).await;
     verified.map_err(|error| match salted {
@@ -224,7 +267,7 @@ pub(crate) async fn find(
     })
 }
 
-async fn locate(config: &Value, own_name: &Name, id: &str, from: &str) -> Result<Backup, Error> {
+async fn locate(config: &Value, subject: &Subject<'_>, from: &str) -> Result<Backup, Error> {
     let block = config.get("restore");
     let s3 = match block.get("s3") {
         Value::Null => return local(block, from).await,
@@ -240,7 +283,7 @@ async fn locate(config: &Value, own_name: &Name, id: &str, from: &str) -> Result
     };
     let cluster = match text(block, "cluster") {
         Some(name) => Name::parse(&name).map_err(|error| Error::Config(error.to_string()))?,
-        None => own_name.clone(),
+        None => subject.name.clone(),
     };
     let folder = folder(&settings.prefix, &cluster);
     let (from, target) = point_in_time::target(block, from);
@@ -248,57 +291,103 @@ async fn locate(config: &Value, own_name: &Name, id: &str, from: &str) -> Result
         let place = Box::pin(etcd_ansible::in_bucket(bucket, &folder, from)).await;
         return Box::pin(etcd_ansible::open(&keys, place, from)).await;
     }
-    let name = if from == "latest" {
-        let files = bucket.list(&folder).await?;
-        let (whole, place) = (
-            complete(&files),
-            format!("s3://{}/{folder}", settings.bucket),
-        );
-        let has_own = !whole.is_empty();
-        let own = match newest(whole.into_iter().map(|(name, _)| name), id, &place) {
-            Err(ambiguous) if has_own => return Err(ambiguous),
-            own => own,
-        };
-        if target == Some(delta::Target::Latest)
-            && let Some(name) = etcd_ansible::latest(&files, own.as_ref().ok())?
-        {
-            let path = format!("{folder}{name}");
-            let place = Place::Bucket { bucket, path };
-            return Box::pin(etcd_ansible::open(&keys, place, &name)).await;
+    let catalogue = match bucket.catalogue(&settings.prefix, &cluster).await {
+        // Reading one snapshot needs no permission to list.
+        Err(error) if error.kind == store::Kind::Denied && target.is_none() => {
+            Catalogue::new(Vec::new(), None)
         }
-        own?
-    } else {
-        // Accept the full path, as in the log and the `location` output, or a path relative to the folder.
-        let path = from.rsplit_once(&folder).map_or(from, |(_, path)| path);
-        let name = BackupName::parse(path).map(|(name, _)| name);
-        name.ok_or_else(|| {
-            Error::Config(format!(
-                "\"{from}\" is not the path of a backup under {folder}"
-            ))
-        })?
+        listed => listed?,
     };
-    let search = point_in_time::Search {
+    let is_latest = from == "latest" && target == Some(delta::Target::Latest);
+    if catalogue.delta_files.is_none() && target.is_some() && !is_latest {
+        let doing = format!("listing {}", delta::folder(&settings.prefix, &cluster));
+        return Err(store::Error::new(store::Kind::Denied, doing, "access is denied").into());
+    }
+    let choice = match choose(&catalogue, subject.id, &folder, from, target) {
+        Err(ambiguous) if !catalogue.snapshots().is_empty() => return Err(ambiguous),
+        Err(_) if from == "latest" => Err(Error::Config(format!(
+            "there is no backup in s3://{}/{folder}",
+            settings.bucket
+        ))),
+        other => other,
+    };
+    let newest = |choice: &Choice| {
+        catalogue
+            .snapshots()
+            .iter()
+            .rfind(|name| name.cluster_id == choice.snapshot.cluster_id)
+    };
+    if is_latest
+        && let Some(name) =
+            etcd_ansible::latest(&catalogue.files, choice.as_ref().ok().and_then(newest))?
+    {
+        let place = Place::Bucket {
+            bucket,
+            path: format!("{folder}{name}"),
+        };
+        return Box::pin(etcd_ansible::open(&keys, place, &name)).await;
+    }
+    let choice = choice?;
+    let (name, snapshot) = (choice.name(), choice.snapshot.snapshot());
+    let manifest = bucket
+        .read(
+            &format!("{folder}{}", choice.snapshot.manifest()),
+            MAX_MANIFEST_BYTES,
+        )
+        .await?;
+    let manifest = read_manifest(&manifest, &snapshot)?;
+    let has_backups = catalogue
+        .snapshots()
+        .iter()
+        .any(|own| own.cluster_id == subject.id);
+    if from == "latest"
+        && has_backups
+        && manifest.cluster_id != subject.id
+        && manifest.client_name != subject.client_name
+    {
+        return Err(Error::Config(format!(
+            "the target is only in the backups of an unrelated cluster with this name. To restore those, set from = \"{snapshot}\""
+        )));
+    }
+    let deltas = point_in_time::Deltas {
         bucket: &bucket,
         keys: &keys,
-        snapshots: &folder,
-        deltas: delta::folder(&settings.prefix, &cluster),
+        catalogue: &catalogue,
+        folder: delta::folder(&settings.prefix, &cluster),
     };
-    let (name, mut replay) = match target {
-        Some(target) => Box::pin(search.run(name, from != "latest", target)).await?,
-        None => (name, Replay::default()),
-    };
-    let manifest = format!("{folder}{}", name.manifest());
-    let manifest = read_manifest(
-        &bucket.read(&manifest, MAX_MANIFEST_BYTES).await?,
-        &name.snapshot(),
-    )?;
+    let replay = Box::pin(deltas.replay(&choice, target)).await?;
     let place = Place::Bucket {
-        path: format!("{folder}{}", name.snapshot()),
+        path: format!("{folder}{snapshot}"),
         bucket,
     };
-    let name = replay.name.take().unwrap_or_else(|| name.snapshot());
     let backup = keys.backup(place, name, Some(manifest)).await?;
     Ok(Backup { replay, ..backup })
+}
+
+fn choose(
+    catalogue: &Catalogue,
+    id: &str,
+    folder: &str,
+    from: &str,
+    target: Option<delta::Target>,
+) -> Result<Choice, Error> {
+    if let ("latest", Some(target)) = (from, target) {
+        return Ok(catalogue.choose(id, target)?);
+    }
+    // Accept the full path, as in the log and the `location` output, or a path relative to the folder.
+    let path = from.rsplit_once(folder).map_or(from, |(_, path)| path);
+    let (snapshot, _) = BackupName::parse(path).ok_or_else(|| {
+        Error::Config(format!(
+            "\"{from}\" is not the path of a backup under {folder}"
+        ))
+    })?;
+    Ok(match target {
+        Some(target) => catalogue.starting_at(&[snapshot].into(), target)?,
+        None => Choice {
+            snapshot,
+            recovery: None,
+        },
+    })
 }
 
 /// A backup on the local machine, with its manifest if that is stored next to it.
@@ -410,40 +499,6 @@ impl Keys<'_> {
             replay: Replay::default(),
             offline_sha256: None,
         })
-    }
-}
-
-/// The latest backup of the cluster `id`. Clusters with the same name share a folder, so if this one has no backup and
-/// several others do, the user must choose.
-fn newest(
-    all: impl Iterator<Item = BackupName>,
-    id: &str,
-    place: &str,
-) -> Result<BackupName, Error> {
-    let mut newest: Vec<BackupName> = Vec::new();
-    for name in all {
-        if name.cluster_id == id {
-            return Ok(name);
-        }
-        if newest
-            .iter()
-            .all(|known| known.cluster_id != name.cluster_id)
-        {
-            newest.push(name);
-        }
-    }
-    match newest.as_slice() {
-        [] => Err(Error::Config(format!("there is no backup in {place}"))),
-        [only] => Ok(only.clone()),
-        several => {
-            let paths: Vec<String> = several.iter().map(BackupName::snapshot).collect();
-            Err(Error::Config(format!(
-                "{place} has backups of {} clusters with this name: set from to the backup that you want. The \
-                 latest of each cluster: {}",
-                several.len(),
-                paths.join(", ")
-            )))
-        }
     }
 }
 

@@ -5,11 +5,10 @@ use std::collections::BTreeSet;
 use futures::future::try_join_all;
 use planner::{
     backup::{
-        BackupName, complete,
-        delta::{Catalog, Entry, Target, select},
+        Catalogue, Choice,
+        delta::{Entry, Target},
     },
     problem::Problems,
-    timestamp::rfc3339,
 };
 use store::Bucket;
 use tf_plugin::{Attribute, Type, Value};
@@ -101,74 +100,36 @@ pub(super) fn target<'a>(block: &Value, from: &'a str) -> (&'a str, Option<Targe
     (from, target)
 }
 
-/// Where a cluster's snapshots and deltas are.
-pub(super) struct Search<'a> {
-    pub(super) bucket: &'a Bucket,
-    pub(super) keys: &'a Keys<'a>,
-    pub(super) snapshots: &'a str,
-    pub(super) deltas: String,
+/// Whether `from` means a later point with each new backup or delta.
+pub(crate) fn is_moving(block: &Value, from: &str) -> bool {
+    target(block, from).1 == Some(Target::Latest)
 }
 
-impl Search<'_> {
-    /// The snapshot to start from, and what follows it. Unless `is_named`, `snapshot` is only the
-    /// cluster's newest one.
-    pub(super) async fn run(
+/// Where a cluster's deltas are.
+pub(super) struct Deltas<'a> {
+    pub(super) bucket: &'a Bucket,
+    pub(super) keys: &'a Keys<'a>,
+    pub(super) catalogue: &'a Catalogue,
+    pub(super) folder: String,
+}
+
+impl Deltas<'_> {
+    /// What follows the snapshot of a choice.
+    pub(super) async fn replay(
         &self,
-        snapshot: BackupName,
-        is_named: bool,
-        target: Target,
-    ) -> Result<(BackupName, Replay), Error> {
-        let files = match self.bucket.list(&self.deltas).await {
-            // A policy that was written for snapshots may cover only their folder.
-            Err(error)
-                if error.kind == store::Kind::Denied && !is_named && target == Target::Latest =>
-            {
-                let description = format!(
-                    "No deltas are replayed, because the credentials may not list {}. That matters only if a \
-                     schedule has point_in_time_recovery.",
-                    self.deltas
-                );
-                return Ok((
-                    snapshot,
-                    Replay {
-                        description,
-                        ..Replay::default()
-                    },
-                ));
-            }
-            files => files?,
-        };
-        let catalog = Catalog::read(&files);
-        let mut snapshots = BTreeSet::from([snapshot.clone()]);
-        if !is_named && !files.is_empty() {
-            let all = complete(&self.bucket.list(self.snapshots).await?).into_iter();
-            snapshots.extend(
-                all.map(|(name, _)| name)
-                    .filter(|name| name.cluster_id == snapshot.cluster_id),
-            );
-        }
-        let recovery = match select(&catalog.windows(&snapshots), target) {
-            found if target == Target::Latest => found
-                .ok()
-                .filter(|found| found.point_s >= Some(snapshot.taken_s)),
-            found => Some(found?),
-        };
-        let reached_s = recovery
-            .as_ref()
-            .and_then(|found| found.point_s)
-            .unwrap_or(snapshot.taken_s);
-        let later_s = catalog
-            .newest_delta_s(&snapshot.cluster_id)
-            .filter(|at_s| *at_s > reached_s);
-        let mut replay = Replay::default();
-        let start = recovery
-            .as_ref()
-            .map_or(&snapshot, |found| &found.snapshot)
-            .clone();
-        let mut sentences = Vec::new();
-        if let Some(recovery) = recovery {
-            let folder = format!("{}{}", self.deltas, recovery.series);
-            let paths: BTreeSet<&str> = files.iter().map(|file| file.path.as_str()).collect();
+        choice: &Choice,
+        target: Option<Target>,
+    ) -> Result<Replay, Error> {
+        let (mut replay, mut sentences) = (Replay::default(), Vec::new());
+        if let Some((recovery, target)) = choice.recovery.as_ref().zip(target) {
+            let folder = format!("{}{}", self.folder, recovery.series);
+            let paths = self
+                .catalogue
+                .delta_files
+                .iter()
+                .flatten()
+                .map(|file| file.path.as_str())
+                .collect();
             for entries in recovery.deltas.chunks(CONCURRENT_CHECKS) {
                 let opened = entries
                     .iter()
@@ -176,16 +137,11 @@ impl Search<'_> {
                 replay.deltas.extend(try_join_all(opened).await?);
             }
             sentences.push(recovery.describe(target));
-            (replay.revision, replay.name) = (recovery.revision, Some(recovery.name()));
+            replay.revision = recovery.revision;
         }
-        if let Some(at_s) = later_s.filter(|_| target == Target::Latest) {
-            sentences.push(format!(
-                "Deltas were saved until {}, but no unbroken chain leads to them from this snapshot.",
-                rfc3339(at_s * 1000)
-            ));
-        }
+        sentences.extend(self.catalogue.left_out(choice));
         replay.description = sentences.join(" ");
-        Ok((start, replay))
+        Ok(replay)
     }
 
     /// Checks that a delta can be decrypted.
@@ -196,7 +152,7 @@ impl Search<'_> {
         entry: &Entry,
     ) -> Result<Backup, Error> {
         let (name, path) = (entry.path(), format!("{folder}{}", entry.manifest()));
-        let listed = path.strip_prefix(&self.deltas);
+        let listed = path.strip_prefix(&self.folder);
         let manifest = if listed.is_some_and(|path| paths.contains(path)) {
             Some(read_manifest(
                 &self.bucket.read(&path, MAX_MANIFEST_BYTES).await?,

@@ -3,7 +3,7 @@ use super::*;
 async fn refusal(block: Value, from: &str) -> Error {
     let config = Value::object([("restore", block)]);
     let name = Name::parse("k8s").expect("a name");
-    let found = Box::pin(find(&config, &name, "", from)).await;
+    let found = Box::pin(find(&config, Subject::named(&name, ""), from)).await;
     found.err().expect("refused")
 }
 
@@ -39,35 +39,6 @@ async fn an_endless_manifest_is_refused() {
         message.ends_with("a.json failed: its size exceeds the limit of 1 MiB"),
         "{message}"
     );
-}
-
-#[test]
-fn latest_never_selects_another_cluster_with_the_same_name() {
-    let name = |taken_s, cluster_id: &str| BackupName {
-        taken_s,
-        cluster_id: cluster_id.to_owned(),
-        schedule: "k8s".to_owned(),
-    };
-    let all = || {
-        [
-            name(30, "staging"),
-            name(20, "production"),
-            name(10, "production"),
-        ]
-        .into_iter()
-    };
-    let of = |id| newest(all(), id, "s3://a/k8s/");
-    assert_eq!(of("production").expect("its own"), name(20, "production"));
-    let several = of("new").expect_err("the user must choose").to_string();
-    assert!(
-        several.contains("backups of 2 clusters") && several.contains("-staging-k8s.db.age"),
-        "{several}"
-    );
-    assert_eq!(
-        newest(all().skip(1), "new", "").expect("the only one"),
-        name(20, "production")
-    );
-    assert!(newest(all().take(0), "new", "").is_err());
 }
 
 #[test]

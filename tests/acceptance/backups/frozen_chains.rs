@@ -4,7 +4,7 @@ use std::{error::Error, fs, path::Path};
 
 use formats::backup::{
     Listed, complete,
-    delta::{Catalog, Target, select},
+    delta::{Chains, Target, select},
 };
 use tests::{
     Outcome,
@@ -72,7 +72,7 @@ fn replay(folder: &Path, identity: &str) -> Outcome {
         .map(|(name, _)| name)
         .collect();
     let recovery = select(
-        &Catalog::read(&list(&deltas)?).windows(&names),
+        &Chains::read(&list(&deltas)?).windows(&names),
         Target::Latest,
     )?;
     assert_eq!(

@@ -18,7 +18,7 @@ use crate::{
 /// The plans that a round may take, including the last, empty one.
 const MAX_PLANS: usize = 8;
 
-/// Part of the warning of a creation whose `latest` is ambiguous. The user acts on it before the apply.
+/// Part of the error for a `latest` that is ambiguous.
 const CHOOSE_BACKUP: &str = "set from to the backup that you want";
 
 /// Part of the only refusal of an edit that the generator provokes: a password-only cluster cannot be replaced.
@@ -59,15 +59,9 @@ impl World {
 
 impl Run {
     pub(super) async fn plan(&self) -> Result<Plan, ApplyError> {
-        let plan = self
-            .cli
+        self.cli
             .plan(&self.configuration(), &self.user.state, &self.user.replaced)
-            .await?;
-        let warnings = plan.text(CLUSTER);
-        if warnings.contains(CHOOSE_BACKUP) {
-            return Err(ApplyError::Refused(warnings));
-        }
-        Ok(plan)
+            .await
     }
 
     /// Applies a plan of any workspace.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Catalog, Entry, Kind, Timeline, Window, series};
+use super::{Chains, Entry, Kind, Timeline, Window, series};
 use crate::backup::{BackupName, Listed, Owner};
 
 pub(super) const OWNER: Owner<'_> = Owner {
@@ -52,5 +52,5 @@ pub(super) fn snapshots(entries: &[Entry]) -> BTreeSet<BackupName> {
 }
 
 pub(super) fn windows(entries: &[Entry]) -> Vec<Window> {
-    Catalog::read(&listing(entries)).windows(&snapshots(entries))
+    Chains::read(&listing(entries)).windows(&snapshots(entries))
 }

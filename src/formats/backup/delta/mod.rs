@@ -16,4 +16,4 @@ pub use progress::{PROGRESS_FORMAT, Progress, progress_file};
 pub use recovery::{Recovery, Target, Unavailable, select};
 pub use retention::{Expiry, expiry};
 pub use timeline::{membership, starts};
-pub use window::{Catalog, Window};
+pub use window::{Chains, Window};

@@ -74,6 +74,11 @@ pub enum Unavailable {
          you want, such as {0}"
     )]
     Ambiguous(String),
+    #[error(
+        "the bucket has backups of {} clusters with this name: set from to the backup that you want. One for each \
+         cluster, newest first: {}", .0.len(), .0.join(", ")
+    )]
+    SeveralClusters(Vec<String>),
 }
 
 /// Plans the recovery to `target` from `windows`, which are ordered by their end.
@@ -166,9 +171,12 @@ impl Recovery {
             || format!("by {by}"),
             |after_s| format!("between {} and {by}", time(after_s)),
         );
+        let point = match target {
+            Target::Latest => format!("revision {} or later. That revision", self.revision),
+            _ => format!("exactly revision {}, which", self.revision),
+        };
         let text = format!(
-            "The data is restored to exactly revision {}, which was written {written}. Deltas to replay: {}.",
-            self.revision,
+            "The data is restored to {point} was written {written}. Deltas to replay: {}.",
             self.deltas.len()
         );
         match (target, self.point_s) {

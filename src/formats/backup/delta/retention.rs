@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{
     entry::{Entry, series},
-    window::Catalog,
+    window::Chains,
 };
 use crate::backup::{
     name::BackupName,
@@ -28,7 +28,7 @@ pub fn expiry(
     oldest_s: i64,
 ) -> Expiry {
     let series = series(owner);
-    let mut windows = Catalog::read(files).windows(snapshots);
+    let mut windows = Chains::read(files).windows(snapshots);
     windows.retain(|window| {
         window.cluster_id == owner.cluster_id && window.schedule == owner.schedule
     });
@@ -93,13 +93,13 @@ mod tests {
     fn every_point_that_is_kept_can_still_be_restored() {
         let entries = history();
         let (all, snapshots) = (listing(&entries), snapshots(&entries));
-        let before = Catalog::read(&all).windows(&snapshots);
+        let before = Chains::read(&all).windows(&snapshots);
         let (mut files, mut left) = (all, snapshots);
         for oldest_s in (0..=2100).step_by(20) {
             let Expiry { expired, needed } = expiry(&files, OWNER, &left, oldest_s);
             files.retain(|file| !expired.contains(&file.path));
             left = needed;
-            let after = Catalog::read(&files).windows(&left);
+            let after = Chains::read(&files).windows(&left);
             for at_s in (oldest_s..=2100).step_by(20) {
                 let revision = |windows| {
                     select(windows, Target::Time(at_s))

@@ -10,7 +10,7 @@ use crate::backup::{
 
 /// The listing of a cluster's folder of deltas.
 #[derive(Clone, Debug, Default)]
-pub struct Catalog {
+pub struct Chains {
     /// By cluster UID and schedule.
     series: BTreeMap<(String, String), Vec<Entry>>,
 }
@@ -33,10 +33,10 @@ pub struct Window {
     pub first_revision: i64,
 }
 
-impl Catalog {
+impl Chains {
     /// Reads a listing whose paths start with their [`series`](super::series).
     pub fn read(files: &[Listed]) -> Self {
-        let mut catalog = Self::default();
+        let mut saved = Self::default();
         let parse = |path: &str| {
             let (series, name) = path.split_once('/')?;
             let (cluster_id, schedule) = series.split_once('-')?;
@@ -46,9 +46,9 @@ impl Catalog {
             ))
         };
         for (owner, entry) in files.iter().filter_map(|file| parse(&file.path)) {
-            catalog.series.entry(owner).or_default().push(entry);
+            saved.series.entry(owner).or_default().push(entry);
         }
-        catalog
+        saved
     }
 
     /// Whether deltas were being saved when this snapshot was taken.

@@ -1,14 +1,11 @@
 //! The part of a restore test that replays deltas.
 
-use std::{
-    collections::BTreeSet,
-    io::{self, BufReader},
-};
+use std::io::{self, BufReader};
 
 use formats::{
     backup::{
-        Job, Manifest, Secrets, complete,
-        delta::{Catalog, Recovery, Target, select},
+        Catalogue, Job, Manifest, Secrets,
+        delta::{Recovery, Target},
     },
     timestamp::rfc3339,
 };
@@ -32,18 +29,12 @@ pub(super) async fn choose(
     job: &Job,
     folder: &str,
 ) -> Result<Option<Recovery>, Failed> {
-    let catalog = Catalog::read(&chain::files(bucket, job).await.map_err(store_failure)?);
-    let snapshots = complete(&bucket.list(folder).await.map_err(store_failure)?);
-    let snapshots: BTreeSet<_> = snapshots.into_iter().map(|(name, _)| name).collect();
-    let newest = catalog.windows(&snapshots).pop();
-    // A later snapshot has already repaired a broken chain.
-    let repaired = snapshots.iter().rfind(|name| catalog.has_base(name));
-    if let Some(saved_s) = catalog.newest_delta_s(&job.cluster_id)
-        && repaired.is_none_or(|name| name.taken_s < saved_s)
-        && newest
-            .as_ref()
-            .is_none_or(|window| window.last.at_s < saved_s)
-    {
+    let deltas = chain::files(bucket, job).await.map_err(store_failure)?;
+    let catalogue = Catalogue::new(
+        bucket.list(folder).await.map_err(store_failure)?,
+        Some(deltas),
+    );
+    if let Some(saved_s) = catalogue.unreachable_delta_s(&job.cluster_id) {
         let why = format!(
             "no unbroken chain leads from a snapshot to the delta of {}",
             rfc3339(saved_s * 1000)
@@ -53,10 +44,15 @@ pub(super) async fn choose(
     // An earlier timeline may need other keys, and cannot be compared with the cluster.
     let current =
         chain::observed_membership(job, &source::find(root, &source::request(job)).await?);
-    let newest = newest.filter(|window| window.last.timeline.membership == current);
+    let newest = catalogue
+        .windows()
+        .pop()
+        .filter(|window| window.last.timeline.membership == current);
     let snapshot = newest.and_then(|window| window.last_changed_snapshot());
-    let windows = catalog.windows(&snapshot.into_iter().collect::<BTreeSet<_>>());
-    Ok(select(&windows, Target::Latest).ok())
+    Ok(catalogue
+        .starting_at(&snapshot.into_iter().collect(), Target::Latest)
+        .ok()
+        .and_then(|choice| choice.recovery))
 }
 
 impl RestoreTest<'_> {

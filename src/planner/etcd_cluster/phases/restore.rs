@@ -5,6 +5,7 @@ use formats::quorum::Quorum;
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
+        change::Desired,
         phases::{
             draft::{Draft, Flow},
             force_new_cluster::force_new_cluster,
@@ -16,6 +17,7 @@ use crate::{
         step::Step,
     },
     name::NodeKey,
+    observation::observed::Observed,
 };
 
 /// Restores the backup on the nodes of a new cluster that have no data yet.
@@ -66,6 +68,11 @@ pub(crate) fn in_place(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
 /// Whether [`in_place`] has something to do or to report.
 pub(crate) fn is_pending(state: &ClusterState<'_>) -> bool {
     pending(state).is_some()
+}
+
+/// Whether an update replaces the data, or would if it were not blocked.
+pub fn is_restore_pending(desired: &Desired, observed: &Observed) -> bool {
+    is_pending(&ClusterState::new(desired, observed))
 }
 
 fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {

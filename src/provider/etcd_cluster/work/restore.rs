@@ -5,9 +5,7 @@ use host::proto::{
     RestoreDataRequest, StageHeader, StageSnapshotResponse, control_unit_request::Verb,
 };
 use planner::{
-    etcd_cluster::{
-        self as cluster, InitialState, Note, Restoration, Restored, Shutdown, Spec, names,
-    },
+    etcd_cluster::{self as cluster, InitialState, Note, Restoration, Restored, Shutdown, names},
     host::item::Item,
     name::NodeKey,
 };
@@ -27,8 +25,8 @@ impl ClusterWork<'_> {
         stops: bool,
     ) -> Result<Ensure, HostError> {
         let from = cluster::backup_to_restore(self.desired, &held(&self.last));
-        let Spec { name, id, .. } = &self.desired.spec;
-        let backup = restore::find(self.config, name, id, &from).await;
+        let backup =
+            restore::find(self.config, restore::Subject::cluster(self.desired), &from).await;
         let backup = backup.map_err(|error| HostError::Refused {
             hint: error.hint(),
             why: error.to_string(),

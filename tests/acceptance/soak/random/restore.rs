@@ -12,7 +12,7 @@ use lab::bucket::Bucket;
 use planner::{
     backup::{
         BackupName, Listed, complete,
-        delta::{Catalog, Recovery, Target, Window, select},
+        delta::{Chains, Recovery, Target, Window, select},
     },
     timestamp::rfc3339,
 };
@@ -78,7 +78,7 @@ fn list(bucket: &Bucket, folder: &str) -> Vec<Listed> {
 fn windows(bucket: &Bucket) -> Vec<Window> {
     let snapshots = complete(&list(bucket, SNAPSHOTS)).into_iter();
     let snapshots: BTreeSet<BackupName> = snapshots.map(|(name, _)| name).collect();
-    Catalog::read(&list(bucket, DELTAS)).windows(&snapshots)
+    Chains::read(&list(bucket, DELTAS)).windows(&snapshots)
 }
 
 /// Waits until the timers, without help, have saved a delta with changes that a snapshot leads to. Returns all windows.

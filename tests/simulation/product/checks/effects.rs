@@ -21,11 +21,7 @@ const DISRUPTIONS: [&str; 7] = [
 ];
 
 /// The words with which a plan says that a restore returns less than the store has.
-const OMISSIONS: [&str; 3] = [
-    "No deltas are replayed",
-    "no unbroken chain leads to them",
-    "are not restored",
-];
+const OMISSIONS: [&str; 2] = ["No deltas are replayed", "no unbroken chain leads to them"];
 
 impl Run {
     pub(in crate::product) fn check_effects(&mut self, plan: &Plan) {

@@ -10,7 +10,7 @@ use etcd_client::{
 };
 use formats::backup::{
     BackupName, Listed, REVISION_BUMP,
-    delta::{Catalog, Entry, Kind, Target, select, starts},
+    delta::{Chains, Entry, Kind, Target, select, starts},
     revision_flags,
 };
 use node::delta::{CaptureError, Gap};
@@ -261,7 +261,7 @@ impl History {
             schedule: "k8s".to_owned(),
         };
         let files: Vec<Listed> = self.saved.keys().map(file).collect();
-        let windows = Catalog::read(&files).windows(&self.saved.keys().map(snapshot).collect());
+        let windows = Chains::read(&files).windows(&self.saved.keys().map(snapshot).collect());
         let recovery = select(&windows, Target::Revision(revision)).ok()?;
         let (_, snapshot) = self
             .saved

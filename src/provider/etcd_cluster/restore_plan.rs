@@ -1,0 +1,121 @@
+//! Finds the backup that a plan restores, and describes what it returns.
+
+use planner::{
+    etcd_cluster::{View, backup_in_progress, is_restore_pending, scope_of},
+    lifecycle::check::Stage,
+    timestamp::rfc3339,
+};
+use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
+
+use crate::restore::{self, Backup, Subject, point_in_time::is_moving};
+
+pub(super) async fn query(
+    stage: Stage,
+    view: &mut View,
+    config: &Value,
+    diagnostics: &mut Diagnostics,
+) {
+    let Some(restore) = &view.desired.restore else {
+        return;
+    };
+    let is_new = matches!(stage, Stage::PlanCreation | Stage::Creation);
+    let (name, place) = (
+        &view.desired.name,
+        Path::attribute("restore").member("from"),
+    );
+    let begun = backup_in_progress(&view.desired, &view.observed);
+    if !is_new && (restore.trigger.is_none() || view.desired.change.is_restore_applied) {
+        return;
+    }
+    if !is_new && !is_restore_pending(&view.desired, &view.observed) {
+        let detail = "The hosts have completed a restore with this trigger.\nHint: To restore again, set a trigger that has not been used.";
+        diagnostics.push(
+            Diagnostic::warning(format!("Cluster {name} will not be restored again"), detail)
+                .at(Path::attribute("restore").member("trigger")),
+        );
+        view.answers.backup = Some((begun.unwrap_or_else(|| restore.from.clone()), None));
+        return;
+    }
+    if let Some(source_member) = restore.source_member() {
+        let diagnostic = if is_new {
+            let detail = "A new cluster has no members to recover from. Set restore.from to a backup; member:<key> \
+                 applies only to an existing cluster.";
+            Diagnostic::error(format!("There is no member {source_member}"), detail)
+        } else {
+            Diagnostic::warning(
+                format!("Cluster {name} will be recovered from the data of member {source_member}"),
+                "Writes that this member has not received will be lost, and all other members will rejoin \
+                 with its data. Use this only after a permanent loss of quorum.",
+            )
+        };
+        diagnostics.push(diagnostic.at(place));
+        view.answers.backup = Some((restore.from.clone(), None));
+        return;
+    }
+
+    let chosen = begun.unwrap_or_else(|| restore.from.clone());
+    let found = match restore::find(config, Subject::cluster(&view.desired), &chosen).await {
+        Ok(found) => found,
+        // The apply that creates a cluster may also create its backup. An existing cluster must not be stopped for a missing one.
+        Err(error) => return diagnostics.push(error.diagnostic(view.desired.id.is_empty())),
+    };
+    // A creation resolves it before its first step, and an update in the step that restores.
+    view.answers.is_backup_moving =
+        is_moving(config.get("restore"), &chosen) && stage != Stage::Creation;
+    let detail = describe(view, &found);
+    diagnostics.push(
+        Diagnostic::warning(
+            format!("Cluster {name} will be restored from {}", found.name),
+            host::shown(&detail),
+        )
+        .at(place),
+    );
+    let scope = found
+        .manifest
+        .as_ref()
+        .and_then(|manifest| scope_of(&view.desired, manifest));
+    if let Some(restore) = view
+        .desired
+        .restore
+        .as_mut()
+        .filter(|_| !view.answers.is_backup_moving)
+    {
+        restore.scope = scope;
+        restore.from.clone_from(&found.name);
+    }
+    view.answers.backup = Some((found.name, found.manifest));
+}
+
+fn describe(view: &View, found: &Backup) -> String {
+    let mut detail = found.manifest.as_ref().map_or_else(
+        || format!("Its size is {} bytes.", found.size()),
+        |manifest| {
+            format!(
+                "It was taken at {} from member {} with etcd {}. Its size is {} bytes, and it contains \
+                 revision {} or later.",
+                rfc3339(manifest.taken_ms),
+                manifest.member,
+                manifest.etcd_version,
+                manifest.size,
+                manifest.revision_at_least,
+            )
+        },
+    );
+    if found.offline_sha256.is_some() {
+        detail.push_str(
+            " It is an offline backup: a copy of one member's database file from when the cluster was \
+             unhealthy, which may lack recent writes.",
+        );
+    }
+    if !found.replay.description.is_empty() {
+        detail = format!("{detail} {}", found.replay.description);
+    }
+
+    if view.answers.is_backup_moving {
+        detail = format!(
+            "{detail} The apply restores what is latest then. To pin this data, set from = \"{}\".",
+            found.name
+        );
+    }
+    detail
+}
