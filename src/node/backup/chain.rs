@@ -1,9 +1,11 @@
 //! A schedule's chain of deltas in its bucket: where it ends, and how a snapshot joins it.
 
+use std::collections::BTreeSet;
+
 use formats::{
     backup::{
         BackupName, Job, Listed, Owner,
-        delta::{self, Entry, Kind as EntryKind, Timeline, hour_prefix, membership},
+        delta::{self, Entry, Kind as EntryKind, Timeline, hour_prefix, intact_base, membership},
     },
     digest::sha256,
 };
@@ -115,6 +117,31 @@ impl Head {
         }
     }
 
+    /// Whether the bucket still has every object that a restore to the end of the chain needs.
+    pub(super) async fn is_intact(&self, job: &Job, bucket: &Bucket) -> Result<bool, Failed> {
+        let Some(base) = intact_base(&self.entries, &self.timeline) else {
+            return Ok(false);
+        };
+        let name = BackupName {
+            taken_s: base.at_s,
+            cluster_id: job.cluster_id.clone(),
+            schedule: job.name.to_string(),
+        };
+        let folder =
+            formats::backup::folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
+        for path in [name.snapshot(), name.manifest()] {
+            if bucket
+                .list(&format!("{folder}{path}"))
+                .await
+                .map_err(store_failure)?
+                .is_empty()
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     /// Fails if the cluster has been restored or has changed its voters since `source` was observed.
     pub(super) async fn read(
         root: &Root,
@@ -125,15 +152,29 @@ impl Head {
         let observed = observed_membership(job, source);
         let now_s = clock::now_ms() / 1000;
         let mut recent = Vec::new();
-        // A name is rounded up to the next second, which can be in the next hour.
-        for at_s in [now_s + 1 - 3600, now_s + 1] {
-            recent.extend(entries(bucket, job, &hour_prefix(at_s)).await?);
-        }
-        if recent
-            .iter()
-            .all(|entry| entry.timeline.membership != observed)
-        {
-            recent = entries(bucket, job, "").await?;
+        // Back to the last snapshot, by hours and then by days. A name is rounded up to the next second.
+        for (length, step_s) in [
+            ("20261221T09".len(), 3600),
+            ("20261221".len(), 86_400),
+            (0, 0),
+        ] {
+            recent.clear();
+            for prefix in BTreeSet::from(
+                [now_s + 1 - step_s, now_s + 1].map(|at_s| hour_prefix(at_s)[..length].to_owned()),
+            ) {
+                recent.extend(entries(bucket, job, &prefix).await?);
+            }
+            // A delta that continues a snapshot can have a slightly earlier name.
+            let is_listed = |base: &Entry| {
+                step_s > 0 && base.at_s - 60 >= (now_s + 1 - step_s) / step_s * step_s
+            };
+            if recent.iter().any(|entry| {
+                entry.kind == EntryKind::Base
+                    && entry.timeline.membership == observed
+                    && is_listed(entry)
+            }) {
+                break;
+            }
         }
         let mut client = client::connect(root, &source.query).await?;
         let position = Position::read(&mut client).await;

@@ -1,30 +1,23 @@
 //! One run of the timer that saves deltas.
-//!
-//! Every host runs the timer, and waits for the hosts before it. There is no claim, because deltas that
-//! overlap are harmless.
 
 use std::time::Duration;
 
 use formats::{
     backup::{
         Deltas, Job, Manifest, Secrets,
-        delta::{Entry, Kind as EntryKind, PROGRESS_FORMAT, Progress, hour_prefix, starts},
+        delta::{Entry, PROGRESS_FORMAT, Progress, starts},
     },
     name::Name,
     timestamp::rfc3339,
 };
 use store::{Bucket, NewDelta};
-use tokio::{
-    sync::mpsc,
-    task::spawn_blocking,
-    time::{sleep, timeout},
-};
+use tokio::{sync::mpsc, task::spawn_blocking, time::timeout};
 
 use super::{
     backlog,
     chain::{self, Head},
     destination::{open, store_failure},
-    job, report,
+    job, relay, report,
     run::{self, with_hint},
     source,
     spool::{self, Spooled},
@@ -37,10 +30,6 @@ use crate::{
     proto::failure::Kind,
     state::lock,
 };
-
-/// How long each host waits for the one before it. All of them start within the shortest interval.
-const STAGGER: Duration = Duration::from_secs(15);
-const MAX_STAGGERS: u32 = 3;
 
 /// An empty object in the folder of the deltas.
 const WRITE_TEST: &str = "write-test";
@@ -104,27 +93,31 @@ async fn attempt(
     is_forced: bool,
     progress: &mut Progress,
 ) -> Result<Entry, Failed> {
-    let now_s = clock::now_ms() / 1000;
     let bucket = open(job, secrets.writing.as_ref())
         .await
         .map_err(store_failure)?;
     let bucket = bucket.ok_or_else(|| Failed::invalid("deltas", "deltas require a bucket"))?;
-    if !is_forced && job.order > 0 {
-        sleep(STAGGER * job.order.min(MAX_STAGGERS)).await;
-        let start_s = now_s - now_s % i64::from(settings.interval_s.max(1));
-        let entries = chain::entries(&bucket, job, &hour_prefix(start_s)).await?;
-        // A delta from a host whose clock is ahead says nothing about this interval.
-        let interval = start_s..=clock::now_ms() / 1000 + 1;
-        let is_current =
-            |entry: &Entry| entry.kind == EntryKind::Delta && interval.contains(&entry.at_s);
-        if let Some(delta) = entries.into_iter().filter(is_current).max() {
-            return Ok(delta);
-        }
+    if !is_forced && let Some(delta) = relay::await_turn(&bucket, job, settings).await? {
+        return Ok(delta);
     }
+    tokio::select! {
+        saved = Box::pin(continue_chain(root, job, secrets, &bucket, is_forced, progress)) => saved,
+        never = Box::pin(relay::show_progress(&bucket, job)) => match never {},
+    }
+}
+
+async fn continue_chain(
+    root: &Root,
+    job: &Job,
+    secrets: &Secrets,
+    bucket: &Bucket,
+    is_forced: bool,
+    progress: &mut Progress,
+) -> Result<Entry, Failed> {
     let (place, name) = (root.clone(), format!("deltas/{}", job.name));
     let taken = spawn_blocking(move || lock::take(&place, &name, "deltas", LIMIT)).await;
     let _lock = taken.map_err(|error| Failed::internal("deltas", error))??;
-    let gap = match save_in_time(root, job, secrets, &bucket, &[]).await? {
+    let gap = match save_in_time(root, job, secrets, bucket, &[]).await? {
         Saved::Delta(delta) => return Ok(delta),
         Saved::Gap(gap) => gap,
     };
@@ -143,7 +136,7 @@ async fn attempt(
     }
     let text = format!("a new chain of deltas needs a snapshot, because {gap}");
     report::notice(root, &job.name, &text);
-    let started = Box::pin(start_chain(root, job, secrets, &bucket)).await;
+    let started = Box::pin(start_chain(root, job, secrets, bucket)).await;
     if started.is_err() {
         progress.failed_starts = progress.failed_starts.saturating_add(1);
         progress.failed_start_ms = clock::now_ms();
@@ -228,6 +221,11 @@ async fn save(
         .into_iter()
         .map(|from| head.delta(from))
         .collect();
+    if !deltas.is_empty() && !head.is_intact(job, bucket).await? {
+        return Ok(Saved::Gap(
+            "its snapshot or one of its deltas is missing from the bucket".to_owned(),
+        ));
+    }
     let new = |entry| NewDelta {
         bucket,
         folder: &folder,

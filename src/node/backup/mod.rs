@@ -13,6 +13,7 @@ mod metrics;
 mod on_demand;
 mod prune;
 mod rehearse;
+mod relay;
 mod report;
 mod run;
 mod send;

@@ -15,5 +15,5 @@ pub use entry::{Entry, Kind, Timeline, folder, hour_prefix, series};
 pub use progress::{PROGRESS_FORMAT, Progress, progress_file};
 pub use recovery::{Recovery, Target, Unavailable, select};
 pub use retention::{Expiry, expiry};
-pub use timeline::{membership, starts};
+pub use timeline::{intact_base, membership, starts};
 pub use window::{Chains, Window};

@@ -26,6 +26,19 @@ impl Timeline {
     }
 }
 
+/// The marker of the newest snapshot on a timeline, if no delta is missing between it and the newest delta.
+pub fn intact_base<'a>(entries: &'a [Entry], timeline: &Timeline) -> Option<&'a Entry> {
+    let own = entries.iter().filter(|entry| entry.timeline == *timeline);
+    let (bases, mut deltas): (Vec<&Entry>, Vec<&Entry>) =
+        own.partition(|entry| entry.kind == Kind::Base);
+    let base = bases.into_iter().max()?;
+    deltas.sort_by_key(|delta| delta.from);
+    deltas.iter().try_fold(base.from, |reached, delta| {
+        (delta.from <= reached).then_some(reached.max(delta.to))
+    })?;
+    Some(base)
+}
+
 /// The revisions after which the next delta can start, best first: the end of the last delta, and a
 /// later snapshot in case of a gap.
 pub fn starts(entries: &[Entry], timeline: &Timeline) -> Vec<i64> {
@@ -79,5 +92,32 @@ mod tests {
             delta("b", 80, 90, 99),
         ];
         assert_eq!(starts(&entries, &entries[0].timeline), [50, 55]);
+    }
+
+    #[test]
+    fn a_chain_is_intact_only_with_its_marker_and_every_delta_after_it() {
+        let timeline = Timeline {
+            membership: "a".to_owned(),
+            epoch: 0,
+        };
+        let all = [
+            (Kind::Delta, 1, 4),
+            (Kind::Base, 5, 6),
+            (Kind::Delta, 4, 7),
+            (Kind::Delta, 7, 9),
+        ]
+        .map(|(kind, from, to)| Entry {
+            at_s: to,
+            kind,
+            timeline: timeline.clone(),
+            from,
+            to,
+        });
+        let survives_loss_of =
+            |index| intact_base(&[&all[..index], &all[index + 1..]].concat(), &timeline).is_some();
+        assert_eq!(
+            [0, 1, 2, 3].map(survives_loss_of),
+            [true, false, false, true]
+        );
     }
 }

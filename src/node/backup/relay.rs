@@ -1,0 +1,80 @@
+//! Lets one host save each delta, and the next one take over if it fails.
+//!
+//! There is no claim, because deltas that overlap are harmless. A host that takes long keeps rewriting an empty object, and the
+//! others wait while that is recent.
+
+use std::{convert::Infallible, time::Duration};
+
+use formats::backup::{
+    Deltas, Job, Listed,
+    delta::{Entry, Kind, hour_prefix},
+};
+use store::Bucket;
+use tokio::time::sleep;
+
+use super::{chain, destination::store_failure};
+use crate::{clock, failure::Failed};
+
+/// How long each host waits for the one before it. All of them start within the shortest interval.
+const STAGGER: Duration = Duration::from_secs(15);
+const MAX_STAGGERS: u32 = 3;
+const HEARTBEAT: Duration = Duration::from_secs(5);
+/// The time limit of a delta.
+const MAX_WAIT_S: i64 = 600;
+/// The start of the name of that object, which ends with the node key.
+const BUSY: &str = "capturing-";
+
+/// Waits until this host is due. Returns the delta of this interval instead, if another host has saved it.
+pub(super) async fn await_turn(
+    bucket: &Bucket,
+    job: &Job,
+    settings: Deltas,
+) -> Result<Option<Entry>, Failed> {
+    if job.order == 0 {
+        return Ok(None);
+    }
+    let (patience, now_s) = (STAGGER * job.order.min(MAX_STAGGERS), || {
+        clock::now_ms() / 1000
+    });
+    let start_s =
+        now_s() / i64::from(settings.interval_s.max(1)) * i64::from(settings.interval_s.max(1));
+    sleep(patience).await;
+    loop {
+        let mut entries = chain::entries(bucket, job, &hour_prefix(start_s)).await?;
+        if hour_prefix(now_s()) != hour_prefix(start_s) {
+            entries.extend(chain::entries(bucket, job, &hour_prefix(now_s())).await?);
+        }
+        // A delta from a host whose clock is ahead says nothing about this interval.
+        let is_current = |entry: &Entry| {
+            entry.kind == Kind::Delta && (start_s..=now_s() + 1).contains(&entry.at_s)
+        };
+        if let Some(delta) = entries.into_iter().filter(is_current).max() {
+            return Ok(Some(delta));
+        }
+        let busy = bucket
+            .list(&(chain::folder(job) + BUSY))
+            .await
+            .map_err(store_failure)?;
+        let is_recent = |host: &Listed| {
+            host.path != job.node.as_str() && host.written_s.abs_diff(now_s()) < patience.as_secs()
+        };
+        // A host that keeps failing slowly must not hold up the others for good.
+        if !busy.iter().any(is_recent) || now_s() - start_s > MAX_WAIT_S {
+            return Ok(None);
+        }
+        sleep(HEARTBEAT).await;
+    }
+}
+
+/// Keeps the other hosts waiting until it is dropped. If the store fails, they only repeat the work.
+pub(super) async fn show_progress(bucket: &Bucket, job: &Job) -> Infallible {
+    loop {
+        sleep(HEARTBEAT).await;
+        let _ = bucket
+            .replace(
+                &format!("{}{BUSY}{}", chain::folder(job), job.node),
+                Vec::new(),
+            )
+            .await;
+    }
+}
