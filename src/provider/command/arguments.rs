@@ -27,6 +27,8 @@ pub(super) enum Command {
     Backup(BackupArguments),
     /// List the backups of clusters, with the age and size of the latest
     Backups(BackupsArguments),
+    /// List the recovery windows in a bucket, or write a plain snapshot of any point in them. Needs no hosts and no state
+    Recover(Box<RecoverArguments>),
     /// Find clusters and CAs on hosts and print the configuration that imports them
     Discover(DiscoverArguments),
     /// Install this binary into the user plugin directory of OpenTofu and Terraform
@@ -99,6 +101,67 @@ pub(super) struct BackupsArguments {
     pub(super) json: bool,
     #[command(flatten)]
     pub(super) login: LoginArguments,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct RecoverArguments {
+    /// The name of the cluster
+    pub(super) cluster: String,
+    /// The bucket of its backup schedule. Credentials come from the standard AWS credential chain
+    #[arg(long)]
+    pub(super) bucket: String,
+    /// The prefix in the bucket
+    #[arg(long)]
+    pub(super) prefix: Option<String>,
+    /// The region of the bucket
+    #[arg(long)]
+    pub(super) region: Option<String>,
+    /// The endpoint of S3-compatible storage
+    #[arg(long, value_name = "URL")]
+    pub(super) endpoint: Option<String>,
+    /// Whether to use path-style requests (default: only with an endpoint)
+    #[arg(long, value_name = "BOOL")]
+    pub(super) path_style: Option<bool>,
+    /// The CA certificate of the endpoint
+    #[arg(long, value_name = "FILE")]
+    pub(super) ca_file: Option<String>,
+    /// The number of backups to list
+    #[arg(long, value_name = "COUNT", default_value_t = 20)]
+    pub(super) limit: usize,
+    /// Print the list as JSON
+    #[arg(long, conflicts_with = "output")]
+    pub(super) json: bool,
+    /// Write an unencrypted snapshot to this new file, instead of listing
+    #[arg(long, value_name = "FILE")]
+    pub(super) output: Option<String>,
+    /// The backup to start from, as in restore.from
+    #[arg(
+        long,
+        value_name = "BACKUP",
+        default_value = "latest",
+        requires = "output"
+    )]
+    pub(super) from: String,
+    /// Stop at the last recovery point at or before this time, in RFC 3339 format
+    #[arg(
+        long,
+        value_name = "TIME",
+        requires = "output",
+        conflicts_with = "to_revision"
+    )]
+    pub(super) to_time: Option<String>,
+    /// Stop at this revision
+    #[arg(long, value_name = "REVISION", requires = "output")]
+    pub(super) to_revision: Option<i64>,
+    /// The age private key that decrypts the backups
+    #[arg(long, value_name = "FILE")]
+    pub(super) key_file: Option<String>,
+    /// A file with the passphrase that decrypts the backups
+    #[arg(long, value_name = "FILE")]
+    pub(super) passphrase_file: Option<String>,
+    /// A custom endpoint of the KMS API
+    #[arg(long, value_name = "URL")]
+    pub(super) kms_endpoint: Option<String>,
 }
 
 #[derive(Debug, Args)]

@@ -83,6 +83,7 @@ fn execute(command: Command) -> CommandResult {
         Command::Doctor(arguments) => doctor::run(&arguments),
         Command::Backup(arguments) => backups::take::run(&arguments),
         Command::Backups(arguments) => backups::list::run(&arguments),
+        Command::Recover(arguments) => backups::recover::run(&arguments),
         Command::Discover(arguments) => discover::run(&arguments),
         Command::Install => Ok(install::run()?.into()),
         Command::Mirror(arguments) => Ok(mirror::run(&arguments)?.into()),

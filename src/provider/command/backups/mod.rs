@@ -2,5 +2,6 @@
 //! need no credentials for the bucket.
 
 pub(super) mod list;
+pub(super) mod recover;
 mod schedules;
 pub(super) mod take;

@@ -1,0 +1,211 @@
+//! The `recover` command, which needs only the bucket.
+
+use std::{error::Error, io::BufReader, path::Path};
+
+use planner::{
+    backup::{Catalogue, Rehearsed, complete, folder, rehearsed},
+    etcd_status::{BackupListing, RecoveryWindow, StoredBackup, Timestamp},
+    name::Name,
+};
+use store::{Bucket, Checked, Pieces, database};
+use tf_plugin::Value;
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    sync::mpsc,
+};
+
+use crate::{
+    backup::bucket,
+    clock::now_ms,
+    command::{CommandResult, arguments::RecoverArguments},
+    restore::{self, Backup, Subject, point_in_time},
+};
+
+type Failure = Box<dyn Error>;
+
+pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
+    let (name, config) = (Name::parse(&arguments.cluster)?, config(arguments)?);
+    let mut problems = point_in_time::check(&config);
+    let settings = bucket::read(config.get("restore").get("s3")).checked(&mut problems);
+    if let Some(problem) = problems.0.iter().find(|problem| problem.is_error) {
+        return Err(format!("{}: {}", problem.summary, problem.detail).into());
+    }
+    let text = tokio::runtime::Runtime::new()?.block_on(Box::pin(async {
+        if let Some(output) = &arguments.output {
+            let found = restore::find(&config, Subject::named(&name, ""), &arguments.from)
+                .await
+                .map_err(|error| explain(&error))?;
+            write(&found, Path::new(output))
+                .await
+                .map_err(|error| format!("{output} was not written: {error}"))?;
+            return Ok(host::shown(
+                format!(
+                    "Wrote {output} from {}. {}",
+                    found.name, found.replay.description
+                )
+                .trim(),
+            ) + "\n");
+        }
+        let catalogue = Bucket::open(&settings, None)
+            .await?
+            .catalogue(&settings.prefix, &name)
+            .await?;
+        let listings = [BackupListing {
+            cluster: name.to_string(),
+            location: Some(format!(
+                "s3://{}/{}",
+                settings.bucket,
+                folder(&settings.prefix, &name)
+            )),
+            ..list(&catalogue, arguments.limit)
+        }];
+        Ok::<_, Failure>(if arguments.json {
+            serde_json::to_string_pretty(&listings)? + "\n"
+        } else {
+            presentation::backups::listings(&listings, true, Timestamp(now_ms()))
+        })
+    }))?;
+    Ok(text.into())
+}
+
+/// Names flags where the error names attributes.
+fn explain(error: &restore::Error) -> String {
+    match error {
+        restore::Error::NoIdentity(name) => {
+            format!("{name} is encrypted with age: pass --key-file")
+        }
+        restore::Error::NoPassphrase(name) => {
+            format!("{name} is encrypted with a passphrase: pass --passphrase-file")
+        }
+        restore::Error::WrongPassphrase(name) => format!("the passphrase does not decrypt {name}"),
+        restore::Error::Identity(why) => format!("--key-file is invalid: {why}"),
+        other => other.to_string(),
+    }
+}
+
+/// The arguments as a configuration with a `restore` block.
+fn config(arguments: &RecoverArguments) -> Result<Value, Failure> {
+    let text = |text: &Option<String>| Value::optional_string(text.as_deref());
+    let file = |path: &Option<String>| -> Result<Value, Failure> {
+        let Some(path) = path else {
+            return Ok(Value::Null);
+        };
+        let bytes = input::read(path, input::TEXT_FILE_BYTES)
+            .map_err(|error| format!("reading {path} failed: {error}"))?;
+        let content = String::from_utf8(bytes).map_err(|_| format!("{path} is not UTF-8 text"))?;
+        Ok(Value::string(
+            content
+                .trim_start_matches('\u{feff}')
+                .trim_end_matches(['\r', '\n']),
+        ))
+    };
+    let s3 = Value::object([
+        ("bucket", Value::string(&arguments.bucket)),
+        ("prefix", text(&arguments.prefix)),
+        ("region", text(&arguments.region)),
+        ("endpoint", text(&arguments.endpoint)),
+        (
+            "path_style",
+            arguments.path_style.map_or(Value::Null, Value::Bool),
+        ),
+        ("ca_certificate", file(&arguments.ca_file)?),
+    ]);
+    let block = Value::object([
+        ("from", Value::string(&arguments.from)),
+        ("to_time", text(&arguments.to_time)),
+        (
+            "to_revision",
+            arguments.to_revision.map_or(Value::Null, Value::integer),
+        ),
+        ("identity", file(&arguments.key_file)?),
+        ("passphrase", file(&arguments.passphrase_file)?),
+        ("kms_endpoint", text(&arguments.kms_endpoint)),
+        ("s3", s3),
+    ]);
+    Ok(Value::object([("restore", block)]))
+}
+
+fn list(catalogue: &Catalogue, limit: usize) -> BackupListing {
+    let (backups, tests) = (complete(&catalogue.files), rehearsed(&catalogue.files));
+    let latest = backups.iter().take(limit).map(|(name, size)| StoredBackup {
+        path: name.snapshot(),
+        schedule: name.schedule.clone(),
+        taken_at: Timestamp(name.taken_s * 1000),
+        size_bytes: *size,
+        passed_restore_test: tests.get(name).map(|test| *test != Rehearsed::Failed),
+    });
+    let windows = catalogue
+        .windows()
+        .into_iter()
+        .rev()
+        .map(|window| RecoveryWindow {
+            cluster_id: host::shown(&window.cluster_id),
+            from_time: Timestamp(window.first.at_s * 1000),
+            to_time: Timestamp(window.last.at_s * 1000),
+            from_revision: window.first_revision,
+            to_revision: window.last.to,
+        });
+    BackupListing {
+        count: backups.len() as u64,
+        total_bytes: backups.iter().map(|(_, size)| size).sum(),
+        backups: latest.collect(),
+        recovery_windows: windows.collect(),
+        ..BackupListing::default()
+    }
+}
+
+/// The file is private, appears only when it is complete, and replaces no other.
+async fn write(backup: &Backup, output: &Path) -> Result<(), Failure> {
+    if output.symlink_metadata().is_ok() {
+        return Err("it exists already".into());
+    }
+    let (file, path) =
+        tempfile::NamedTempFile::new_in(output.parent().unwrap_or(output))?.into_parts();
+    let (mut file, mut content) = (tokio::fs::File::from_std(file), Checked::default());
+    each_piece(backup, async |piece| {
+        content.take(&piece);
+        Ok(file.write_all(&piece).await?)
+    })
+    .await?;
+    file.flush().await?;
+    file.sync_all().await?;
+    let (found, expected) = (content.finish()?.sha256, backup.sha256());
+    if !expected.is_empty() && found != expected {
+        return Err("the snapshot's checksum does not match its manifest".into());
+    }
+    if !backup.replay.deltas.is_empty() {
+        let ((sender, pieces), place, revision) =
+            (mpsc::channel(4), path.to_path_buf(), backup.replay.revision);
+        let replay = tokio::task::spawn_blocking(move || {
+            database::recover(&place, BufReader::new(Pieces::new(pieces)), revision)
+        });
+        for delta in backup
+            .replay
+            .deltas
+            .iter()
+            .take_while(|_| !sender.is_closed())
+        {
+            // The replay reports why it has stopped reading.
+            each_piece(delta, async |piece| sender.send(Ok(piece)).await.or(Ok(()))).await?;
+        }
+        drop(sender);
+        replay.await??;
+    }
+    Ok(path.persist_noclobber(output)?)
+}
+
+async fn each_piece(
+    backup: &Backup,
+    mut take: impl AsyncFnMut(Vec<u8>) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let (mut content, feeding) = backup.read().await?;
+    loop {
+        let mut piece = Vec::with_capacity(256 << 10);
+        if content.read_buf(&mut piece).await? == 0 {
+            return Ok(feeding
+                .await?
+                .map_err(|why| format!("{} cannot be read: {why}", backup.name))?);
+        }
+        take(piece).await?;
+    }
+}
