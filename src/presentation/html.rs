@@ -132,7 +132,7 @@ fn details(cluster: &Cluster, now: Timestamp) -> Markup {
                         @if let Some(at) = backup.verified_at {
                             (ago(at.0, now.0)) " (" (at) ")"
                         } @else {
-                            "none yet"
+                            (cluster.without_backup("none yet"))
                         }
                         @if let Some(point) = backup.recovery_point {
                             ". Recovery point: " (ago(point.at.0, now.0)) " (revision " (point.revision) ")"
@@ -140,7 +140,7 @@ fn details(cluster: &Cluster, now: Timestamp) -> Markup {
                     }
                 }
                 @if cluster.backups.is_empty() {
-                    p { "The cluster has no backup schedule." }
+                    p { "Last backup: " (cluster.without_backup("none (no backup schedule)")) }
                 }
                 @if let Some(next) = &cluster.next_expiry {
                     p { "Next expiry: the " (next.role) " certificate of node " (next.node) ", at " (next.at) }

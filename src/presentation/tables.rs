@@ -44,7 +44,10 @@ pub(crate) fn clusters(fleet: &Fleet) -> Table {
                     .map(|next| until(next.at.0, now.0)),
                 "unknown",
             ),
-            text_or(last_backup.map(|at| ago(at.0, now.0)), "none"),
+            text_or(
+                last_backup.map(|at| ago(at.0, now.0)),
+                cluster.without_backup("none"),
+            ),
             text_or((drift > 0).then(|| drift.to_string()), "none"),
         ]
     };

@@ -58,9 +58,10 @@ pub fn cluster(cluster: &Cluster, now: Timestamp, style: Style) -> String {
         field("Next expiry", expiry),
     ];
     for backup in &cluster.backups {
-        let age = backup
-            .verified_at
-            .map_or_else(|| "none yet".to_owned(), |at| ago(at.0, now.0));
+        let age = backup.verified_at.map_or_else(
+            || cluster.without_backup("none yet").to_owned(),
+            |at| ago(at.0, now.0),
+        );
         let value = format!("{age} (schedule {}, {})", backup.schedule, backup.location);
         fields.push(field("Last backup", value));
         if let Some(point) = backup.recovery_point {
@@ -69,7 +70,12 @@ pub fn cluster(cluster: &Cluster, now: Timestamp, style: Style) -> String {
         }
     }
     if cluster.backups.is_empty() {
-        fields.push(field("Last backup", "none (no backup schedule)".to_owned()));
+        fields.push(field(
+            "Last backup",
+            cluster
+                .without_backup("none (no backup schedule)")
+                .to_owned(),
+        ));
     }
     let mut sections = vec![
         grid(&fields, style),
@@ -97,6 +103,7 @@ pub fn diagnosis(cluster: &str, findings: &[Finding], cli: &str, style: Style) -
 
 fn instructions(action: &Action, cli: &str) -> Vec<String> {
     match action {
+        Action::Run(command) => vec![command.clone()],
         Action::PlanAndApply => vec![format!("{cli} plan"), format!("{cli} apply")],
         Action::RecoverQuorum => vec![QUORUM_LOSS_GUIDE.to_owned()],
         Action::CheckSsh(host) => vec![format!("ssh {host} uptime")],

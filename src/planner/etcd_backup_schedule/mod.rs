@@ -22,6 +22,7 @@ pub use checks::View;
 pub use desired::{Cluster, Config, Desired, Member};
 pub use findings::{newest, recovery_point};
 pub use install::{delta_service, installed, observed_paths, once, service, timers};
+pub(crate) use plan::drift_on;
 pub use plan::plan;
 pub use point_in_time::PointInTimeConfig;
 pub use retention::RetentionConfig;

@@ -7,6 +7,7 @@ use super::{
 };
 use crate::{
     lifecycle::{finding, on_hosts::OnHosts as _},
+    name::NodeKey,
     observation::observed::Observed,
 };
 
@@ -45,6 +46,17 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     })
 }
 
+/// The drift on the host of one node.
+pub(crate) fn drift_on(desired: &Desired, observed: &Observed, node: &NodeKey) -> Vec<String> {
+    finding::drift(desired, observed, |key, host| {
+        if key == node {
+            findings(desired, observed, key, host)
+        } else {
+            Vec::new()
+        }
+    })
+}
+
 /// `ready`, or why backups may be missing.
 pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
     if !desired.is_enabled {
@@ -54,7 +66,14 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
         let record = observed.host(key).and_then(|host| record(desired, host));
         record.is_none_or(|record| record.failures > 0)
     };
-    if newest(desired, observed).is_none() {
+    if newest(desired, observed).is_none()
+        && desired.nodes.keys().any(|key| observed.host(key).is_none())
+    {
+        format!(
+            "the latest backup in {} is unknown, because hosts are unreachable",
+            desired.location()
+        )
+    } else if newest(desired, observed).is_none() {
         format!("there is no backup in {}", desired.location())
     } else if desired.nodes.keys().all(|key| fails(&key)) {
         "the last backup failed on every host".to_owned()

@@ -53,6 +53,17 @@ pub(super) fn read(
     let default_days = schedule
         .days
         .map_or(DEFAULT_DAYS, |days| days.min(DEFAULT_DAYS));
+    if config.days.is_none() && (1..DEFAULT_DAYS).contains(&default_days) {
+        let detail = format!(
+            "Because of retention.days, recovery points are kept for {default_days} instead of {DEFAULT_DAYS} days.\nHint: Set \
+             point_in_time_recovery.days to the window that you need."
+        );
+        problems.warning(
+            &[BLOCK],
+            "The retention shortens the recovery window",
+            detail,
+        );
+    }
     let days = u32::try_from(config.days.unwrap_or_else(|| default_days.into())).ok();
     let days = days.filter(|days| (1..=90).contains(days));
     if days.is_none() {
@@ -106,7 +117,22 @@ mod tests {
             days: Some(2),
             ..SCHEDULE
         };
-        assert_eq!(of(None, None, short), Ok((60, 2)));
+        let (config, mut problems) = (
+            PointInTimeConfig {
+                interval: None,
+                days: None,
+            },
+            Problems::default(),
+        );
+        assert_eq!(
+            read(&config, short, &mut problems).map(|settings| settings.days),
+            Some(2)
+        );
+        assert!(!problems.has_errors());
+        assert_eq!(
+            problems.0[0].summary,
+            "The retention shortens the recovery window"
+        );
         assert_eq!(of(Some("300s"), Some(30), short), Ok((300, 30)));
     }
 

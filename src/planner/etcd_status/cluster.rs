@@ -22,6 +22,8 @@ use crate::{
     },
 };
 
+const UNKNOWN: &str = "unknown";
+
 /// The status of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Cluster {
@@ -136,6 +138,15 @@ impl Cluster {
         cluster
     }
 
+    /// `absent`, unless a host that could not be observed may know of a backup.
+    pub fn without_backup(&self, absent: &'static str) -> &'static str {
+        if self.members.iter().any(|member| member.role == UNKNOWN) {
+            UNKNOWN
+        } else {
+            absent
+        }
+    }
+
     /// The database size as a percentage of the quota.
     pub fn used_percent(&self) -> u64 {
         problems::percent(self.database_bytes, self.quota_bytes)
@@ -147,7 +158,7 @@ fn member(desired: &Desired, observed: &Observed, key: &NodeKey) -> Member {
     let host = observed.host(key);
     let etcd = observed.member(key);
     let role = match etcd {
-        _ if host.is_none() => "unknown",
+        _ if host.is_none() => UNKNOWN,
         None => "down",
         Some(etcd) if etcd.is_learner => "learner",
         Some(_) if observed.leads(key) => "leader",

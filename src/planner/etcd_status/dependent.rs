@@ -7,6 +7,7 @@ use super::{
     timestamp::Timestamp,
 };
 use crate::{
+    config::{node::Node, shell::quote},
     etcd_backup_schedule, etcd_client_certificate,
     lifecycle::on_hosts::OnHosts,
     observation::{facts::HostFacts, observed::Observed},
@@ -46,9 +47,19 @@ pub struct RecoveryPoint {
 impl Dependent {
     /// Derives the status of a backup schedule.
     pub fn backup_schedule(desired: &etcd_backup_schedule::Desired, observed: &Observed) -> Self {
-        let cause = Cause::BackupSchedule(desired.name.clone());
-        let drift = desired.drift(observed).into_iter();
-        let drift = drift.map(|sentence| Problem::new(Health::Warning, cause.clone(), sentence));
+        let on = |node: &Node| Cause::BackupSchedule(desired.name.clone(), node.host.clone());
+        let drift = desired.nodes.iter().flat_map(|(key, node)| {
+            let sentences = etcd_backup_schedule::drift_on(desired, observed, key).into_iter();
+            sentences.map(move |sentence| Problem::new(Health::Warning, on(node), sentence))
+        });
+        let cause = match desired
+            .nodes
+            .iter()
+            .find(|(key, _)| observed.host(key).is_some())
+        {
+            Some((_, node)) => on(node),
+            None => Cause::BackupsUnknown(listing_command(desired)),
+        };
         Self {
             problems: problems(desired, observed, drift.collect(), cause),
             backup: desired.is_enabled.then(|| Backup {
@@ -91,6 +102,25 @@ impl Dependent {
             backup: None,
         }
     }
+}
+
+fn listing_command(desired: &etcd_backup_schedule::Desired) -> Option<String> {
+    let s3 = desired.s3.as_ref()?;
+    let flags = [
+        ("bucket", s3.bucket.as_str()),
+        ("prefix", &s3.prefix),
+        ("region", &s3.region),
+        ("endpoint", s3.endpoint.as_deref().unwrap_or_default()),
+    ];
+    let flags = flags
+        .iter()
+        .filter(|(_, value)| !value.is_empty())
+        .map(|(name, value)| format!("--{name} {}", quote(value)));
+    Some(format!(
+        "terraform-provider-etcd recover {} {}",
+        desired.cluster.name,
+        flags.collect::<Vec<_>>().join(" ")
+    ))
 }
 
 /// The drift explains a `status` other than `ready`, so the status is reported only when there is no drift.

@@ -46,6 +46,8 @@ pub enum Action {
         /// A shell command that changes nothing.
         command: String,
     },
+    /// Run a command that changes nothing on the controller.
+    Run(String),
     /// Allow connections to this port of the CA.
     OpenCaPort(u16),
 }
@@ -80,10 +82,21 @@ pub fn diagnose(desired: &Desired, observed: &Observed, dependents: &[Dependent]
         .iter()
         .all(|dependent| dependent.backup.is_none())
     {
-        findings.push(warning(
-            "the cluster has no enabled backup schedule: add an etcd_backup_schedule",
-            None,
-        ));
+        findings.push(if hosts(desired, observed).next().is_some() {
+            warning(
+                "the cluster has no enabled backup schedule: add an etcd_backup_schedule",
+                None,
+            )
+        } else {
+            let command = format!(
+                "terraform-provider-etcd recover {} --bucket BUCKET",
+                desired.name
+            );
+            warning(
+                "the backups are unknown, because the hosts are unreachable",
+                Some(Action::Run(command)),
+            )
+        });
     }
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.problem.health));
     findings
@@ -97,10 +110,11 @@ fn action(desired: &Desired, observed: &Observed, cause: &Cause) -> Option<Actio
         Cause::Node(key) if observed.host(key).is_none() => {
             Some(Action::CheckSsh(desired.nodes.get(key)?.host.clone()))
         }
-        Cause::BackupSchedule(name) => {
-            let key = desired.nodes.keys().next()?;
-            Some(inspect(desired, key, format!("tail {}", log_file(name))))
-        }
+        Cause::BackupSchedule(name, host) => Some(Action::Inspect {
+            host: host.clone(),
+            command: format!("tail {}", log_file(name)),
+        }),
+        Cause::BackupsUnknown(command) => command.clone().map(Action::Run),
         Cause::Node(_) | Cause::Resource => Some(Action::PlanAndApply),
     }
 }
@@ -274,7 +288,7 @@ mod tests {
     fn the_action_depends_on_the_cause_and_not_on_the_sentence() {
         let desired = desired(3);
         let name = Name::parse("nightly").expect("a valid name");
-        let cause = Cause::BackupSchedule(name.clone());
+        let cause = Cause::BackupSchedule(name.clone(), "10.0.1.11".to_owned());
         let failing = Dependent {
             problems: vec![Problem::new(Health::Warning, cause, "any text")],
             ..schedule()

@@ -63,8 +63,10 @@ pub enum Cause {
     HostsUnreachable,
     /// The member or the host of one node.
     Node(NodeKey),
-    /// The backup schedule with this name.
-    BackupSchedule(Name),
+    /// The backup schedule with this name, on this host.
+    BackupSchedule(Name, String),
+    /// No host can report the backups. Holds the command that lists them, if they are in a bucket.
+    BackupsUnknown(Option<String>),
     /// The resource as a whole.
     Resource,
 }
