@@ -56,6 +56,8 @@ fn activity(call: &str) -> &'static str {
         "RetireCa" => "stopping the previous tool's CA",
         "ReadSnapshot" | "KeepSnapshot" => "taking a snapshot",
         "BackUp" | "RunBackupSchedule" => "taking a backup",
+        "ReadRules" => "reading the users and roles",
+        "SaveAccess" => "saving the users, roles and revocations",
         "ListBackups" => "listing the backups",
         "StageSnapshot" => "staging the snapshot",
         "DownloadSnapshot" => "downloading the backup",

@@ -2,6 +2,7 @@
 //!
 //! This crate must never call etcd or decide which backups are kept.
 
+mod access;
 mod backup;
 mod backup_key;
 mod bucket;
@@ -25,6 +26,7 @@ mod salted;
 mod sealed;
 pub mod web;
 
+pub use access::open_rules;
 pub use backup::{Places, Written, back_up};
 pub use bucket::{Bucket, Created, Deleted};
 pub use checked::{Checked, Content, WithChecksum};

@@ -1,6 +1,6 @@
 //! The metadata file that is stored beside each snapshot.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -56,6 +56,9 @@ pub struct Manifest {
     /// The member's `quota-backend-bytes` and `max-request-bytes`, if set. A cluster with lower
     /// limits may be unable to hold the data.
     pub limits: BTreeMap<String, u64>,
+    /// The serial numbers of the revoked certificates. `None` in manifests before 0.4.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revoked: Option<BTreeSet<u64>>,
 }
 
 impl Manifest {
@@ -82,6 +85,7 @@ impl Manifest {
             compressed_size: None,
             sealed: Sealed::Recipients(Vec::new()),
             limits: BTreeMap::new(),
+            revoked: None,
         }
     }
 

@@ -1,5 +1,6 @@
 //! Backup formats: jobs, file names, manifests and retention.
 
+pub mod access;
 mod catalogue;
 mod compression;
 pub mod delta;

@@ -1021,6 +1021,56 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "ListBackups"));
             self.inner.unary(req, path, codec).await
         }
+        /// Reads users, roles and password hashes from the disk, so the member need not run.
+        pub async fn read_rules(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::ReadRulesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::ReadRulesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/ReadRules",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "ReadRules"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Saves a cluster's users, roles and revocations in the bucket of each of its schedules.
+        pub async fn save_access(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::SaveAccessRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::SaveAccessResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/SaveAccess",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "SaveAccess"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Takes a snapshot and stores it on this host, replacing earlier ones.
         pub async fn keep_snapshot(
             &mut self,

@@ -440,6 +440,15 @@ impl Sent for proto::RunBackupScheduleResponse {
         self.warnings.make_printable();
     }
 }
+impl Sent for proto::ReadRulesResponse {
+    fn make_printable(&mut self) {
+        self.rules.make_printable();
+    }
+}
+impl Sent for proto::SaveAccessResponse {
+    fn make_printable(&mut self) {
+    }
+}
 impl Sent for proto::ListBackupsResponse {
     fn make_printable(&mut self) {
         self.latest.make_printable();
@@ -448,6 +457,7 @@ impl Sent for proto::ListBackupsResponse {
 }
 impl Sent for proto::RecoveryWindow {
     fn make_printable(&mut self) {
+        self.cluster_id.make_printable();
     }
 }
 impl Sent for proto::StoredBackup {
@@ -462,6 +472,7 @@ impl Sent for proto::SnapshotSource {
         self.node.make_printable();
         self.version.make_printable();
         self.limits.make_printable();
+        self.revoked.make_printable();
     }
 }
 impl Sent for proto::stage_snapshot_request::Part {
@@ -470,6 +481,14 @@ impl Sent for proto::stage_snapshot_request::Part {
             Self::Header(value) => value.make_printable(),
             Self::Chunk(value) => value.make_printable(),
         }
+    }
+}
+impl Sent for proto::DownloadSnapshotRequest {
+    fn make_printable(&mut self) {
+        self.header.make_printable();
+        self.url.make_printable();
+        self.file_key.make_printable();
+        self.ca_pem.make_printable();
     }
 }
 impl Sent for proto::StageHeader {
@@ -482,6 +501,7 @@ impl Sent for proto::StageHeader {
         self.group.make_printable();
         self.data_path.make_printable();
         self.binary.make_printable();
+        self.rules.make_printable();
     }
 }
 impl Sent for proto::StageSnapshotResponse {
@@ -500,6 +520,7 @@ impl Sent for proto::replay_deltas_request::Part {
 impl Sent for proto::ReplayHeader {
     fn make_printable(&mut self) {
         self.staged.make_printable();
+        self.downloads.make_printable();
     }
 }
 impl Sent for proto::ReplayDeltasResponse {

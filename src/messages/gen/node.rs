@@ -2308,6 +2308,36 @@ pub struct RunBackupScheduleResponse {
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadRulesRequest {
+    /// A member's data directory; empty for none.
+    #[prost(string, tag = "1")]
+    pub data_path: ::prost::alloc::string::String,
+    /// A file with an earlier result.
+    #[prost(string, tag = "2")]
+    pub saved_path: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadRulesResponse {
+    /// JSON, from each of those that is readable. Secret.
+    #[prost(string, repeated, tag = "1")]
+    pub rules: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SaveAccessRequest {
+    #[prost(string, tag = "1")]
+    pub cluster_id: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SaveAccessResponse {
+    /// The number of schedules on this host whose bucket now has the record.
+    #[prost(uint32, tag = "1")]
+    pub schedules: u32,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListBackupsRequest {
     #[prost(string, tag = "1")]
     pub schedule: ::prost::alloc::string::String,
@@ -2394,6 +2424,9 @@ pub struct SnapshotSource {
     /// `quota-backend-bytes` and `max-request-bytes`, if the configuration sets them.
     #[prost(map = "string, uint64", tag = "5")]
     pub limits: ::std::collections::HashMap<::prost::alloc::string::String, u64>,
+    /// The serial numbers in the revocation list of the host that reads the snapshot.
+    #[prost(uint64, repeated, tag = "6")]
+    pub revoked: ::prost::alloc::vec::Vec<u64>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2452,6 +2485,9 @@ pub struct StageHeader {
     /// The etcdutl that verifies the snapshot, as `user`. If empty, this check is skipped.
     #[prost(string, tag = "8")]
     pub binary: ::prost::alloc::string::String,
+    /// Users and roles to put in place of those in the snapshot, as ReadRules returns them. Secret.
+    #[prost(string, tag = "9")]
+    pub rules: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

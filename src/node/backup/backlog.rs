@@ -62,7 +62,7 @@ pub(super) async fn gap(
     Err(unknown(why))
 }
 
-fn data_directory(root: &Root, job: &Job) -> Option<String> {
+pub(super) fn data_directory(root: &Root, job: &Job) -> Option<String> {
     let ledger = Ledger::current(root).ok();
     let owner = ledger
         .as_ref()

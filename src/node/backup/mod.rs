@@ -1,5 +1,6 @@
 //! Scheduled backups. One host of the cluster takes each backup, and the store confirms it.
 
+mod access;
 mod attempt;
 mod backlog;
 mod ca;
@@ -22,6 +23,7 @@ mod source;
 mod spool;
 mod uninstall;
 
+pub(crate) use access::{read_rules, save_all as save_access};
 pub use deltas::run as save_delta;
 pub(crate) use on_demand::{list, run_now};
 pub(crate) use run::once;

@@ -10,6 +10,7 @@ use store::{Bucket, Places, Written};
 use tokio::sync::mpsc;
 
 use super::{
+    access,
     attempt::{BASE, Done},
     ca, chain,
     claim::{self, Turn},
@@ -50,6 +51,14 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let (text, is_ours) = match &mut result {
         Ok(done) => {
             done.warnings.extend(prune_warning);
+            // A host whose member is down leaves this to the others.
+            if let Err(failed) = Box::pin(access::save(&root, &job, &secrets)).await {
+                report::log(
+                    &root,
+                    &name,
+                    &format!("the users, roles and revocations were not saved: {failed}"),
+                );
+            }
             done.warnings
                 .extend(Box::pin(prune::bucket(&root, &job, &secrets)).await);
             for warning in &done.warnings {
@@ -348,7 +357,7 @@ async fn take(
     };
     let (sender, snapshot) = mpsc::channel(BUFFERED_CHUNKS);
     let keys = source::count_keys(root, &source.query, source.fact.revision).await;
-    let about = source.about(root, &job.configuration_file);
+    let about = source.about(root, job.cluster.as_str(), &job.configuration_file);
     let draft = Manifest {
         client_name: job.client_name.clone(),
         etcd_version: about.version,
@@ -357,6 +366,7 @@ async fn take(
         size: about.size,
         compression: job.compression,
         limits: about.limits.into_iter().collect(),
+        revoked: Some(about.revoked.into_iter().collect()),
         ..Manifest::draft(
             job.cluster.as_str(),
             &job.cluster_id,

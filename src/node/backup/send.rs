@@ -20,7 +20,7 @@ pub(crate) type Stream = ReceiverStream<Result<ReadSnapshotResponse, Status>>;
 /// healthy.
 pub(crate) async fn send(root: Root, request: &ReadSnapshotRequest) -> Result<Stream, Failed> {
     let source = source::find(&root, request).await?;
-    let about = source.about(&root, &request.configuration_file);
+    let about = source.about(&root, &request.cluster, &request.configuration_file);
     let (sender, stream) = mpsc::channel(BUFFERED_CHUNKS);
     tokio::spawn(async move {
         let message = |part| Ok(ReadSnapshotResponse { part: Some(part) });

@@ -1,13 +1,15 @@
 //! Chooses the member to take a snapshot from.
 
-use formats::backup::Job;
+use std::collections::BTreeSet;
+
+use formats::{backup::Job, name::Name, revocation};
 use futures::future::join_all;
 
 use super::limits;
 use crate::{
     client,
     failure::Failed,
-    files::root::Root,
+    files::{bounded, root::Root},
     observe,
     proto::{EtcdFact, EtcdQuery, ReadSnapshotRequest, SnapshotSource, failure::Kind},
 };
@@ -26,17 +28,31 @@ pub(crate) struct Source {
 
 impl Source {
     /// The snapshot's metadata. The limits are read from the local member's configuration file.
-    pub(super) fn about(&self, root: &Root, configuration_file: &str) -> SnapshotSource {
+    pub(super) fn about(
+        &self,
+        root: &Root,
+        cluster: &str,
+        configuration_file: &str,
+    ) -> SnapshotSource {
         SnapshotSource {
             node: self.node.clone(),
             version: self.fact.version.clone(),
             revision: self.fact.revision,
             size: u64::try_from(self.fact.database_size_bytes).unwrap_or_default(),
+            revoked: Name::parse(cluster)
+                .iter()
+                .flat_map(|cluster| revoked(root, cluster))
+                .collect(),
             limits: limits::read(&root.at(configuration_file))
                 .into_iter()
                 .collect(),
         }
     }
+}
+
+/// The serial numbers that this host's member rejects.
+pub(super) fn revoked(root: &Root, cluster: &Name) -> BTreeSet<u64> {
+    revocation::parse(&bounded::text(&root.at(&revocation::list_path(cluster))).unwrap_or_default())
 }
 
 /// Builds the snapshot request for a backup job.

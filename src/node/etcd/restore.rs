@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use formats::backup::revision_flags;
+use formats::backup::{access::Rules, revision_flags};
 use store::{Checked, database::Database};
 
 use crate::{
@@ -96,6 +96,11 @@ fn receive(
     let checked = written.map_err(|error| failed(&error)).and_then(|()| {
         let verify = || {
             check(root, header, content)?;
+            if let Some(rules) = Rules::parse(&header.rules) {
+                Database::open(&part)
+                    .and_then(|database| database.carry_over(&rules))
+                    .map_err(|error| failed(&error))?;
+            }
             storage_version(&header.binary, ids, &part)
         };
         match durability {
@@ -117,17 +122,10 @@ fn receive(
     Ok(StageSnapshotResponse {
         outcome: Outcome::Added.into(),
         storage_version,
-        has_authentication: has_authentication(&place),
+        has_authentication: Database::open(&place)
+            .and_then(|database| database.rules())
+            .is_ok_and(|rules| rules.is_enabled),
     })
-}
-
-/// Whether the snapshot proves that authentication is enabled (`UnsafeReadAuthEnabled` in etcd). etcdutl has no command
-/// that prints the flag.
-fn has_authentication(snapshot: &Path) -> bool {
-    let bucket = Database::open(snapshot).and_then(|database| database.read(b"auth"));
-    let bucket = bucket.unwrap_or_default();
-    let flag = bucket.get(b"authEnabled".as_slice());
-    flag.is_some_and(|flag| flag.as_slice() == [1])
 }
 
 /// Has etcdutl read the whole snapshot, because the checksum also matches a database that was

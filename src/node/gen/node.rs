@@ -327,6 +327,22 @@ pub mod node_server {
             tonic::Response<::messages::ListBackupsResponse>,
             tonic::Status,
         >;
+        /// Reads users, roles and password hashes from the disk, so the member need not run.
+        async fn read_rules(
+            &self,
+            request: tonic::Request<::messages::ReadRulesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::ReadRulesResponse>,
+            tonic::Status,
+        >;
+        /// Saves a cluster's users, roles and revocations in the bucket of each of its schedules.
+        async fn save_access(
+            &self,
+            request: tonic::Request<::messages::SaveAccessRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::SaveAccessResponse>,
+            tonic::Status,
+        >;
         /// Takes a snapshot and stores it on this host, replacing earlier ones.
         async fn keep_snapshot(
             &self,
@@ -2145,6 +2161,96 @@ pub mod node_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListBackupsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/ReadRules" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReadRulesSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<::messages::ReadRulesRequest>
+                    for ReadRulesSvc<T> {
+                        type Response = ::messages::ReadRulesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::ReadRulesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::read_rules(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReadRulesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/SaveAccess" => {
+                    #[allow(non_camel_case_types)]
+                    struct SaveAccessSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<::messages::SaveAccessRequest>
+                    for SaveAccessSvc<T> {
+                        type Response = ::messages::SaveAccessResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::SaveAccessRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::save_access(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SaveAccessSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -485,6 +485,29 @@ impl Node for Service {
         .await
     }
 
+    async fn read_rules(
+        &self,
+        request: Request<wire::ReadRulesRequest>,
+    ) -> Answer<wire::ReadRulesResponse> {
+        Ok(Response::new(backup::read_rules(
+            &self.root,
+            request.get_ref(),
+        )?))
+    }
+
+    async fn save_access(
+        &self,
+        request: Request<wire::SaveAccessRequest>,
+    ) -> Answer<wire::SaveAccessResponse> {
+        Ok(Response::new(
+            Box::pin(backup::save_access(
+                &self.root,
+                &request.get_ref().cluster_id,
+            ))
+            .await?,
+        ))
+    }
+
     async fn list_backups(
         &self,
         request: Request<wire::ListBackupsRequest>,

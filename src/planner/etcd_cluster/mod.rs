@@ -51,6 +51,7 @@ pub use preflight::backup::{check_backup, scope as scope_of, too_large, too_new}
 pub use preflight::leftovers::{Leftover, Reach, leftovers};
 pub use preflight::migration::old_data_paths;
 pub use preflight::password_only::check_snapshot;
+pub use preflight::restored_access::RestoredAccess;
 pub use refusal::Refusal;
 pub use render::certificate::{CERTIFICATE_MODE, KEY_MODE, Subject, admitted, subject};
 pub use render::defragmentation::units as defragmentation_units;
@@ -63,7 +64,7 @@ pub use render::install::{
 };
 pub use render::proxy::written_with_proxy;
 pub use render::restoration::{
-    Restoration, Shutdown, backup_in_progress, backup_to_restore, is_up_without_data,
+    Restoration, Shutdown, backup_in_progress, backup_to_restore, is_up_without_data, kept_rules,
     revision_bump, shutdown,
 };
 pub use render::revocation::{revocation_list, revocation_timer};

@@ -50,6 +50,11 @@ pub(crate) fn restored(cluster: &Name, key: &NodeKey) -> String {
     format!("{HOME}/restore-{}.db", member(cluster, key))
 }
 
+/// The path of the users and roles that a restore keeps.
+pub fn restored_rules(cluster: &Name, key: &NodeKey) -> String {
+    format!("{HOME}/restore-{}.rules", member(cluster, key))
+}
+
 /// The member's configuration file.
 pub fn configuration(cluster: &Name, key: &NodeKey) -> String {
     format!("/etc/etcd/{}-conf.yaml", member(cluster, key))

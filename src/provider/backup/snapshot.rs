@@ -291,6 +291,7 @@ fn draft(cluster: &Cluster, source: SnapshotSource) -> Manifest {
         // The size determines the part size of the upload.
         size: source.size.min(MAX_BYTES),
         limits: source.limits.into_iter().collect(),
+        revoked: Some(source.revoked.into_iter().collect()),
         ..Manifest::draft(cluster.name.as_str(), &cluster.id, &source.node, now_ms())
     }
 }

@@ -11,6 +11,7 @@ mod observe;
 mod peer_probe;
 mod questions;
 mod restore_plan;
+pub(crate) mod restored;
 mod schema;
 mod state;
 mod takeover;
@@ -90,6 +91,7 @@ impl Kind for EtcdCluster {
 
     fn reserve(context: &Context, planned: &Value, _read: &Read<Desired>) -> Diagnostics {
         unused::note(context, planned);
+        restored::note(context, planned);
         Diagnostics::new()
     }
 
@@ -147,6 +149,14 @@ impl Kind for EtcdCluster {
         migration::query(target, stage, view).await;
         migration::note_cutover(target.hosts.context(), &view.desired);
         restore_plan::query(stage, view, config, diagnostics).await;
+        let is_forced = view
+            .desired
+            .restore
+            .as_ref()
+            .is_some_and(|restore| restore.source_member().is_some());
+        if view.answers.backup.is_some() && !is_forced {
+            restored::note(target.hosts.context(), config);
+        }
     }
 
     fn set_answered(planned: &mut Value, view: &View) {

@@ -1,7 +1,7 @@
 //! Finds the backup that a plan restores, and describes what it returns.
 
 use planner::{
-    etcd_cluster::{View, backup_in_progress, is_restore_pending, scope_of},
+    etcd_cluster::{RestoredAccess, View, backup_in_progress, is_restore_pending, scope_of},
     lifecycle::check::Stage,
     timestamp::rfc3339,
 };
@@ -62,7 +62,20 @@ pub(super) async fn query(
     // A creation resolves it before its first step, and an update in the step that restores.
     view.answers.is_backup_moving =
         is_moving(config.get("restore"), &chosen) && stage != Stage::Creation;
-    let detail = describe(view, &found);
+    if is_new {
+        let of_snapshot = found.manifest.iter().flat_map(|manifest| &manifest.revoked);
+        let revoked = of_snapshot
+            .chain(&found.saved.revoked)
+            .flatten()
+            .copied()
+            .collect();
+        view.observed = view.observed.clone().with_revoked(&revoked);
+    }
+    let detail = format!(
+        "{} {}",
+        describe(view, &found),
+        describe_access(view, &found, !is_new)
+    );
     diagnostics.push(
         Diagnostic::warning(
             format!("Cluster {name} will be restored from {}", found.name),
@@ -118,4 +131,30 @@ fn describe(view: &View, found: &Backup) -> String {
         );
     }
     detail
+}
+
+fn describe_access(view: &View, found: &Backup, is_in_place: bool) -> String {
+    let mut members = view
+        .desired
+        .nodes
+        .keys()
+        .filter_map(|key| view.observed.member(key));
+    let access = RestoredAccess {
+        is_enabled_now: members.any(|etcd| etcd.is_authentication_on),
+        is_in_place,
+        saved_ms: found
+            .saved
+            .rules
+            .as_ref()
+            .filter(|(rules, _)| rules.is_enabled)
+            .map(|(_, at_ms)| *at_ms),
+        has_record: found.saved.revoked.is_some(),
+        revoked: (&view.known.revoked() | &view.observed.revoked()).len(),
+    };
+    let error = found
+        .saved
+        .error
+        .as_ref()
+        .map(|why| format!("The record {why}. "));
+    error.unwrap_or_default() + &access.describe(&view.desired)
 }

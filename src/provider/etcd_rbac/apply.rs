@@ -131,13 +131,15 @@ impl Run<'_> {
 
     async fn check(&self, steps: &[Step]) -> Result<(), Diagnostics> {
         let (announced, mut problems) = (self.baseline.steps(self.desired), Problems::default());
-        check_announced(
-            &what(self.config),
-            steps,
-            &announced,
-            self.baseline.is_creation,
-            &mut problems,
-        );
+        if !self.baseline.is_restored {
+            check_announced(
+                &what(self.config),
+                steps,
+                &announced,
+                self.baseline.is_creation,
+                &mut problems,
+            );
+        }
         if needs_all_members(steps) {
             self.members.verify(&mut problems).await;
         }

@@ -16,13 +16,15 @@ const FORMAT: u32 = 1;
 pub(super) struct Baseline {
     /// Whether the resource has not been applied to this cluster yet.
     pub(super) is_creation: bool,
+    /// This run restores the cluster, so the plan announces that anything else in the backup is removed.
+    pub(super) is_restored: bool,
     pub(super) rules: Rules,
     /// The versions of the passwords that were last set.
     pub(super) applied: Versions,
 }
 
 impl Baseline {
-    pub(super) fn of(change: &Change) -> Self {
+    pub(super) fn of(change: &Change, is_restored: bool) -> Self {
         let (old, new) = (
             change.prior.get("cluster").get("id"),
             change.config.get("cluster").get("id"),
@@ -31,12 +33,14 @@ impl Baseline {
         if change.prior.is_null() || is_other_cluster {
             return Self {
                 is_creation: true,
+                is_restored,
                 ..Self::default()
             };
         }
         let before = config::read(&change.prior, &mut Problems::default()).unwrap_or_default();
         Self {
             is_creation: false,
+            is_restored,
             rules: load(&change.private).unwrap_or(before.rules),
             applied: before.password_versions,
         }

@@ -17,6 +17,7 @@ use tf_plugin::{Diagnostics, Value};
 
 use super::config::password;
 use crate::{
+    backup::access,
     config::{cluster_handle, nodes},
     context::Context,
     lifecycle::diagnostics::HostError,
@@ -94,6 +95,11 @@ impl Members {
             }
         }
         Err(failure)
+    }
+
+    /// Saves the rules for a recovery on new hosts. Returns warnings.
+    pub(super) async fn save(&self) -> Diagnostics {
+        access::save(&self.hosts, self.hosts.keys().collect(), &self.cluster).await
     }
 
     /// Checks that every member's host authenticates as root.

@@ -33,7 +33,7 @@ use crate::{
         nodes, timeouts,
     },
     context::{Setup, ready},
-    etcd_cluster::{EtcdCluster, migration::is_cutover_planned, unused},
+    etcd_cluster::{EtcdCluster, migration::is_cutover_planned, restored::is_restored, unused},
     lifecycle::{
         computed::set_sentences,
         diagnostics,
@@ -44,6 +44,8 @@ use crate::{
 };
 
 const READY: &str = "ready";
+const AFTER_RESTORE: &str =
+    "after the restore, correct every user and role that differs from the configuration";
 
 pub(crate) struct EtcdRbac(pub(crate) Arc<Shared>);
 
@@ -105,7 +107,7 @@ impl Resource for EtcdRbac {
         if !cluster.is_unknown() && !cluster.get("admin_user").is_unknown() {
             check_administrator(cluster.get("admin_user").as_str(), &mut problems);
         }
-        let baseline = Baseline::of(&change);
+        let baseline = self.baseline(&change);
         let desired = config::read(&change.config, &mut problems);
         let is_password_only = |values: &Value| {
             values.get("cluster").get("password_only_clients").as_bool() == Some(true)
@@ -126,6 +128,7 @@ impl Resource for EtcdRbac {
             Some(_) if problems.has_errors() => {}
             Some(desired) => {
                 steps.extend(baseline.steps(desired).iter().map(ToString::to_string));
+steps.extend((baseline.is_restored && !baseline.is_creation).then(|| AFTER_RESTORE.to_owned()));
                 self.check(&change, &baseline, desired, &mut problems).await;
             }
             None if self.has_no_clients(&change.config) => {}
@@ -203,6 +206,14 @@ impl EtcdRbac {
         }
     }
 
+    fn baseline(&self, change: &Change) -> Baseline {
+        Baseline::of(
+            change,
+            ready(&self.0.get())
+                .is_ok_and(|context| is_restored(&context, change.config.get("cluster"))),
+        )
+    }
+
     fn has_no_clients(&self, values: &Value) -> bool {
         ready(&self.0.get()).is_ok_and(|context| unused::is_unused(&context, values.get("cluster")))
     }
@@ -239,7 +250,11 @@ impl EtcdRbac {
         {
             check_cluster_version(&what, &steps, &observed.cluster_version, problems);
         }
-        check_announced(&what, &steps, &announced, baseline.is_creation, problems);
+        if !baseline.is_restored {
+            check_announced(&what, &steps, &announced, baseline.is_creation, problems);
+        } else if baseline.is_creation {
+            problems.warning(&[], format!("{what}: the restored rules will be replaced"), "Users, roles and permissions that are in the backup but not in this configuration are removed.");
+        }
         if !problems.has_errors() && !self.has_no_clients(values) {
             warn(&what, rules, &desired.rules, &steps, problems);
         }
@@ -257,9 +272,9 @@ impl EtcdRbac {
             );
             return Err(diagnostics::problems(problems));
         };
-        let baseline = Baseline::of(change);
-        let mut private = change.private.clone();
-        if baseline.is_creation || !baseline.steps(&desired).is_empty() {
+        let baseline = self.baseline(change);
+        let (mut private, mut warnings) = (change.private.clone(), Diagnostics::new());
+        if baseline.is_creation || baseline.is_restored || !baseline.steps(&desired).is_empty() {
             let run = Run {
                 members: Members::of(&ready(&self.0.get())?, &change.planned)?,
                 desired: &desired,
@@ -268,8 +283,9 @@ impl EtcdRbac {
             };
             private =
                 store(&Box::pin(run.finish(timeouts::limit(&change.planned, operation))).await?);
+            warnings = run.members.save().await;
         }
-        Ok(outcome(change.planned.clone(), private, Diagnostics::new()))
+        Ok(outcome(change.planned.clone(), private, warnings))
     }
 
     /// Finds the cluster as its own import would, and reads its rules.

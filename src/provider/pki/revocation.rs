@@ -15,6 +15,7 @@ use planner::{
 use tf_plugin::{Attribute, Diagnostic, Diagnostics, Path, Type, Value};
 
 use crate::{
+    backup::access,
     config::{cluster_handle, ssh, values::text},
     context::Context,
     lifecycle::diagnostics::{self, HostError},
@@ -92,8 +93,15 @@ pub(crate) async fn revoke(
         let host = &hosts.target(key).host;
         (format!("node {key} ({host})"), delivery)
     });
-    let deliveries: BTreeMap<_, _> = join_all(deliveries).await.into_iter().collect();
+    let deliveries = join_all(deliveries).await;
+    let reached = hosts
+        .keys()
+        .zip(&deliveries)
+        .filter(|(_, (_, delivery))| *delivery == Delivery::Enforced);
+    let unsaved = access::save(hosts, reached.map(|(key, _)| key).collect(), cluster).await;
+    let deliveries = BTreeMap::from_iter(deliveries);
     let mut found = diagnostics::problems(judge(&cluster.name, serial, &deliveries));
+    found.extend(unsaved);
     if found.has_errors() {
         return Err(found);
     }

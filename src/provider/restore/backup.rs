@@ -56,6 +56,7 @@ pub(crate) struct Backup {
     /// snapshot: the SHA-256 of that file, or empty if it is unknown.
     pub(crate) offline_sha256: Option<String>,
     pub(crate) replay: Replay,
+    pub(crate) saved: super::access::Saved,
 }
 
 /// What follows the snapshot in a point-in-time recovery.

@@ -1,5 +1,6 @@
 //! The `restore` block: selecting and opening the backup to restore.
 
+mod access;
 mod backup;
 mod etcd_ansible;
 pub(crate) mod point_in_time;
@@ -356,12 +357,24 @@ async fn locate(config: &Value, subject: &Subject<'_>, from: &str) -> Result<Bac
         folder: delta::folder(&settings.prefix, &cluster),
     };
     let replay = Box::pin(deltas.replay(&choice, target)).await?;
+    let saved = Box::pin(access::find(
+        &bucket,
+        &keys,
+        &folder,
+        &catalogue.files,
+        &manifest.client_name,
+    ))
+    .await?;
     let place = Place::Bucket {
         path: format!("{folder}{snapshot}"),
         bucket,
     };
     let backup = keys.backup(place, name, Some(manifest)).await?;
-    Ok(Backup { replay, ..backup })
+    Ok(Backup {
+        replay,
+        saved,
+        ..backup
+    })
 }
 
 fn choose(
@@ -455,15 +468,8 @@ impl Keys<'_> {
         text(self.block, "passphrase").ok_or_else(|| Error::NoPassphrase(name.to_owned()))
     }
 
-    /// Opens a backup of this provider, or a plain snapshot.
-    async fn backup(
-        &self,
-        place: Place,
-        name: String,
-        manifest: Option<Manifest>,
-    ) -> Result<Backup, Error> {
-        let sealed = manifest.as_ref().map(|manifest| &manifest.sealed);
-        let key = match (sealed, text(self.block, "identity")) {
+    async fn key(&self, name: &str, sealed: Option<&Sealed>) -> Result<Key, Error> {
+        Ok(match (sealed, text(self.block, "identity")) {
             (
                 Some(Sealed::Kms {
                     key_id,
@@ -479,16 +485,27 @@ impl Keys<'_> {
                 Key::Identity(self.kms(key_id).await?.reveal(&guarded, context).await?)
             }
             (Some(Sealed::Passphrase { identity }), _) => {
-                let unlocked = store::unlock_key(identity.clone(), self.passphrase(&name)?).await;
-                Key::Identity(unlocked.map_err(|error| Error::of_passphrase(error, &name))?)
+                let unlocked = store::unlock_key(identity.clone(), self.passphrase(name)?).await;
+                Key::Identity(unlocked.map_err(|error| Error::of_passphrase(error, name))?)
             }
             (None, _) if !name.ends_with(SEALED) => Key::None,
             (_, Some(identity)) => {
                 store::check_identity(&identity, &[])?;
                 Key::Identity(identity)
             }
-            (_, None) => return Err(Error::NoIdentity(name)),
-        };
+            (_, None) => return Err(Error::NoIdentity(name.to_owned())),
+        })
+    }
+
+    /// Opens a backup of this provider, or a plain snapshot.
+    async fn backup(
+        &self,
+        place: Place,
+        name: String,
+        manifest: Option<Manifest>,
+    ) -> Result<Backup, Error> {
+        let sealed = manifest.as_ref().map(|manifest| &manifest.sealed);
+        let key = self.key(&name, sealed).await?;
         Ok(Backup {
             place,
             name,
@@ -497,6 +514,7 @@ impl Keys<'_> {
             whole: OnceCell::new(),
             stored_size: 0,
             replay: Replay::default(),
+            saved: access::Saved::default(),
             offline_sha256: None,
         })
     }

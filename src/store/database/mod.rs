@@ -9,6 +9,7 @@ mod compact;
 pub mod line;
 pub mod mvcc;
 mod replay;
+mod rules;
 
 pub use bolt::Database;
 pub use compact::recover;

@@ -1,6 +1,6 @@
 //! Taking backups, and staging them for a restore.
 
-use formats::backup::Manifest;
+use formats::backup::{Job, Manifest, access::Rules};
 use host::proto::{
     ReadSnapshotRequest, ReplayHeader, StageHeader, change_rbac_request::Action,
     control_unit_request::Verb, read_snapshot_response::Part,
@@ -39,6 +39,25 @@ async fn schedules(site: &Site<'_>, out: &mut Transcript) {
     ] {
         let reply = call!(site, 3 => list_backups(ListBackupsRequest { schedule: "k8s", in_bucket, limit: 1_u32 }));
         out.show(situation, &reply, |found| (found.count, found.latest.len()));
+    }
+    let job: Job =
+        serde_json::from_str(&site.read(1, "/etc/etcd-node/backup-k8s.json").await).expect("a job");
+    for (situation, cluster_id) in [
+        ("its cluster", job.cluster_id.as_str()),
+        ("another cluster", "other"),
+    ] {
+        let reply = call!(site, 1 => save_access(SaveAccessRequest { cluster_id }));
+        out.show(situation, &reply, |found| found.schedules);
+    }
+    for (situation, data_path) in [("with data: enabled", data(1)), ("without data", data(2))] {
+        let reply = call!(site, 1 => read_rules(ReadRulesRequest { data_path, saved_path: "/var/lib/etcd/none" }));
+        out.show(situation, &reply, |found| {
+            found
+                .rules
+                .iter()
+                .map(|text| Some(Rules::parse(text)?.is_enabled))
+                .collect::<Vec<_>>()
+        });
     }
     let mut job: Json =
         serde_json::from_str(&site.read(1, "/etc/etcd-node/backup-k8s.json").await).expect("a job");

@@ -499,6 +499,7 @@ mod tests {
             compressed_size: None,
             sealed: backup::Sealed::Recipients(Vec::new()),
             limits: [].into(),
+            revoked: None,
         };
         let desired = desired(3);
         assert_eq!(check_backup(&desired, &backup), None);

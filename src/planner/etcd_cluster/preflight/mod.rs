@@ -17,6 +17,7 @@ pub(crate) mod migration;
 pub(crate) mod password_only;
 pub(crate) mod readdress;
 pub(crate) mod remains;
+pub(crate) mod restored_access;
 mod revocation;
 pub(crate) mod steps;
 pub(crate) mod unapplied;

@@ -3,7 +3,10 @@
 use crate::{
     backup::{self, REVISION_BUMP as BUMP},
     etcd_cluster::{change::Desired, names, spec::restore::Restored},
-    host::rendered_file::sha256,
+    host::{
+        item::Item,
+        rendered_file::{RenderedFile, sha256},
+    },
     name::NodeKey,
     observation::{facts::UnitFact, observed::Observed},
 };
@@ -45,6 +48,18 @@ impl Restoration {
             token: format!("{}-{}", desired.token(), &generation[..8]),
             peer_url: desired.peer_url(&desired.nodes[key]),
         }
+    }
+}
+
+/// The file with the users and roles that a restore keeps, or its removal.
+pub fn kept_rules(desired: &Desired, key: &NodeKey, rules: Option<String>) -> Item {
+    let path = names::restored_rules(&desired.name, key);
+    match rules {
+        Some(rules) => Item::File(RenderedFile {
+            mode: 0o600,
+            ..RenderedFile::public(path, rules)
+        }),
+        None => Item::Absent(path),
     }
 }
 

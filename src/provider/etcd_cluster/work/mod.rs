@@ -11,6 +11,7 @@ mod replay;
 mod restore;
 mod rollout;
 mod roots;
+mod rules;
 mod signing;
 mod start_order;
 mod step_log;

@@ -41,7 +41,8 @@ impl ClusterWork<'_> {
         let bump =
             cluster::revision_bump(self.desired, &held(&self.last), backup.manifest.as_ref());
         let in_progress = Restored::begin(self.desired.restore.as_ref(), backup.name.clone(), bump);
-        try_join_all(nodes.iter().map(|key| self.stage(key, &backup))).await?;
+        let rules = Box::pin(self.keep_rules(nodes, &backup)).await?;
+        try_join_all(nodes.iter().map(|key| self.stage(key, &backup, &rules))).await?;
         Box::pin(self.replay(nodes, &backup)).await?;
         if stops {
             try_join_all(nodes.iter().map(|key| self.mark(key, &in_progress, false))).await?;
@@ -90,7 +91,7 @@ impl ClusterWork<'_> {
         Ok(())
     }
 
-    async fn stage(&self, key: &NodeKey, backup: &Backup) -> Result<(), HostError> {
+    async fn stage(&self, key: &NodeKey, backup: &Backup, rules: &str) -> Result<(), HostError> {
         if self.gets_another_user(key) {
             self.ensure(key, vec![cluster::user(self.desired)]).await?;
         }
@@ -100,6 +101,7 @@ impl ClusterWork<'_> {
             id: self.desired.id.clone(),
             path: restoration.snapshot.clone(),
             binary: restoration.binary,
+            rules: rules.to_owned(),
             sha256: backup.sha256(),
             user: self.desired.user.clone(),
             group: names::GROUP.to_owned(),
@@ -203,6 +205,7 @@ impl ClusterWork<'_> {
             vec![
                 Item::Absent(format!("{snapshot}.part")),
                 Item::Absent(snapshot),
+                cluster::kept_rules(self.desired, key, None),
             ],
         )
         .await?;

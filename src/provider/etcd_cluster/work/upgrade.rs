@@ -119,6 +119,7 @@ impl ClusterWork<'_> {
                 group: "root".to_owned(),
                 data_path: names::HOME.to_owned(),
                 binary: String::new(),
+                rules: String::new(),
             }),
             former: names::kept_before(&desired.name, &desired.version),
         };

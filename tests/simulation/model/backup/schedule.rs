@@ -2,7 +2,7 @@
 
 use formats::{
     backup::{
-        self, BackupName, Encryption, Job, Manifest, Owner, Record, Sealed,
+        self, BackupName, Encryption, Job, Manifest, Owner, Record, Sealed, access,
         delta::{self, Entry, Progress, Timeline},
     },
     name::{Name, NodeKey},
@@ -131,6 +131,7 @@ impl World {
             etcd_version: source.version,
             revision_at_least: source.revision,
             size: source.size,
+            revoked: Some(source.revoked.into_iter().collect()),
             sha256: sha256(snapshot.to_text().as_bytes()),
             object_size: object.len() as u64,
             sealed: Sealed::Recipients(recipients(job).to_vec()),
@@ -183,7 +184,48 @@ impl World {
             ..Record::default()
         };
         self.record_result(key, job, backup::record_file(&job.name), json(&record));
+        // The helper only logs a failure.
+        let _ = self.save_access(key, job);
         Ok(record.object)
+    }
+
+    pub(crate) fn save_access(&mut self, key: &NodeKey, job: &Job) -> CallResult {
+        let (rules, revoked) = (self.database.rules.stored(), self.hosts[key].revoked());
+        let Some(s3) = job
+            .s3
+            .as_ref()
+            .filter(|_| rules.revision > 1 || !revoked.is_empty())
+        else {
+            return Ok(());
+        };
+        self.require_quorum(key)?;
+        let manifest = Manifest {
+            client_name: job.client_name.clone(),
+            revoked: Some(revoked),
+            ..Manifest::draft(
+                job.cluster.as_str(),
+                &job.cluster_id,
+                key.as_str(),
+                self.now_ms,
+            )
+        };
+        let folder = backup::folder(&s3.prefix, &job.cluster);
+        if let Some(name) = access::RecordName::next(
+            &self.list(&folder),
+            &manifest,
+            &rules,
+            job.name.as_str(),
+            "",
+        ) {
+            let rules = hex::encode(
+                store::seal(rules.to_json().as_bytes(), recipients(job)).expect("valid recipients"),
+            );
+            self.bucket.whole.insert(
+                folder + &name.path(),
+                json(&access::Record { manifest, rules }).into_bytes(),
+            );
+        }
+        Ok(())
     }
 
     /// Such a file is not in the ledger, but it is removed with its schedule.

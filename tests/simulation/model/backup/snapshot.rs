@@ -1,6 +1,8 @@
 //! The plaintext of snapshots and deltas.
 
-use formats::name::NodeKey;
+use std::collections::BTreeSet;
+
+use formats::{name::NodeKey, revocation};
 use node::proto::{EtcdQuery, SnapshotSource, StageHeader, StageSnapshotResponse, failure::Kind};
 use planner::host::rendered_file::sha256;
 use serde::{Deserialize, Serialize};
@@ -8,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::model::{
     effects::outcome,
     etcd::{auth::Rules, database::Point},
+    names,
     world::{CallResult, File, Host, World, failed, violation},
 };
 
@@ -56,6 +59,13 @@ impl Snapshot {
 }
 
 impl Host {
+    pub(crate) fn revoked(&self) -> BTreeSet<u64> {
+        self.files
+            .get(names::REVOKED)
+            .map(|file| revocation::parse(&file.content))
+            .unwrap_or_default()
+    }
+
     /// Verifies a snapshot, and stores it for a restore.
     pub(crate) fn stage(
         &mut self,
@@ -65,9 +75,10 @@ impl Host {
         let is_expected = |found: &Snapshot| {
             header.sha256.is_empty() || header.sha256 == sha256(found.to_text().as_bytes())
         };
-        let Some(snapshot) = Snapshot::parse(bytes).filter(is_expected) else {
+        let Some(mut snapshot) = Snapshot::parse(bytes).filter(is_expected) else {
             return failed(Kind::ChecksumMismatch, "the snapshot is corrupt");
         };
+        snapshot.rules.carry_over(&header.rules);
         let file = File {
             mode: 0o400,
             ..File::public(snapshot.to_text())
@@ -142,6 +153,7 @@ impl World {
                 node,
                 version: fact.version,
                 revision: fact.revision,
+                revoked: self.hosts[from].revoked().into_iter().collect(),
                 size,
                 ..SnapshotSource::default()
             },

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::{member::token_key_beside, name::NodeKey, role::Role};
+use formats::{backup::access, member::token_key_beside, name::NodeKey, role::Role};
 use node::proto::{
     ChangeRbacRequest, EtcdPermission, EtcdQuery, EtcdRole, EtcdUser, ReadRbacResponse,
     change_rbac_request::Action, failure::Kind,
@@ -22,6 +22,8 @@ pub(crate) struct Rules {
     /// The roles of each user.
     pub(crate) users: BTreeMap<String, BTreeSet<String>>,
     roles: BTreeMap<String, Vec<Permission>>,
+    /// The number of changes.
+    pub(crate) changes: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +34,26 @@ struct Permission {
 }
 
 impl Rules {
+    /// As the helper reads them from a database, whose buckets are opaque to the provider.
+    pub(crate) fn stored(&self) -> access::Rules {
+        let content = serde_json::to_string(self).expect("plain data");
+        access::Rules {
+            is_enabled: self.is_enabled,
+            revision: self.changes + 1,
+            buckets: [(content, BTreeMap::new())].into(),
+            is_saved: false,
+        }
+    }
+
+    pub(crate) fn carry_over(&mut self, text: &str) {
+        if let Some(rules) =
+            access::Rules::parse(text).filter(|rules| rules.replace(&self.stored()))
+        {
+            *self = serde_json::from_str(&rules.buckets.into_keys().collect::<String>())
+                .expect("rules of the model");
+        }
+    }
+
     pub(crate) fn response(self) -> ReadRbacResponse {
         let permission = |Permission {
                               key,

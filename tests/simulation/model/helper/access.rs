@@ -29,6 +29,7 @@ pub(super) async fn change_rbac(
         .on_host(move |world, key| {
             world.require_connection(key, request.etcd.as_ref())?;
             world.change_rules(key, request)?;
+            world.database.rules.changes += 1;
             Ok(wire::MemberResponse {
                 outcome: outcome(true),
             })
@@ -49,5 +50,43 @@ pub(super) async fn seal_token_key(
                 None => failed(Kind::InvalidRequest, "there is no token key"),
             },
         )
+        .await
+}
+
+pub(super) async fn read_rules(
+    helper: &Helper,
+    request: wire::ReadRulesRequest,
+) -> Answer<wire::ReadRulesResponse> {
+    helper
+        .on_host(move |world, key| {
+            let host = &world.hosts[key];
+            let saved = host
+                .files
+                .get(&request.saved_path)
+                .map(|file| file.content.clone());
+            let current = (host.data.is_some() && host.data_paths[0] == request.data_path)
+                .then(|| world.database.rules.stored().to_json());
+            Ok(wire::ReadRulesResponse {
+                rules: saved.into_iter().chain(current).collect(),
+            })
+        })
+        .await
+}
+
+pub(super) async fn save_access(
+    helper: &Helper,
+    request: wire::SaveAccessRequest,
+) -> Answer<wire::SaveAccessResponse> {
+    helper
+        .on_host(move |world, key| {
+            let job = world
+                .job(key, "k8s")
+                .ok()
+                .filter(|job| job.cluster_id == request.cluster_id);
+            job.iter().try_for_each(|job| world.save_access(key, job))?;
+            Ok(wire::SaveAccessResponse {
+                schedules: job.is_some().into(),
+            })
+        })
         .await
 }

@@ -247,6 +247,20 @@ impl Node for Helper {
         backups::run_backup_schedule(self, request.into_inner()).await
     }
 
+    async fn read_rules(
+        &self,
+        request: Request<wire::ReadRulesRequest>,
+    ) -> Answer<wire::ReadRulesResponse> {
+        access::read_rules(self, request.into_inner()).await
+    }
+
+    async fn save_access(
+        &self,
+        request: Request<wire::SaveAccessRequest>,
+    ) -> Answer<wire::SaveAccessResponse> {
+        access::save_access(self, request.into_inner()).await
+    }
+
     async fn list_backups(
         &self,
         request: Request<wire::ListBackupsRequest>,

@@ -1,4 +1,4 @@
-//! After an apply, a client has access only if it had it before, if the configuration grants it, or if the plan has said so.
+//! After an apply, a client has access only if it had it before, or if the configuration grants it.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +39,6 @@ impl Run {
         if !world.has_quorum() {
             return;
         }
-        let warnings = plan.warnings.get(CLUSTER).map_or("", String::as_str);
         let mut findings = Vec::new();
         let admitted: BTreeSet<&str> = USERS
             .into_iter()
@@ -48,9 +47,7 @@ impl Run {
         let gained = admitted
             .difference(&user.admitted)
             .find(|name| !user.blueprint.admits(name));
-        if let Some(name) = gained
-            && !warnings.contains("users and roles")
-        {
+        if let Some(name) = gained {
             findings.push(format!("the user {name} has gained access"));
         }
         // A member that cannot be reached is named in the warnings of the revocation.
@@ -65,7 +62,7 @@ impl Run {
                 .map(|file| revocation::parse(&file.content))
         });
         let revoked: BTreeSet<u64> = lists.flatten().flatten().collect();
-        if !revoked.is_superset(&user.revoked) && !warnings.contains("revoked") {
+        if !revoked.is_superset(&user.revoked) {
             findings.push("a revoked certificate is accepted again".to_owned());
         }
         (user.admitted, user.revoked) = (admitted, revoked);

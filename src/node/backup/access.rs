@@ -1,0 +1,128 @@
+//! Reads who has access to the local member, and saves that in the buckets of its schedules (ADR 35).
+
+use std::{io, path::Path, time::Duration};
+
+use formats::{
+    backup::{Job, Manifest, Secrets, access::Rules},
+    name::Name,
+};
+use store::database::Database;
+
+use super::{
+    backlog::data_directory,
+    destination::{open, store_failure},
+    job, source,
+};
+use crate::{
+    clock,
+    failure::Failed,
+    files::{bounded, root::Root},
+    observe,
+    proto::{ReadRulesRequest, ReadRulesResponse, SaveAccessResponse, failure::Kind},
+    state::ledger::Ledger,
+};
+
+/// A member writes its changes to its file within this time by default (`backend-batch-interval`).
+const COMMIT_DELAY: Duration = Duration::from_millis(300);
+const ATTEMPTS: usize = 20;
+const MAX_SAVED_BYTES: u64 = 4 << 20;
+
+/// A running member may reuse a page while it is read, so two readings must agree.
+fn of_member(directory: &Path) -> io::Result<Rules> {
+    let read = || Database::new(bounded::open(&directory.join("member/snap/db"))?)?.rules();
+    let mut last = read();
+    for _ in 0..ATTEMPTS {
+        match (last, read()) {
+            (Ok(earlier), Ok(rules)) if earlier == rules => return Ok(rules),
+            (_, next) => last = next,
+        }
+    }
+    last.and_then(|_| Err(io::Error::other("the users and roles keep changing")))
+}
+
+pub(crate) fn read_rules(
+    root: &Root,
+    request: &ReadRulesRequest,
+) -> Result<ReadRulesResponse, Failed> {
+    let saved = input::read(root.checked_path(&request.saved_path)?, MAX_SAVED_BYTES).ok();
+    let mut rules =
+        Vec::from_iter(saved.and_then(|text| Rules::parse(str::from_utf8(&text).ok()?)));
+    if !request.data_path.is_empty() {
+        // Missing or corrupt data may be the reason for the restore.
+        rules.extend(of_member(&root.checked_path(&request.data_path)?));
+    }
+    Ok(ReadRulesResponse {
+        rules: rules.iter().map(Rules::to_json).collect(),
+    })
+}
+
+/// Saves a change that was just made through this host.
+pub(crate) async fn save_all(root: &Root, cluster_id: &str) -> Result<SaveAccessResponse, Failed> {
+    let (ledger, mut results) = (Ledger::current(root)?, Vec::new());
+    let names = ledger
+        .owners
+        .keys()
+        .filter_map(|owner| Name::parse(owner.strip_prefix("etcd_backup_schedule/")?).ok());
+    let jobs: Vec<_> = names
+        .flat_map(|name| job::load(root, &name))
+        .filter(|(job, _)| job.cluster_id == cluster_id && job.s3.is_some())
+        .collect();
+    for (job, secrets) in &jobs {
+        tokio::time::sleep(COMMIT_DELAY).await;
+        results.push(Box::pin(save(root, job, secrets)).await);
+    }
+    let schedules = results
+        .into_iter()
+        .try_fold(0, |count, result| result.map(|()| count + 1))?;
+    Ok(SaveAccessResponse { schedules })
+}
+
+/// Does nothing for a cluster that has never had a user or a revocation.
+pub(super) async fn save(root: &Root, job: &Job, secrets: &Secrets) -> Result<(), Failed> {
+    let Some(directory) =
+        data_directory(root, job).filter(|_| job.s3.is_some() && job.ca_directory.is_none())
+    else {
+        return Ok(());
+    };
+    let place = root.checked_path(&directory)?;
+    let unknown = |why: String| {
+        Failed::new(
+            Kind::NotYet,
+            &directory,
+            format!("the users and roles in {directory} {why}"),
+        )
+    };
+    let rules = of_member(&place).map_err(|error| unknown(format!("cannot be read: {error}")))?;
+    let revoked = source::revoked(root, &job.cluster);
+    if rules.revision <= 1 && revoked.is_empty() {
+        return Ok(());
+    }
+    let local = source::request(job)
+        .members
+        .remove(job.node.as_str())
+        .unwrap_or_default();
+    if !observe::member(root, &local).await.linearizable {
+        return Err(unknown(
+            "may be out of date, because the member has no quorum".to_owned(),
+        ));
+    }
+    let draft = Manifest {
+        client_name: job.client_name.clone(),
+        revoked: Some(revoked),
+        ..Manifest::draft(
+            job.cluster.as_str(),
+            &job.cluster_id,
+            job.node.as_str(),
+            clock::now_ms(),
+        )
+    };
+    let Some(bucket) = open(job, secrets.writing.as_ref())
+        .await
+        .map_err(store_failure)?
+    else {
+        return Ok(());
+    };
+    Box::pin(bucket.save_access(job, secrets.encrypting(&job.encryption), draft, &rules))
+        .await
+        .map_err(store_failure)
+}

@@ -1,0 +1,59 @@
+//! The users and roles in a database (`server/storage/schema/auth.go`).
+
+use std::{collections::BTreeMap, io};
+
+use formats::backup::access::Rules;
+
+use super::bolt::{Appender, Database};
+
+const BUCKETS: [&str; 3] = ["auth", "authRoles", "authUsers"];
+
+impl Database {
+    /// Reads the users and roles.
+    pub fn rules(&self) -> io::Result<Rules> {
+        let (settings, mut buckets) = (self.read(b"auth")?, BTreeMap::new());
+        for name in BUCKETS {
+            let content = self.read(name.as_bytes())?.into_iter();
+            buckets.insert(
+                name.to_owned(),
+                content
+                    .map(|(key, value)| (hex::encode(key), hex::encode(value)))
+                    .collect(),
+            );
+        }
+        let revision = settings
+            .get(b"authRevision".as_slice())
+            .and_then(|bytes| bytes.first_chunk());
+        Ok(Rules {
+            is_enabled: settings
+                .get(b"authEnabled".as_slice())
+                .is_some_and(|flag| *flag == [1]),
+            revision: revision.map_or(0, |bytes| u64::from_be_bytes(*bytes)),
+            buckets,
+            is_saved: false,
+        })
+    }
+
+    /// Puts `rules` into a snapshot, if they [replace](Rules::replace) its own.
+    pub fn carry_over(mut self, rules: &Rules) -> io::Result<()> {
+        if !rules.replace(&self.rules()?) {
+            return Ok(());
+        }
+        let mut changed = Vec::new();
+        for name in BUCKETS {
+            let content = rules
+                .buckets
+                .get(name)
+                .ok_or(io::ErrorKind::InvalidData)?
+                .iter();
+            let content: Result<_, hex::FromHexError> = content
+                .map(|(key, value)| Ok((hex::decode(key)?, hex::decode(value)?)))
+                .collect();
+            changed.push((
+                name.as_bytes(),
+                Appender::of(&mut self, content.map_err(io::Error::other)?)?,
+            ));
+        }
+        self.commit(changed).map(drop)
+    }
+}
