@@ -2573,6 +2573,13 @@ pub struct RestoreDataRequest {
     /// the data.
     #[prost(string, tag = "13")]
     pub wal_path: ::prost::alloc::string::String,
+    /// Only builds the new data beside the member's, which may still be running.
+    #[prost(bool, tag = "14")]
+    pub prepares: bool,
+    /// Where SetDataAside has since moved the data directory, and then that of a separate WAL. The prepared
+    /// data is taken from there. If empty, it is built now.
+    #[prost(string, repeated, tag = "15")]
+    pub prepared_in: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -7,4 +7,5 @@ pub(crate) mod membership;
 pub(crate) mod rbac;
 pub(crate) mod replay;
 pub(crate) mod restore;
+pub(crate) mod restore_data;
 pub(crate) mod v2_store;

@@ -1,7 +1,4 @@
-//! Restores a member's data directory from a snapshot.
-//!
-//! The member's user owns the data directory and could plant symbolic links in it, so all work
-//! inside it is done by commands that run as that user.
+//! Receives and verifies snapshots.
 
 use std::{
     fs::{self, OpenOptions},
@@ -11,33 +8,27 @@ use std::{
     time::Duration,
 };
 
-use formats::backup::{access::Rules, revision_flags};
+use formats::backup::access::Rules;
 use store::{Checked, database::Database};
 
 use crate::{
     backup, disk_space,
     failure::Failed,
-    files::{atomic, ownership::Ids, root::Root, tree::Tree},
+    files::{atomic, ownership::Ids, root::Root},
     install::{self, Chunks},
-    proto::{
-        KeepSnapshotRequest, Outcome, RestoreDataRequest, RestoreDataResponse, StageHeader,
-        StageSnapshotResponse, failure::Kind,
-    },
+    proto::{KeepSnapshotRequest, Outcome, StageHeader, StageSnapshotResponse, failure::Kind},
     state::{
         ledger::{ItemKind, Ledger, Ownership},
         lock,
     },
-    system::{account, command, unit},
+    system::{account, command},
 };
 
 /// Enough to process 8 GB twice on a slow disk.
-const TIMEOUT: Duration = Duration::from_hours(1);
+pub(super) const TIMEOUT: Duration = Duration::from_hours(1);
 
 /// The space that etcd preallocates for its first WAL segment (`SegmentSizeBytes` in `wal.go`).
 const WAL_BYTES: u64 = 64 << 20;
-
-/// The subdirectory in which the data is restored before it is renamed into place.
-const UNFINISHED: &str = "restoring";
 
 /// The hint for files that are often mistaken for snapshots.
 const NOT_A_SNAPSHOT_HINT: &str = "If the file is compressed, decompress it. A copy of member/snap/db has no checksum; append one \
@@ -239,111 +230,4 @@ pub(super) fn check_space(root: &Root, header: &StageHeader, size: u64) -> Resul
             .hint("Free up space there, for example in the `deleted` directory beside it."));
     }
     Ok(())
-}
-
-/// Restores the data directory, unless the member already has data.
-pub(crate) fn restore(
-    root: &Root,
-    request: &RestoreDataRequest,
-) -> Result<RestoreDataResponse, Failed> {
-    let response = |outcome: Outcome| RestoreDataResponse {
-        outcome: outcome.into(),
-    };
-    let ledger = Ledger::load(root)?;
-    let owner = ledger.owners.get(&request.owner);
-    let is_data = owner
-        .and_then(|owner| owner.items.get(&request.path))
-        .is_some_and(|item| item.kind == ItemKind::Data);
-    if !is_data {
-        let message = format!(
-            "{} is not a managed data directory of {}",
-            request.path, request.owner
-        );
-        return Err(Failed::new(Kind::Unmanaged, &request.path, message));
-    }
-    let fact = unit::facts(std::slice::from_ref(&request.unit))?.remove(0);
-    if unit::is_up(&fact) {
-        return Err(Failed::invalid(
-            &request.unit,
-            format!(
-                "{} must be stopped, but is {}",
-                request.unit, fact.active_state
-            ),
-        ));
-    }
-    let directory = root.checked_path(&request.path)?;
-    if directory.join("member").exists() {
-        return Ok(response(Outcome::NotNeeded));
-    }
-    let ids = account::ids(root, &request.user, &request.group)?;
-    let unfinished = directory.join(UNFINISHED);
-    run_restore(request, ids, &directory, &unfinished)?;
-    Ok(response(Outcome::Added))
-}
-
-fn run_restore(
-    request: &RestoreDataRequest,
-    ids: Ids,
-    directory: &Path,
-    unfinished: &Path,
-) -> Result<(), Failed> {
-    let text = |path: &Path| path.to_string_lossy().into_owned();
-    let (directory, unfinished) = (text(directory), text(unfinished));
-    let as_user = |words: &[&str]| command::run_as(ids, words[0], &words[1..], TIMEOUT);
-    let has_separate_wal = !request.wal_path.is_empty();
-    let wal = if has_separate_wal {
-        format!("{}.{UNFINISHED}", request.wal_path)
-    } else {
-        format!("{unfinished}/member/wal")
-    };
-    let clear = || as_user(&["rm", "-rf", "--", &unfinished, &wal]);
-    clear()?;
-    let [bump, compact] = revision_flags(request.revision_bump);
-    let restored = as_user(&[
-        &request.binary,
-        "snapshot",
-        "restore",
-        &request.snapshot,
-        "--data-dir",
-        &unfinished,
-        "--wal-dir",
-        &wal,
-        "--name",
-        &request.member,
-        "--initial-cluster",
-        &request.initial_cluster,
-        "--initial-cluster-token",
-        &request.token,
-        "--initial-advertise-peer-urls",
-        &request.peer_url,
-        &bump,
-        &compact,
-    ]);
-    if restored.is_err() {
-        clear()?;
-    }
-    restored?;
-    // etcdutl syncs its files, but not all of their directories.
-    let sync = |path: &str| Tree::open(Path::new(path))?.sync();
-    sync(&format!("{unfinished}/member/snap"))?;
-    sync(&format!("{unfinished}/member"))?;
-    sync(&wal)?;
-    if has_separate_wal {
-        // A WAL without a database is left over from an interrupted restore.
-        as_user(&["rm", "-rf", "--", &request.wal_path])?;
-        as_user(&["mv", "-T", "--", &wal, &request.wal_path])?;
-        // It may be on another disk, and `member` must not survive a power cut without it.
-        let wal = Path::new(&request.wal_path);
-        atomic::sync_parent(wal).map_err(|error| Failed::io("writing", wal, &error))?;
-    }
-    // Rename last, so that `member` is always complete and an interrupted restore starts over.
-    as_user(&[
-        "mv",
-        "-T",
-        "--",
-        &format!("{unfinished}/member"),
-        &format!("{directory}/member"),
-    ])?;
-    clear()?;
-    sync(&directory)
 }

@@ -292,6 +292,13 @@ impl Tree {
         Ok(changed)
     }
 
+    /// Changes the ownership of the directory and all of its descendants.
+    pub(crate) fn give_to(&self, ids: Ids) -> Result<(), Failed> {
+        self.change_owner(ids)?;
+        fchown(&self.directory, Some(ids.uid), Some(ids.gid))
+            .map_err(|error| self.failed("changing the owner of", error))
+    }
+
     /// Fails if the tree contains a mount point, which could not be moved or deleted with it.
     pub(crate) fn check_no_mounts(&self) -> Result<(), Failed> {
         let own = self.directory.metadata();

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     backup, ensure,
-    etcd::{download, maintenance, membership, rbac, restore, v2_store},
+    etcd::{download, maintenance, membership, rbac, restore, restore_data, v2_store},
     failure::Failed,
     imager, install, observe,
     pki::{ca, certificate},
@@ -569,7 +569,7 @@ impl Node for Service {
         let call = Call::new("RestoreData", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.path);
-        self.change(call, move |root, _| restore::restore(root, &request))
+        self.change(call, move |root, _| restore_data::restore(root, &request))
             .await
     }
 

@@ -61,7 +61,7 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     // snapshot.
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_output("stop all members and restore backup 20");
+    plan.expect_output("stop all members and restore backup latest");
     plan.expect_output("Cluster demo will be restored from 20");
     let events = Member {
         cluster: "events",

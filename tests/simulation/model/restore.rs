@@ -24,16 +24,17 @@ pub(crate) const FORCE_NEW_CLUSTER: &str = "force-new-cluster";
 pub(crate) fn backup(index: u64) -> String {
     let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("snapshots");
     let path = directory.join(format!("{index}.db"));
-    if !path.exists() {
-        let point = Point {
-            revision: index.cast_signed(),
-            ..Point::default()
-        };
-        let snapshot = Snapshot {
-            point,
-            index,
-            ..Snapshot::default()
-        };
+    let point = Point {
+        revision: index.cast_signed(),
+        ..Point::default()
+    };
+    let content = Snapshot {
+        point,
+        index,
+        ..Snapshot::default()
+    }
+    .to_bytes();
+    if !fs::read(&path).is_ok_and(|cached| cached == content) {
         fs::create_dir_all(&directory).expect("a directory");
         // A parallel run may be writing the same backup.
         let part = directory.join(format!(
@@ -41,7 +42,7 @@ pub(crate) fn backup(index: u64) -> String {
             std::process::id(),
             std::thread::current().id()
         ));
-        fs::write(&part, snapshot.to_bytes()).expect("a backup");
+        fs::write(&part, content).expect("a backup");
         fs::rename(part, &path).expect("a backup");
     }
     path.display().to_string()
@@ -139,6 +140,9 @@ impl World {
         request: &RestoreDataRequest,
     ) -> CallResult<bool> {
         let host = &self.hosts[key];
+        if request.prepares {
+            return host.staged(&request.snapshot).map(|_| true);
+        }
         if host.units.get(&request.unit).is_some_and(|unit| unit.is_up) {
             return failed(Kind::InvalidRequest, "the unit is not stopped");
         }

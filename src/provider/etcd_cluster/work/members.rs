@@ -326,6 +326,12 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn set_aside(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        self.move_aside(key).await.map(|_| Ensure::Updated)
+    }
+
+    /// Returns where each of the member's directories has gone.
+    pub(super) async fn move_aside(&self, key: &NodeKey) -> Result<Vec<String>, HostError> {
+        let mut moved_to = Vec::new();
         let now_ms = held(&self.last).host(key).map_or(0, |host| host.now_ms);
         // Move the WAL first: without it, the unit does not start.
         for path in self
@@ -352,8 +358,9 @@ impl ClusterWork<'_> {
                 path = response.moved_to,
                 "data moved aside"
             );
+            moved_to.insert(0, response.moved_to);
         }
-        Ok(Ensure::Updated)
+        Ok(moved_to)
     }
 
     pub(super) async fn remove_member(

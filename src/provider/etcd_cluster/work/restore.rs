@@ -18,7 +18,7 @@ use crate::{
 };
 
 impl ClusterWork<'_> {
-    /// Nothing is stopped before every host has the whole snapshot.
+    /// Nothing is stopped before every host has built its new data.
     pub(super) async fn restore(
         &self,
         nodes: &[NodeKey],
@@ -44,6 +44,20 @@ impl ClusterWork<'_> {
         let rules = Box::pin(self.keep_rules(nodes, &backup)).await?;
         try_join_all(nodes.iter().map(|key| self.stage(key, &backup, &rules))).await?;
         Box::pin(self.replay(nodes, &backup)).await?;
+        let prepared: Vec<&NodeKey> = nodes
+            .iter()
+            .filter(|key| stops && self.can_prepare(key))
+            .collect();
+        let prepare = |key| {
+            self.restore_data(
+                key,
+                RestoreDataRequest {
+                    prepares: true,
+                    ..self.data_request(key, &in_progress)
+                },
+            )
+        };
+        try_join_all(prepared.iter().copied().map(prepare)).await?;
         if stops {
             try_join_all(nodes.iter().map(|key| self.mark(key, &in_progress, false))).await?;
             let shutdown = cluster::shutdown(self.desired, &held(&self.last));
@@ -58,10 +72,50 @@ impl ClusterWork<'_> {
         try_join_all(
             nodes
                 .iter()
-                .map(|key| self.replace_data(key, &in_progress, stops)),
+                .map(|key| self.replace_data(key, &in_progress, stops, prepared.contains(&key))),
         )
         .await?;
         Ok(Ensure::Updated)
+    }
+
+    /// Whether the member's directories exist, and the user of the restored member can write to them.
+    fn can_prepare(&self, key: &NodeKey) -> bool {
+        let has_data = held(&self.last).has_data(self.desired, key);
+        has_data && !self.gets_another_user(key)
+    }
+
+    fn data_request(&self, key: &NodeKey, in_progress: &Restored) -> RestoreDataRequest {
+        let paths = held(&self.last).located(self.desired, key).paths(key);
+        let restoration = Restoration::new(self.desired, key, &in_progress.backup);
+        RestoreDataRequest {
+            owner: self.owner(),
+            wal_path: paths.separate_wal().unwrap_or_default(),
+            path: paths.data,
+            unit: names::unit(&self.desired.name, key),
+            snapshot: restoration.snapshot,
+            binary: restoration.binary,
+            user: self.desired.user.clone(),
+            group: names::GROUP.to_owned(),
+            member: restoration.member,
+            initial_cluster: restoration.initial_cluster,
+            token: restoration.token,
+            peer_url: restoration.peer_url,
+            revision_bump: in_progress.revision_bump,
+            ..RestoreDataRequest::default()
+        }
+    }
+
+    async fn restore_data(
+        &self,
+        key: &NodeKey,
+        request: RestoreDataRequest,
+    ) -> Result<(), HostError> {
+        let restored = self
+            .hosts
+            .call(key, "RestoreData", |mut client| async move {
+                client.restore_data(request).await
+            });
+        restored.await.map(|_| ())
     }
 
     fn gets_another_user(&self, key: &NodeKey) -> bool {
@@ -153,14 +207,18 @@ impl ClusterWork<'_> {
         key: &NodeKey,
         in_progress: &Restored,
         replaces: bool,
+        is_prepared: bool,
     ) -> Result<(), HostError> {
         let located = held(&self.last).located(self.desired, key);
-        let paths = located.paths(key);
+        let mut request = self.data_request(key, in_progress);
         if replaces {
             // The member may have been a learner, and is a voter from now on.
             self.ensure(key, cluster::before_promotion(self.desired, key))
                 .await?;
-            self.set_aside(key).await?;
+            let moved_to = self.move_aside(key).await?;
+            if is_prepared {
+                request.prepared_in = moved_to;
+            }
             // A member left with `force-new-cluster` after a failed start would drop the others.
             self.write(key, InitialState::Existing, Note::Nothing)
                 .await?;
@@ -175,28 +233,8 @@ impl ClusterWork<'_> {
             }
             self.mark(key, in_progress, true).await?;
         }
-        let restoration = Restoration::new(self.desired, key, &in_progress.backup);
-        let snapshot = restoration.snapshot.clone();
-        let request = RestoreDataRequest {
-            owner: self.owner(),
-            wal_path: paths.separate_wal().unwrap_or_default(),
-            path: paths.data,
-            unit: names::unit(&self.desired.name, key),
-            snapshot: restoration.snapshot,
-            binary: restoration.binary,
-            user: self.desired.user.clone(),
-            group: names::GROUP.to_owned(),
-            member: restoration.member,
-            initial_cluster: restoration.initial_cluster,
-            token: restoration.token,
-            peer_url: restoration.peer_url,
-            revision_bump: in_progress.revision_bump,
-        };
-        self.hosts
-            .call(key, "RestoreData", |mut client| async move {
-                client.restore_data(request).await
-            })
-            .await?;
+        let snapshot = request.snapshot.clone();
+        self.restore_data(key, request).await?;
         if replaces {
             self.mark(key, in_progress, true).await?;
         }
