@@ -2502,7 +2502,7 @@ pub struct StageSnapshotResponse {
     pub has_authentication: bool,
 }
 #[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReplayDeltasRequest {
     #[prost(oneof = "replay_deltas_request::Part", tags = "1, 2")]
     pub part: ::core::option::Option<replay_deltas_request::Part>,
@@ -2510,7 +2510,7 @@ pub struct ReplayDeltasRequest {
 /// Nested message and enum types in `ReplayDeltasRequest`.
 pub mod replay_deltas_request {
     #[allow(clippy::all)]
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Part {
         #[prost(message, tag = "1")]
         Header(super::ReplayHeader),
@@ -2519,7 +2519,7 @@ pub mod replay_deltas_request {
     }
 }
 #[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReplayHeader {
     /// The snapshot that StageSnapshot stored.
     #[prost(message, optional, tag = "1")]
@@ -2527,6 +2527,10 @@ pub struct ReplayHeader {
     /// The last revision to apply.
     #[prost(int64, tag = "2")]
     pub revision: i64,
+    /// The deltas that the host downloads, in order, instead of receiving chunks. Only the first has
+    /// `ca_pem`, and none has `header`.
+    #[prost(message, repeated, tag = "3")]
+    pub downloads: ::prost::alloc::vec::Vec<DownloadSnapshotRequest>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

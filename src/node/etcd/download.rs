@@ -37,6 +37,34 @@ pub(crate) async fn start(
     Ok((chunks, feeding))
 }
 
+/// Downloads one object after another into a channel, until its receiver is dropped.
+pub(crate) async fn concatenate(
+    requests: Vec<DownloadSnapshotRequest>,
+    sender: install::Sender,
+) -> Result<(), Failed> {
+    let ca_pem = requests
+        .first()
+        .map(|first| first.ca_pem.clone())
+        .unwrap_or_default();
+    for request in requests.into_iter().take_while(|_| !sender.is_closed()) {
+        let (mut chunks, feeding) = start(DownloadSnapshotRequest {
+            ca_pem: ca_pem.clone(),
+            ..request
+        })
+        .await?;
+        let sender = &sender;
+        let forwarding = async move {
+            while let Some(chunk) = chunks.recv().await {
+                if sender.send(chunk).await.is_err() {
+                    break;
+                }
+            }
+        };
+        tokio::join!(feeding, forwarding).0?;
+    }
+    Ok(())
+}
+
 fn failure(error: &store::Error) -> Failed {
     if error.kind == store::Kind::Damaged {
         Failed::new(Kind::ChecksumMismatch, "", error.to_string())

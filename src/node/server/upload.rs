@@ -8,7 +8,7 @@ use super::{
     service::{Answer, Service},
 };
 use crate::{
-    etcd::{replay, restore},
+    etcd::{download, replay, restore},
     failure::Failed,
     install, proto as wire,
 };
@@ -71,14 +71,19 @@ pub(super) async fn replay_deltas(
     };
     let staged = header.staged.clone().unwrap_or_default();
     let call = call.of(&staged.owner, &staged.path);
+    let downloads = header.downloads.clone();
+    let work = |chunks| service.change(call, move |root, _| replay::replay(root, header, chunks));
+    if !downloads.is_empty() {
+        let (sender, chunks) = install::channel();
+        let (fed, replayed) = tokio::join!(download::concatenate(downloads, sender), work(chunks));
+        fed?;
+        return replayed;
+    }
     let chunk = |message: wire::ReplayDeltasRequest| match message.part {
         Some(Part::Chunk(chunk)) => Some(chunk.into()),
         _ => None,
     };
-    with_chunks(stream, chunk, |chunks| {
-        service.change(call, move |root, _| replay::replay(root, header, chunks))
-    })
-    .await
+    with_chunks(stream, chunk, work).await
 }
 
 fn missing_header(call: &Call) -> Failed {

@@ -21,7 +21,7 @@ use super::{
 use crate::config::values::text;
 
 /// The number of deltas that are checked at the same time.
-const CONCURRENT_CHECKS: usize = 16;
+pub(crate) const CONCURRENT_CHECKS: usize = 16;
 
 pub(super) fn attributes() -> [Attribute; 2] {
     [

@@ -99,6 +99,7 @@ async fn staging(site: &Site<'_>, out: &mut Transcript) -> Taken {
         }
     }
     let header = StageHeader {
+        rules: String::new(),
         owner: CLUSTER.to_owned(),
         id: site.cluster_id().await,
         path: "/var/lib/etcd/probe.db".to_owned(),
@@ -130,6 +131,7 @@ async fn staging(site: &Site<'_>, out: &mut Transcript) -> Taken {
     out.note("under a running member", &reply);
     for situation in ["with too few deltas", "after that failure"] {
         let header = ReplayHeader {
+            downloads: Vec::new(),
             staged: Some(header.clone()),
             revision: revision + 5,
         };

@@ -1,7 +1,7 @@
 //! Applies the deltas of a point-in-time recovery to the snapshot on each host.
 
 use futures::future::try_join_all;
-use host::proto::{ReplayDeltasResponse, ReplayHeader, StageHeader};
+use host::proto::{DownloadSnapshotRequest, ReplayDeltasResponse, ReplayHeader, StageHeader};
 use planner::{
     etcd_cluster::{self as cluster, Restoration, names},
     host::item::Item,
@@ -9,18 +9,40 @@ use planner::{
 };
 use tokio::io::{DuplexStream, duplex};
 
-use super::ClusterWork;
+use super::{ClusterWork, download::unless_download_failed};
 use crate::{lifecycle::diagnostics::HostError, restore::Backup};
 
 const BUFFER_BYTES: usize = 256 << 10;
 
 impl ClusterWork<'_> {
     /// Fails unless all hosts arrive at the same database, and it fits in the quota.
-    pub(super) async fn replay(&self, nodes: &[NodeKey], backup: &Backup) -> Result<(), HostError> {
+    pub(super) async fn replay(
+        &self,
+        nodes: &[NodeKey],
+        downloaded: &[bool],
+        backup: &Backup,
+        rules: &str,
+    ) -> Result<(), HostError> {
         if backup.replay.deltas.is_empty() {
             return Ok(());
         }
-        let results = try_join_all(nodes.iter().map(|key| self.replay_on(key, backup))).await?;
+        let links = &self.delta_links(&backup.replay.deltas).await?;
+        let replays = nodes
+            .iter()
+            .zip(downloaded)
+            .map(|(key, reaches_bucket)| async move {
+                if *reaches_bucket && !links.is_empty() {
+                    if let Some(replayed) =
+                        unless_download_failed(self.replay_on(key, backup, links).await)?
+                    {
+                        return Ok(replayed);
+                    }
+                    // The failed replay has discarded the snapshot.
+                    Box::pin(self.stage(key, backup, rules)).await?;
+                }
+                self.replay_on(key, backup, &[]).await
+            });
+        let results = try_join_all(replays).await?;
         let size = results.first().map_or(0, |result| result.size);
         let error: HostError = if results.windows(2).any(|pair| pair[0] != pair[1]) {
             HostError::Refused {
@@ -47,6 +69,7 @@ impl ClusterWork<'_> {
         &self,
         key: &NodeKey,
         backup: &Backup,
+        downloads: &[DownloadSnapshotRequest],
     ) -> Result<ReplayDeltasResponse, HostError> {
         let restoration = Restoration::new(self.desired, key, &backup.name);
         let header = ReplayHeader {
@@ -60,12 +83,18 @@ impl ClusterWork<'_> {
                 ..StageHeader::default()
             }),
             revision: backup.replay.revision,
+            downloads: downloads.to_vec(),
         };
         let node = self.hosts.node(key).await?;
+        let streamed = if downloads.is_empty() {
+            &backup.replay.deltas[..]
+        } else {
+            &[]
+        };
         let (reader, writer) = duplex(BUFFER_BYTES);
         let (replayed, fed) = tokio::join!(
             Box::pin(node.replay_deltas(header, reader)),
-            Box::pin(feed(&backup.replay.deltas, writer))
+            Box::pin(feed(streamed, writer))
         );
         fed?;
         replayed.map_err(|source| HostError::Call {

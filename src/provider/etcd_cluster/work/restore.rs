@@ -42,8 +42,9 @@ impl ClusterWork<'_> {
             cluster::revision_bump(self.desired, &held(&self.last), backup.manifest.as_ref());
         let in_progress = Restored::begin(self.desired.restore.as_ref(), backup.name.clone(), bump);
         let rules = Box::pin(self.keep_rules(nodes, &backup)).await?;
-        try_join_all(nodes.iter().map(|key| self.stage(key, &backup, &rules))).await?;
-        Box::pin(self.replay(nodes, &backup)).await?;
+        let downloaded =
+            try_join_all(nodes.iter().map(|key| self.stage(key, &backup, &rules))).await?;
+        Box::pin(self.replay(nodes, &downloaded, &backup, &rules)).await?;
         let prepared: Vec<&NodeKey> = nodes
             .iter()
             .filter(|key| stops && self.can_prepare(key))
@@ -145,7 +146,13 @@ impl ClusterWork<'_> {
         Ok(())
     }
 
-    async fn stage(&self, key: &NodeKey, backup: &Backup, rules: &str) -> Result<(), HostError> {
+    /// Returns whether the host has downloaded the snapshot by itself.
+    pub(super) async fn stage(
+        &self,
+        key: &NodeKey,
+        backup: &Backup,
+        rules: &str,
+    ) -> Result<bool, HostError> {
         if self.gets_another_user(key) {
             self.ensure(key, vec![cluster::user(self.desired)]).await?;
         }
@@ -161,15 +168,15 @@ impl ClusterWork<'_> {
             group: names::GROUP.to_owned(),
             data_path: self.current_configuration(key).paths(key).data,
         };
-        let staged = match self.download(key, backup, header.clone()).await? {
-            Some(staged) => staged,
-            None => self.stream(key, backup, header).await?,
+        let (staged, is_downloaded) = match self.download(key, backup, header.clone()).await? {
+            Some(staged) => (staged, true),
+            None => (self.stream(key, backup, header).await?, false),
         };
         // A plain file has no manifest, so the plan could not check its version.
         let refusal = cluster::too_new(self.desired, &staged.storage_version)
             .or_else(|| cluster::check_snapshot(self.desired, staged.has_authentication));
         let Some(refusal) = refusal else {
-            return Ok(());
+            return Ok(is_downloaded);
         };
         self.ensure(key, vec![Item::Absent(restoration.snapshot)])
             .await?;

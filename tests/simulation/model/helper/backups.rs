@@ -144,6 +144,12 @@ pub(super) async fn replay_deltas(
     }
     helper
         .on_host(move |world, key| {
+            for download in &header.downloads {
+                let Some(delta) = world.download(&download.url) else {
+                    return failed(Kind::DownloadFailed, "the server returned 404");
+                };
+                bytes.extend(delta);
+            }
             let database = world
                 .host(key)
                 .replay(&header.staged.unwrap_or_default(), &bytes, header.revision)?
