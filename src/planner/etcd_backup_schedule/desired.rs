@@ -34,6 +34,15 @@ pub struct Cluster {
     pub ca_directory: Option<String>,
 }
 
+/// The name under which a CA's keys are backed up, and their ID once the root exists.
+pub fn ca_subject(issuer: &Issuer) -> Option<(Name, Option<String>)> {
+    let id = issuer.fingerprint.as_ref().and_then(|root| root.get(..16));
+    Some((
+        Name::parse(&format!("ca-{}", issuer.name)).ok()?,
+        id.map(str::to_owned),
+    ))
+}
+
 impl Cluster {
     /// A CA as a backup source. Its ID is a prefix of the root fingerprint, which separates the
     /// backups of a recreated CA with the same name.
@@ -43,9 +52,10 @@ impl Cluster {
             tls: Tls::default(),
             configuration_file: String::new(),
         };
+        let (name, id) = ca_subject(issuer)?;
         Some(Self {
-            name: Name::parse(&format!("ca-{}", issuer.name)).ok()?,
-            id: issuer.fingerprint.as_ref()?.get(..16)?.to_owned(),
+            name,
+            id: id?,
             client_name: String::new(),
             members: nodes.map(|key| (key, member())).collect(),
             ca_directory: Some(issuer.directory.clone()),

@@ -19,7 +19,7 @@ mod step;
 mod time_zone;
 
 pub use checks::View;
-pub use desired::{Cluster, Config, Desired, Member};
+pub use desired::{Cluster, Config, Desired, Member, ca_subject};
 pub use findings::{newest, recovery_point};
 pub use install::{delta_service, installed, observed_paths, once, service, timers};
 pub(crate) use plan::drift_on;

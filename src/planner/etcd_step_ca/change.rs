@@ -1,10 +1,15 @@
 //! Changes to an existing CA that the plan rejects.
 
-use super::desired::Desired;
+use super::{copies, desired::Desired, observed::Observed};
 use crate::{lifecycle::on_hosts::OnHosts as _, problem::Problems};
 
 /// Rejects changes to immutable attributes, and a change that would leave no node with the keys.
-pub(super) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems) {
+pub(super) fn refuse(
+    prior: &Desired,
+    desired: &Desired,
+    known: &Observed,
+    problems: &mut Problems,
+) {
     for (attribute, current, configured) in [
         ("name", prior.name.to_string(), desired.name.to_string()),
         (
@@ -38,13 +43,14 @@ pub(super) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
             );
         }
     }
-    if prior.leaving(desired).len() == prior.nodes.len() {
+    let is_restored = desired.restore.is_some() && copies::source(prior, known).is_none();
+    if prior.leaving(desired).len() == prior.nodes.len() && !is_restored {
         problems.error(
             &["nodes"],
             "The CA cannot move in one apply",
             "This change would remove every host that has the CA's keys. First add the new host \
              to nodes and apply, which copies the keys. Then set active_node to it and remove the \
-             old nodes. Nothing was changed.",
+             old nodes. If those hosts are lost, add a restore block instead. Nothing was changed.",
         );
     }
 }
@@ -65,7 +71,12 @@ mod tests {
         let mut other = config();
         change(&mut other);
         let mut problems = Problems::default();
-        refuse(&read(&config()), &read(&other), &mut problems);
+        refuse(
+            &read(&config()),
+            &read(&other),
+            &Observed::default(),
+            &mut problems,
+        );
         let line = |problem: Problem| {
             assert!(problem.is_error && problem.detail.ends_with("Nothing was changed."));
             format!("{}: {}", problem.place.join("."), problem.summary)

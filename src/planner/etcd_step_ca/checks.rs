@@ -24,7 +24,7 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
 const CHECKS: [Check<View>; 17] = [
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
-            refuse(before, &view.desired, problems);
+            refuse(before, &view.desired, &view.known, problems);
         }
     }),
     row(CREATIONS, |view, problems| {

@@ -31,6 +31,14 @@ pub(super) fn source<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'
     })
 }
 
+/// The backup that the keys come from. It is used only while no observed node has them.
+pub fn backup_to_restore<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'a str> {
+    desired
+        .restore
+        .as_deref()
+        .filter(|_| source(desired, observed).is_none())
+}
+
 /// The CA on a host, if it can sign and has the root that clients trust.
 pub(super) fn ca<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CaFact> {
     let root = desired.root_fingerprint.as_ref();

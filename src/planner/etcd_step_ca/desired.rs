@@ -48,6 +48,8 @@ pub struct Config {
     pub origin: OriginConfig,
     /// The unit with which another tool runs the CA that is to be taken over.
     pub previous_unit: Option<String>,
+    /// `restore.from`.
+    pub restore: Option<String>,
     /// Known checksums of release archives.
     pub archives: Archives,
 }
@@ -68,6 +70,8 @@ pub struct Desired {
     pub origin: Origin,
     /// The unit with which another tool ran this CA. Its provisioners are kept while this is set.
     pub previous_unit: Option<String>,
+    /// The backup that provides the keys if no node has them.
+    pub restore: Option<String>,
     /// The active node of the previous apply. Set only during a change.
     pub former_active: Option<NodeKey>,
     pub nodes: BTreeMap<NodeKey, Node>,
@@ -168,6 +172,7 @@ impl Desired {
             root: None,
             origin,
             previous_unit: config.previous_unit.clone(),
+            restore: config.restore.clone(),
             former_active: None,
         })
     }

@@ -74,6 +74,9 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     let source = copies::source(desired, observed);
     // Keys are generated only on the active node, and only if no node has any.
     let is_copy = source.unwrap_or(&desired.active) != key;
+    if !is_copy && desired.restore.is_some() && source.is_none() {
+        return restoration(desired, key, host);
+    }
     if !is_copy {
         let lost = missing_keys(desired, host, files);
         if !lost.is_empty() {
@@ -145,6 +148,21 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     if is_being_created(desired, host) {
         found.push(pending(Step::ClaimCreation { node: node() }));
     }
+    found
+}
+
+/// Brings the keys back to the active node. `Configure`, unlike `Initialise`, never generates a key.
+fn restoration(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Finding> {
+    let (node, step_ca) = (|| key.clone(), names::binary());
+    let mut found = vec![pending(Step::PrepareHost { node: node() })];
+    binaries(desired, key, host, &step_ca, &mut found);
+    found.push(drift(
+        "no node has the CA's keys".to_owned(),
+        Step::RestoreKeys { node: node() },
+    ));
+    found.push(pending(Step::Configure { node: node() }));
+    unit_file(desired, key, host, &mut found);
+    unit(desired, key, host, true, &step_ca, &mut found);
     found
 }
 

@@ -41,8 +41,8 @@ pub(super) fn check_machines(
     problems: &mut Problems,
 ) {
     for (key, node) in &desired.nodes {
-        // The keys are available: they were copied, or an operator restored them.
-        if copies::source(desired, observed).is_some() {
+        // The keys are available: they were copied, or they come from a backup.
+        if copies::source(desired, observed).is_some() || desired.restore.is_some() {
             continue;
         }
         let (Some(now), Some(known)) = (observed.host(key), before.host(key)) else {

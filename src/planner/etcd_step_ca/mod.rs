@@ -28,6 +28,7 @@ mod takeover;
 mod warnings;
 
 pub use checks::View;
+pub use copies::backup_to_restore;
 pub use desired::{Config, Desired};
 pub use names::{LINK, SPARE_LINK, binary_directories, directory, link, owner, unit, user};
 pub use observed::{Manifest, Observed};

@@ -62,6 +62,7 @@ pub fn wave(desired: &Desired, steps: &[Step]) -> Vec<Step> {
 pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     let active = desired.label(&desired.active);
     let keys = match (&desired.origin.import, &desired.origin.parent_root) {
+        _ if desired.restore.is_some() => "restore from a backup the keys and",
         _ if desired.previous_unit.is_some() => {
             "copy the existing keys and provisioners, and generate"
         }

@@ -83,6 +83,7 @@ impl OnHosts for Desired {
             root_fingerprint: None,
             root: None,
             former_active: None,
+            restore: None,
             ..self.clone()
         }
     }

@@ -19,6 +19,8 @@ pub enum Step {
     Initialise { node: NodeKey },
     /// Copies all keys of the CA from another node.
     CopyKeys { node: NodeKey, from: NodeKey },
+    /// Installs the keys from a backup.
+    RestoreKeys { node: NodeKey },
     /// Replaces the intermediate with a new one under the same root.
     RenewIntermediate { node: NodeKey },
     /// Replaces the intermediate certificate with the one that the parent CA signed.
@@ -62,6 +64,10 @@ impl Step {
             Self::CopyKeys { node, from } => (
                 node,
                 format!("copy the CA's keys from node {from} to node {node}, encrypted end to end"),
+            ),
+            Self::RestoreKeys { node } => (
+                node,
+                format!("restore the CA's keys from a backup on node {node}"),
             ),
             Self::RenewIntermediate { node } => (
                 node,

@@ -20,7 +20,8 @@ use crate::{
 use super::{origin, schema};
 
 /// Attributes that must be known before anything can be planned.
-const REQUIRED_FOR_PLANNING: [&str; 16] = [
+const REQUIRED_FOR_PLANNING: [&str; 17] = [
+    "restore",
     "name",
     "active_node",
     "standbys_renew",
@@ -90,6 +91,7 @@ pub(super) fn read(
         max_lifetime: text(values, "max_lifetime"),
         origin: origin::read(values, &mut problems),
         previous_unit: text(values, "take_over_unit"),
+        restore: text(values.get("restore"), "from"),
         archives: archives.clone(),
     };
     let has_bad_parts = has_bad_nodes || bad_numbers.has_errors();

@@ -5,6 +5,7 @@ mod config;
 mod consumers;
 mod observe;
 mod origin;
+mod restore;
 mod schema;
 mod state;
 mod work;
@@ -54,6 +55,10 @@ impl Kind for EtcdStepCa {
         config::unknown(values)
     }
 
+    fn check_change(prior: &Value, planned: &Value) -> Diagnostics {
+        crate::lifecycle::diagnostics::problems(crate::restore::check_change(prior, planned))
+    }
+
     fn set_derived(state: &mut Value, desired: &Desired) {
         state::set_derived(state, desired);
     }
@@ -86,6 +91,9 @@ impl Kind for EtcdStepCa {
             _ => check_joining::<Self>(target, view, diagnostics).await,
         };
         archives::check(target, &new_hosts, diagnostics).await;
+        if stage != Stage::Creation {
+            diagnostics.extend(restore::announce(view, config).await);
+        }
     }
 
     async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {

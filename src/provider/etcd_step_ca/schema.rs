@@ -2,7 +2,7 @@
 
 use tf_plugin::{Attribute, Block, Schema, Type};
 
-use super::origin;
+use super::{origin, restore};
 use crate::config::{attributes, issuer_handle, timeouts};
 
 pub(super) fn schema() -> Schema {
@@ -19,7 +19,7 @@ pub(super) fn schema() -> Schema {
                  [`etcd_backup_schedule`](backup_schedule.md)."
                     .to_owned(),
             attributes: attributes(),
-            blocks: vec![timeouts::block()],
+            blocks: vec![restore::block(), timeouts::block()],
         },
     }
 }

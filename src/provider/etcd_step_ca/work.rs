@@ -18,7 +18,7 @@ use planner::{
 use tf_plugin::Value;
 use tokio::time::{Instant, timeout};
 
-use super::{observe, origin};
+use super::{observe, origin, restore};
 use crate::{
     download::Project,
     lifecycle::{
@@ -197,25 +197,33 @@ impl CaWork<'_> {
         Ok(installed.ensure)
     }
 
-    /// Copies the CA's keys between two helpers, encrypted to the receiving one.
-    async fn copy(&self, key: &NodeKey, from: &NodeKey) -> Result<Ensure, HostError> {
+    /// Copies the CA's keys from another node, or else from the backup, encrypted to the receiving helper.
+    async fn copy(&self, key: &NodeKey, from: Option<&NodeKey>) -> Result<Ensure, HostError> {
         let offered = self.hosts.call(key, "OfferKey", |mut client| async move {
             client.offer_key(OfferKeyRequest {}).await
         });
         let directory = planner_ca::directory(self.desired.instance.as_ref());
-        let request = SealCaRequest {
-            ca_directory: directory.clone(),
-            recipient: offered.await?.recipient,
+        let recipient = offered.await?.recipient;
+        let sealed = if let Some(from) = from {
+            let request = SealCaRequest {
+                ca_directory: directory.clone(),
+                recipient,
+            };
+            let sealed = self.hosts.call(from, "SealCa", |mut client| async move {
+                client.seal_ca(request).await
+            });
+            sealed.await?.sealed
+        } else {
+            Box::pin(restore::seal(self.desired, self.config, recipient))
+                .await?
+                .into()
         };
-        let sealed = self.hosts.call(from, "SealCa", |mut client| async move {
-            client.seal_ca(request).await
-        });
         let request = PlaceCaRequest {
             owner: self.owner(),
             id: self.desired.id.clone(),
             ca_directory: directory,
             root_fingerprint: self.desired.root_fingerprint.clone().unwrap_or_default(),
-            sealed: sealed.await?.sealed,
+            sealed,
         };
         let placed = self.hosts.call(key, "PlaceCa", |mut client| async move {
             client.place_ca(request).await
@@ -346,7 +354,8 @@ impl Work for CaWork<'_> {
             | Step::RenewIntermediate { node }
             | Step::InstallIntermediate { node }
             | Step::Configure { node } => self.initialise(node, step).await,
-            Step::CopyKeys { node, from } => self.copy(node, from).await,
+            Step::CopyKeys { node, from } => self.copy(node, Some(from)).await,
+            Step::RestoreKeys { node } => self.copy(node, None).await,
             Step::RetirePrevious { node, unit } => self.retire(node, unit).await,
             Step::WriteFiles { node } => self.write(node).await,
             Step::WriteSudoRules { node } => {

@@ -2,6 +2,11 @@
 # drops unknown keys. A test compares the lists with the provider's schema.
 locals {
   keys = {
+    "restore"                 = ["from", "kms_endpoint", "s3", "kms_credentials"]
+    "restore.s3"              = ["bucket", "prefix", "region", "endpoint", "path_style", "ca_certificate", "access_key_id"]
+    "restore.kms_credentials" = ["access_key_id"]
+    "restore_secrets"         = ["s3.secret_access_key", "kms_credentials.secret_access_key"]
+
     "backup" = [
       "name", "nodes", "enabled", "schedule", "recipients", "kms_key_id", "kms_region", "kms_endpoint", "compression", "directory",
       "secrets_version", "deletion_protection", "delete_data", "forget_unreachable", "s3", "kms_credentials", "passphrase",

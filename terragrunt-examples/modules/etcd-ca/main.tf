@@ -31,6 +31,38 @@ resource "etcd_step_ca" "this" {
   import_key_file         = var.import_key_file
   take_over_unit          = var.take_over_unit
 
+  dynamic "restore" {
+    for_each = var.restore[*]
+    content {
+      from         = restore.value.from
+      kms_endpoint = try(restore.value.kms_endpoint, null)
+      identity     = var.restore_identity
+      passphrase   = var.restore_passphrase
+
+      dynamic "s3" {
+        for_each = try(restore.value.s3[*], [])
+        content {
+          bucket            = s3.value.bucket
+          prefix            = try(s3.value.prefix, null)
+          region            = try(s3.value.region, null)
+          endpoint          = try(s3.value.endpoint, null)
+          path_style        = try(s3.value.path_style, null)
+          ca_certificate    = try(s3.value.ca_certificate, null)
+          access_key_id     = try(s3.value.access_key_id, null)
+          secret_access_key = lookup(var.restore_secrets, "s3.secret_access_key", null)
+        }
+      }
+
+      dynamic "kms_credentials" {
+        for_each = try(restore.value.kms_credentials[*], [])
+        content {
+          access_key_id     = try(kms_credentials.value.access_key_id, null)
+          secret_access_key = lookup(var.restore_secrets, "kms_credentials.secret_access_key", null)
+        }
+      }
+    }
+  }
+
   dynamic "timeouts" {
     for_each = length(var.timeouts) > 0 ? [var.timeouts] : []
     content {
