@@ -10,7 +10,7 @@ use crate::{
         findings::drift::drift,
         phases::{bootstrap::announce_creation, table::SPLIT},
         preflight::{
-            View, admission::Registered, check, machine_loss, unapplied::not_applied,
+            View, admission::Registered, check, machine_loss, total_loss, unapplied::not_applied,
             unfinished_create::identified,
         },
         preview::outlook,
@@ -93,6 +93,10 @@ impl OnHosts for Desired {
 
     fn check_machine_loss(&self, nodes: &[String], known: &Observed) -> Problems {
         machine_loss::check(self, nodes, known)
+    }
+
+    fn is_recreated(&self, desired: &Self, known: &Observed) -> bool {
+        total_loss::is_accepted(self, desired, known)
     }
 
     fn is_split(&self, desired: &Self) -> bool {

@@ -64,6 +64,12 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         Problems::default()
     }
 
+    /// Whether the change to `desired` declares every machine lost, and `known` does not contradict that. The resource is then
+    /// created again under its ID.
+    fn is_recreated(&self, _desired: &Self, _known: &Observed) -> bool {
+        false
+    }
+
     /// Whether the change to `desired` takes several updates, whose order depends on what the hosts report.
     fn is_split(&self, _desired: &Self) -> bool {
         false
@@ -328,6 +334,34 @@ pub fn check_departures<D: OnHosts>(view: &View<D>) -> Problems {
                 ),
             );
         }
+    }
+    problems
+}
+
+/// The labels of the nodes whose hosts still have the resource.
+pub(crate) fn survivors<D: OnHosts>(before: &D, observed: &Observed) -> Vec<String> {
+    let has_it = |key: &&NodeKey| observed.host(key).is_some_and(|host| host.owner.is_some());
+    before
+        .nodes()
+        .keys()
+        .filter(has_it)
+        .map(|key| before.label(key))
+        .collect()
+}
+
+/// Refuses to create a resource again while a host that was declared lost has it.
+pub fn refuse_survivors<D: OnHosts>(before: &D, observed: &Observed) -> Problems {
+    let (survivors, mut problems) = (survivors(before, observed), Problems::default());
+    if !survivors.is_empty() {
+        problems.error(
+            &["restore", "gone_nodes"],
+            format!("Not all hosts of {} {} are lost", D::WHAT, before.name()),
+            format!(
+                "It is still on {}, which could serve clients beside the restored data. Nothing was changed.\nHint: Recover from \
+                 that data with restore.from = \"member:<key>\", which loses fewer writes. Or power those hosts off permanently.",
+                survivors.join(", ")
+            ),
+        );
     }
     problems
 }

@@ -204,7 +204,12 @@ fn forget_backup(change: &Change, planned: &mut Value) {
     let desired = trigger(planned);
     let is_unknown =
         planned.get("restore").is_unknown() || planned.get("restore").get("trigger").is_unknown();
+    let gone = texts(planned.get("restore"), "gone_nodes");
+    let mut nodes = change.prior.get("nodes").as_map().into_iter().flatten();
+    let may_be_recreated =
+        nodes.all(|(key, was)| gone.contains(key) && planned.get("nodes").get(key) != was);
     if change.prior.is_null()
+        || may_be_recreated
         || is_unknown
         || (desired.is_some() && desired != trigger(&change.prior))
     {

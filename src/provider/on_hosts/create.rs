@@ -4,7 +4,7 @@ use futures::future::join;
 use planner::{
     lifecycle::{
         check::Stage,
-        on_hosts::{OnHosts, View},
+        on_hosts::{OnHosts, View, refuse_survivors},
     },
     observation::{facts::Fact, observed::Observed},
 };
@@ -13,7 +13,11 @@ use tf_plugin::{
     provider::{Change, Outcome},
 };
 
-use super::{Job, Kind, Target, observe::observe, stored};
+use super::{
+    Job, Kind, Target, generation,
+    observe::{observe, probe},
+    stored,
+};
 use crate::{
     config::timeouts::{self, limits},
     context::{Context, Setup, ready},
@@ -23,11 +27,48 @@ use crate::{
         executor::Error,
         outcome::created,
     },
+    remote::hosts::Hosts,
     remote::session::{self, Locked},
 };
 
 pub(super) async fn create<K: Kind>(setup: &Setup, change: Change) -> Outcome {
     created(try_create::<K>(setup, &change).await)
+}
+
+/// Creates a resource again under its ID, if the change declares all of its machines lost. Otherwise returns `None`.
+pub(super) async fn recreate<K: Kind>(
+    setup: &Setup,
+    change: &Change,
+) -> Option<Result<Outcome, Diagnostics>> {
+    let (context, ignored) = (ready(setup).ok()?, &mut Diagnostics::new());
+    let [mut stored, planned] =
+        [&change.prior, &change.planned].map(|values| K::read(values, &context.archives, ignored));
+    let (before, desired) = stored.desired.zip(planned.desired)?;
+    if !before.is_recreated(&desired, &Observed::load(&change.private).ok()??) {
+        return None;
+    }
+    // A host may have returned since the plan.
+    let leaving = before.leaving(&desired);
+    stored
+        .nodes
+        .entries
+        .retain(|key, _| leaving.iter().any(|leaving| leaving.as_str() == key));
+    let recreated = async {
+        let hosts = Hosts::new(&context, &stored.nodes.entries)?;
+        let facts = probe(
+            &hosts,
+            &before.owner(),
+            |key| K::request(&before, key, Stage::Read),
+            ignored,
+        )
+        .await;
+        let problems = refuse_survivors(&before, &Observed::of(facts));
+        if problems.has_errors() {
+            return Err(diagnostics::problems(problems));
+        }
+        try_create::<K>(setup, change).await
+    };
+    Some(Box::pin(recreated).await)
 }
 
 async fn try_create<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, Diagnostics> {
@@ -60,6 +101,9 @@ async fn admitted<K: Kind>(
     session::drop_finished(&mut facts);
     let mut view = View::of(desired.clone(), Observed::of(facts));
     view.answers = answers;
+    if let (false, Ok(Some(known))) = (change.prior.is_null(), Observed::load(&change.private)) {
+        view.observed = view.observed.with_revoked(&known.revoked());
+    }
     let (config, ignored) = (&change.config, &mut Diagnostics::new());
     K::query(target, Stage::Creation, &mut view, config, ignored).await;
     let problems = K::Desired::check(Stage::Creation, &view);
@@ -86,7 +130,11 @@ async fn create_locked<K: Kind>(
     let id = session::settle_id(hosts, &view.observed.hosts, &owner, &fingerprint)
         .await
         .map_err(start_failed)?;
-    let desired = view.desired.identified(&view.observed, id);
+    let desired = if change.prior.is_null() {
+        view.desired.identified(&view.observed, id)
+    } else {
+        view.desired.clone()
+    };
     K::release_registration(target, &view, desired.id()).await;
     session::begin(hosts, &owner, desired.id(), &fingerprint)
         .await
@@ -104,6 +152,11 @@ async fn create_locked<K: Kind>(
         is_partial: false,
     };
     let mut ran = K::run(job, limits(context, &change.planned, "create")).await;
+    if !change.prior.is_null() && (ran.result.is_ok() || ran.exists) {
+        let number = generation::age(&change.prior, &ran.observed).next();
+        generation::record::<K>(target, &change.config, &ran.observed, number).await;
+        ran.found.push((generation::NAME, Value::integer(number)));
+    }
     let what = format!("Creation of {} {}", K::Desired::WHAT, desired.name());
     let outcome = match std::mem::replace(&mut ran.result, Ok(())) {
         Ok(()) => stored::<K>(change, &desired, ran, Diagnostics::new()),

@@ -138,7 +138,19 @@ async fn plan_creation<K: Kind>(
     if let Ok(context) = ready(setup) {
         diagnostics.extend(K::reserve(&context, planned, read));
     }
-    let Some(desired) = &read.desired else { return };
+    if let Some(desired) = &read.desired {
+        preview_creation::<K>(setup, config, planned, read, desired, diagnostics).await;
+    }
+}
+
+async fn preview_creation<K: Kind>(
+    setup: &Setup,
+    config: &Value,
+    planned: &mut Value,
+    read: &Read<K::Desired>,
+    desired: &K::Desired,
+    diagnostics: &mut Diagnostics,
+) {
     K::set_derived(planned, desired);
     change_plan::announce(planned, &Value::Null, desired.announce_creation());
     let mut view = View::of(desired.clone(), Observed::default());
@@ -169,9 +181,12 @@ async fn observe<K: Kind>(
     let ((mut facts, period_ms), (answers, warnings)) = join(timed, early).await;
     session::drop_finished(&mut facts);
     creation::take_ports(hosts, &desired.claimed_ports(), diagnostics);
-    match creation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
-        Ok(id) => view.replaced = id,
-        Err(protected) => return diagnostics.extend(protected),
+    // A resource that keeps its ID replaces nothing.
+    if desired.id().is_empty() {
+        match creation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
+            Ok(id) => view.replaced = id,
+            Err(protected) => return diagnostics.extend(protected),
+        }
     }
     view.observed = Observed::of(facts);
     diagnostics.extend(diagnostics::problems(clock::warn(
@@ -225,6 +240,14 @@ async fn plan_change<K: Kind>(
         computed::warn_unannounced(&what, K::POSSIBLE_EFFECT, &unknown, diagnostics);
         return Consent::default();
     };
+    if before
+        .as_ref()
+        .is_some_and(|before| before.is_recreated(desired, &machines.known))
+    {
+        computed::unknown(planned, &["status"]);
+        preview_creation::<K>(setup, &change.config, planned, read, desired, diagnostics).await;
+        return Consent::default();
+    }
     let configured = match &before {
         Some(before) => desired.clone().succeeding(before),
         None => desired.clone(),

@@ -19,7 +19,7 @@ use tf_plugin::{
 };
 
 use super::{
-    Job, Kind, Target, delete::remove_from_hosts, generation, machines::Machines,
+    Job, Kind, Target, create::recreate, delete::remove_from_hosts, generation, machines::Machines,
     observe::unobserved, stored,
 };
 use crate::{
@@ -51,6 +51,9 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
         if !machines.probed.is_empty() {
             (change.prior, change.private) = (machines.prior, machines.known.store());
         }
+    }
+    if let Some(result) = recreate::<K>(setup, &change).await {
+        return updated(change, result);
     }
     for planned in partial_plans::<K>(setup, &change).await {
         let part = Change {

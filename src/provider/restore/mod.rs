@@ -52,15 +52,15 @@ pub(crate) fn block() -> NestedBlock {
         text(
             "trigger",
             "Arbitrary string. Changing it triggers a restore, which stops all members and \
-             replaces the cluster's data. All writes since the backup are lost. If it is unset, the backup is restored only when the cluster is created.",
+             replaces the cluster's data. All writes since the backup are lost. If it is unset, the backup is restored only when the cluster is created, or has lost all hosts.",
         ),
         Attribute::optional(
             "gone_nodes",
             Type::list(Type::String),
             "Keys of nodes whose hosts are permanently lost. The restore skips these nodes and \
              requires all others to be reachable, because a member that kept running could serve \
-             the old data. A listed host that comes back rejoins the cluster. A new cluster that \
-             lists all nodes of an earlier one replaces that cluster's registration at the CA.",
+             the old data. A listed host that comes back rejoins the cluster. If all nodes are listed \
+             and have new hosts, the cluster is [restored there](../guides/when-hosts-die.md#all-hosts-are-lost).",
         ),
         text(
             "cluster",

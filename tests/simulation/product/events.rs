@@ -144,6 +144,8 @@ fn change(event: Event, world: &mut World, user: &mut User) -> Option<()> {
         Event::LoseObject => {
             // The names contain a random ID, but sort by time without it.
             let mut objects: Vec<String> = world.bucket.whole.keys().cloned().collect();
+            // Nothing can bring back the only record of a change of access.
+            objects.retain(|path| !path.contains("/access/"));
             objects.sort_by_key(|path| path.rsplit('/').next().map(str::to_owned));
             let age = world.choose(&[0, 1, 2, 3, 4]);
             let lost = objects.iter().rev().nth(age)?;
@@ -282,7 +284,7 @@ fn restore(world: &mut World, user: &mut User) -> Option<()> {
     Some(())
 }
 
-/// Follows "Restore on new hosts" in the backup guide.
+/// Follows "All hosts are lost" in the guide to disaster recovery.
 fn lose_all_members(world: &mut World, user: &mut User) -> Option<()> {
     user.restore_target = Some(latest(world)?);
     for key in members(world) {
@@ -295,7 +297,9 @@ fn lose_all_members(world: &mut World, user: &mut User) -> Option<()> {
         trigger: None,
     });
     user.blueprint.gone_nodes = Some(members(world));
-    user.state
-        .retain(|address, _| address == CA || *address == user.blueprint.client());
+    if world.choose(&["forgotten", "in-state"]) == "forgotten" {
+        user.state
+            .retain(|address, _| address == CA || *address == user.blueprint.client());
+    }
     Some(())
 }

@@ -20,6 +20,7 @@ pub(crate) mod remains;
 pub(crate) mod restored_access;
 mod revocation;
 pub(crate) mod steps;
+pub(crate) mod total_loss;
 pub(crate) mod unapplied;
 pub(crate) mod unfinished_create;
 pub(crate) mod unsupported;
@@ -95,6 +96,7 @@ const CHECKS: &[Check<View>] = &[
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
             refuse(before, &view.desired, problems);
+            total_loss::check(before, &view.desired, &view.known, problems);
             readdress::refuse_other_members(before, &view.desired, &view.known, problems);
             migration::check_change(before, &view.desired, problems);
             migration::check_confirmation(&view.desired, &view.observed, problems);

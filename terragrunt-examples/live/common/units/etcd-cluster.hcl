@@ -31,7 +31,7 @@ locals {
   ][local.lacks_key ? 0 : local.has_secrets ? 2 : 1]
 
   # A restore reads the cluster's bucket with the controller's AWS credentials. ETCD_RESTORE_LOST affects only clusters that
-  # are not in the state, because that restore has no trigger.
+  # are not in the state or have only new hosts, because that restore has no trigger.
   restore_s3 = try({ for name, value in local.backup.s3 : name => value if !contains(["access_key_id", "server_side_encryption", "sse_kms_key_id"], name) }, null)
   lost       = get_env("ETCD_RESTORE_LOST", "false") == "true" ? { from = "latest", gone_nodes = keys(lookup(local.own, "nodes", local.etcd.nodes)) } : null
   requested  = lookup(local.own, "restore", local.lost)
@@ -45,10 +45,10 @@ locals {
   ports      = { for other, places in local.shared : other => distinct([for place in places : reverse(split(":", place))[0]]) }
   collisions = [for other, ports in local.ports : "etcd/${other} also uses port ${join(" and ", ports)} on the same hosts" if length(ports) > 0]
 
-  # An apply waits for the CA's unit only if the CA does not exist yet, so that a failing CA never blocks the repair of a
-  # cluster.
+  # An apply waits for the CA's unit only if the CA does not exist yet or may be restored, so that a failing CA never blocks
+  # the repair of a cluster.
   find_ca = ["sh", "-c", "terragrunt output -json issuer --working-dir \"$0\" 2>/dev/null || true", "${local.live}/etcd/ca"]
-  has_ca  = local.command == "apply" && run_cmd(concat(["--terragrunt-quiet", "--terragrunt-global-cache"], local.find_ca)...) != ""
+  has_ca  = local.command == "apply" && local.lost == null && run_cmd(concat(["--terragrunt-quiet", "--terragrunt-global-cache"], local.find_ca)...) != ""
   follows = local.command == "apply" && local.name != local.etcd.first
 }
 

@@ -7,7 +7,7 @@ locals {
 
   # Only the paths of these files are passed on. restore.tfvars applies to all clusters.
   unit         = basename(get_terragrunt_dir())
-  secret_files = [for name in concat(local.unit == "ca" ? [] : ["restore"], [local.unit]) : "${local.etcd.secrets_directory}/${name}.tfvars"]
+  secret_files = [for name in [local.unit == "ca" ? "ca-restore" : "restore", local.unit] : "${local.etcd.secrets_directory}/${name}.tfvars"]
 }
 
 terraform {

@@ -52,15 +52,11 @@ fn the_readme_recovers_the_ca_and_all_clusters_on_new_hosts() -> Outcome {
         host.kill()?;
     }
     site.lab.add(&vec![HostSpec::new(Release::Bookworm); 3])?;
-    let (old, new) = site.hosts().split_at(3);
+    let new = &site.hosts()[3..];
     new[2].root_text(&["useradd", "postgres"])?;
-    let saved = backups(&bucket, "ca-main", ".db.age")?.pop();
-    let saved = saved.ok_or("a backup of the CA")?;
-    let download = tree.live("../ca.db.age");
-    bucket.client().download(&saved, &download)?;
     let steps = code(README, "## Disaster recovery", "shell")?.concat();
     // What follows runs in the same shell, which has the new addresses.
-    let script = format!("{}../nightly.sh\n", with_hosts(&steps, old, new));
+    let script = format!("{}../nightly.sh\n", with_hosts(&steps, new));
     follow(&tree, &age, &script)?;
 
     assert_eq!(tree.json("etcd/ca", &root)?, original);
@@ -135,22 +131,15 @@ fn add_patroni(tree: &mut Tree, host: &Host) -> Outcome {
     Ok(())
 }
 
-/// Replaces the addresses and the SSH login of the README with those of the lab.
-fn with_hosts(steps: &str, old: &[Host], new: &[Host]) -> String {
-    let login = format!(
-        "ssh -i {} -o UserKnownHostsFile={} {}@",
-        new[0].private_key_file().display(),
-        new[0].known_hosts_file().display(),
-        new[0].user()
-    );
+/// Replaces the addresses of the README with those of the lab.
+fn with_hosts(steps: &str, new: &[Host]) -> String {
     let hosts = [
-        ("10.0.1.11", &old[1]),
         ("10.0.2.10", &new[0]),
         ("10.0.2.11", &new[1]),
         ("10.0.2.12", &new[2]),
         ("10.0.2.31", &new[2]),
     ];
-    let mut steps = steps.replace("ssh root@", &login);
+    let mut steps = steps.to_owned();
     for (documented, host) in hosts {
         steps = steps.replace(documented, &host.address().to_string());
     }
