@@ -326,9 +326,14 @@ impl Scene {
         self.configure_cluster(&format!(
             "{ADMINISTRATOR}\nrestore {{\n from = {from}\n trigger = \"1\"\n identity = file(\"identity.txt\")\n }}"
         ))?;
-        self.run(PASSWORDS[0], "apply -auto-approve")?.expect_ok();
-        self.converge(PASSWORDS[0])?
-            .expect_output("delete user stray");
+        self.converge(PASSWORDS[0])?;
+        assert!(
+            !self
+                .site
+                .member(1)
+                .etcdctl(&["user", "list"])?
+                .contains("stray")
+        );
         self.expect("app", "put /flag 1", DENIED)
     }
 

@@ -254,7 +254,7 @@ mod soak {
         );
         site.write("main.tf", &site.with(&latest)?)?;
         site.plan()?
-            .expect_output("restored to exactly revision 3,");
+            .expect_output("restored to revision 3 or later");
         site.down()
     }
 

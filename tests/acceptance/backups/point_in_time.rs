@@ -219,29 +219,16 @@ fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
     assert_eq!(windows.len(), 3, "{windows:#?}");
     assert_eq!(windows[2]["to_revision"], after.revision);
 
-    // The plan pins the latest revision, so the apply cannot restore less.
+    // A saved plan restores what is latest at its apply.
     etcdctl("put color black")?;
     let last = scene.point(1)?.revision;
     scene.restore("second", "")?;
     site.run(&["plan", "-no-color", "-out=plan"])?
         .expect_output(&format!(".db.age@{last}"));
-    let deltas = found(
-        &scene.bucket.path("etcd/demo.deltas"),
-        &format!("-{last}.delta.age"),
-    );
-    for delta in &deltas {
-        fs::rename(delta, delta.with_extension("away"))?;
-    }
-    let (running, refused) = (pid()?, site.run(&["apply", "-no-color", "plan"])?);
-    assert!(!refused.is_ok() && pid()? == running, "{refused}");
-    for delta in &deltas {
-        fs::rename(delta.with_extension("away"), delta)?;
-    }
-    etcdctl("put color unsaved")?;
-    site.apply()?.expect_ok();
-    // The timer may have saved the last write too.
-    let color = value("color")?;
-    assert!(["black", "unsaved"].contains(&color.as_str()), "{color}");
+    etcdctl("put color white")?;
+    scene.point(1)?;
+    site.run(&["apply", "-no-color", "plan"])?.expect_ok();
+    assert_eq!(value("color")?, "white");
     assert_eq!(value("later")?, "");
 
     site.write("list.tf", "")?;
@@ -339,7 +326,7 @@ mod soak {
         scene.restore("now", "")?;
         let restored = site.apply()?;
         restored.expect_ok();
-        restored.expect_output("restored to exactly revision 116,");
+        restored.expect_output("restored to revision 116 or later");
         scene.site.down()
     }
 }

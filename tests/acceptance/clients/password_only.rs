@@ -204,12 +204,9 @@ impl Scene {
         self.expect_protected(&[3])
     }
 
-    fn restores_only_with_authentication(&self, [open, protected]: &[String; 2]) -> Outcome {
-        self.configure(&format!("{ON}\n{open}"))?;
-        let refused = self.site.apply()?;
-        assert!(!refused.is_ok(), "{refused}");
-        refused.expect_output("Authentication is disabled in the backup");
-        self.expect(1, "--user app:app-password get /app/a", "/app/a")?;
+    fn restores_keep_authentication(&self, [open, protected]: &[String; 2]) -> Outcome {
+        self.converge(&format!("{ON}\n{open}"))?;
+        self.expect_protected(&[1])?;
         // This backup is older than the token key.
         self.converge(&format!("{ON}\n{protected}"))?;
         self.expect(
@@ -232,7 +229,7 @@ fn clients_log_in_without_a_certificate_and_the_port_stays_protected() -> Outcom
     )?;
     scene.enforces_permissions()?;
     scene.repairs_members_and_authentication()?;
-    scene.restores_only_with_authentication(&backups)?;
+    scene.restores_keep_authentication(&backups)?;
     scene.converge_under_a_writer("", "clients without a certificate will lose access")?;
     for number in 1..=3 {
         let script = format!(

@@ -19,4 +19,5 @@ mod reboots;
 mod releases;
 mod slow_hosts;
 mod surroundings;
+mod total_loss;
 mod vms;

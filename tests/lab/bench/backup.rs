@@ -134,7 +134,18 @@ pub(super) fn measure(
     figures.seconds(what, "", seconds?, None);
     let what = "Resident memory of the helper in that backup with zstd";
     figures.add((what, "MiB", peak), "64 MiB", None);
-    let (seconds, peak) = in_place("-var=restore=compressed")?;
+    let (restored, outage) = restore::outage(host, &bucket, || in_place("-var=restore=compressed"));
+    let (seconds, peak) = restored?;
+    let baseline = (
+        "starting the members on the restored data",
+        restore::start(hosts, &bucket)?,
+    );
+    figures.seconds(
+        "Outage in a restore of 2 GB",
+        "1.3 times the baseline",
+        outage,
+        Some(baseline),
+    );
     figures.seconds("Restore of that backup in place", "", seconds, None);
     let what = "Resident memory of a helper in that restore with zstd";
     figures.add((what, "MiB", peak), "64 MiB", None);

@@ -1,7 +1,9 @@
 //! The baselines of a restore in place: manual procedures on all hosts at once.
 
 use std::fs;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use super::{Error, backup, disk, timed};
 use crate::bucket::Bucket;
@@ -25,6 +27,7 @@ systemd-run --unit=baseline --quiet $(command -v etcd) $member --listen-peer-url
   --heartbeat-interval=250 --election-timeout=5000 --quota-backend-bytes=4294967296
 for attempt in $(seq 300); do etcdctl --command-timeout=1s put baseline reached > /dev/null 2>&1 && exit; done
 journalctl --unit=baseline --lines=20 >&2; exit 1";
+const PROBE: &str = "etcdctl --command-timeout=1s put probe reached > /dev/null 2>&1";
 /// Removes what [`RECOVER`] leaves. A graceful stop would wait for a transfer of leadership.
 const CLEAN_UP: &str = "systemctl kill --signal=KILL baseline; rm -r /root/restored";
 
@@ -67,6 +70,41 @@ pub(super) fn recover(
     let seconds = timed(|| on_all(hosts, bucket, commands))?;
     on_all(hosts, bucket, |_| CLEAN_UP.to_owned())?;
     Ok(seconds)
+}
+
+/// Also returns the most seconds that passed between two successful writes during `work`.
+pub(super) fn outage<T>(host: &Host, bucket: &Bucket, work: impl FnOnce() -> T) -> (T, f64) {
+    thread::scope(|scope| {
+        let (running, over) = mpsc::channel::<()>();
+        let writer = scope.spawn(move || {
+            let (mut last, mut longest) = (Instant::now(), Duration::ZERO);
+            while over.recv_timeout(Duration::from_millis(200)) == Err(RecvTimeoutError::Timeout) {
+                if backup::shell(host, bucket, PROBE).is_ok() {
+                    (longest, last) = (longest.max(last.elapsed()), Instant::now());
+                }
+            }
+            longest.max(last.elapsed()).as_secs_f64()
+        });
+        let result = work();
+        drop(running);
+        (result, writer.join().expect("the writer does not panic"))
+    })
+}
+
+/// Seconds from starting the stopped members until a write succeeds, which no outage can go below.
+pub(super) fn start(hosts: &[Host], bucket: &Bucket) -> Result<f64, Error> {
+    let control = |verb: &str| {
+        on_all(hosts, bucket, |_| {
+            format!("cd /etc/systemd/system; systemctl {verb} etcd-first-?.service")
+        })
+    };
+    control("stop")?;
+    timed(|| {
+        control("start --no-block")?;
+        on_all(&hosts[..1], bucket, |_| {
+            format!("for attempt in $(seq 300); do {PROBE} && exit; done; exit 1")
+        })
+    })
 }
 
 /// Runs each host's commands, on all hosts at once.
