@@ -66,6 +66,8 @@ pub(crate) fn growth(before: &Desired, desired: &Desired, observed: &Observed) -
 pub(crate) fn dead(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     if let Some(blocker) = unknown_member_list(state) {
         plan.block(blocker);
+        // The size of the quorum is unknown too, so no healthy member may restart.
+        return Flow::RepairsOnly;
     }
     match due_removals(state) {
         Ok(steps) => {
