@@ -206,8 +206,8 @@ fn forget_backup(change: &Change, planned: &mut Value) {
         planned.get("restore").is_unknown() || planned.get("restore").get("trigger").is_unknown();
     let gone = texts(planned.get("restore"), "gone_nodes");
     let mut nodes = change.prior.get("nodes").as_map().into_iter().flatten();
-    let may_be_recreated =
-        nodes.all(|(key, was)| gone.contains(key) && planned.get("nodes").get(key) != was);
+    let may_be_recreated = nodes.all(|(key, _)| gone.contains(key))
+        && planned.get("nodes") != change.prior.get("nodes");
     if change.prior.is_null()
         || may_be_recreated
         || is_unknown

@@ -57,7 +57,11 @@ pub(super) async fn query(
     let found = match restore::find(config, Subject::cluster(&view.desired), &chosen).await {
         Ok(found) => found,
         // The apply that creates a cluster may also create its backup. An existing cluster must not be stopped for a missing one.
-        Err(error) => return diagnostics.push(error.diagnostic(view.desired.id.is_empty())),
+        Err(error) => {
+            return diagnostics.push(
+                error.diagnostic(stage == Stage::PlanCreation && view.desired.id.is_empty()),
+            );
+        }
     };
     // A creation resolves it before its first step, and an update in the step that restores.
     view.answers.is_backup_moving =
@@ -91,7 +95,7 @@ pub(super) async fn query(
         .desired
         .restore
         .as_mut()
-        .filter(|_| !view.answers.is_backup_moving)
+        .filter(|_| is_new || !view.answers.is_backup_moving)
     {
         restore.scope = scope;
         restore.from.clone_from(&found.name);
@@ -155,6 +159,6 @@ fn describe_access(view: &View, found: &Backup, is_in_place: bool) -> String {
         .saved
         .error
         .as_ref()
-        .map(|why| format!("The record {why}. "));
+        .map(|why| format!("The record {why}, so changes of access may be missing. "));
     error.unwrap_or_default() + &access.describe(&view.desired)
 }

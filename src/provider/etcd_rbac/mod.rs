@@ -128,7 +128,7 @@ impl Resource for EtcdRbac {
             Some(_) if problems.has_errors() => {}
             Some(desired) => {
                 steps.extend(baseline.steps(desired).iter().map(ToString::to_string));
-steps.extend((baseline.is_restored && !baseline.is_creation).then(|| AFTER_RESTORE.to_owned()));
+                steps.extend((baseline.is_restored && !baseline.is_creation).then(|| AFTER_RESTORE.to_owned()));
                 self.check(&change, &baseline, desired, &mut problems).await;
             }
             None if self.has_no_clients(&change.config) => {}

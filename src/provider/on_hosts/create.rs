@@ -15,7 +15,7 @@ use tf_plugin::{
 
 use super::{
     Job, Kind, Target, generation,
-    observe::{observe, probe},
+    observe::{PROBE_TIMEOUT, observe},
     stored,
 };
 use crate::{
@@ -55,13 +55,19 @@ pub(super) async fn recreate<K: Kind>(
         .retain(|key, _| leaving.iter().any(|leaving| leaving.as_str() == key));
     let recreated = async {
         let hosts = Hosts::new(&context, &stored.nodes.entries)?;
-        let facts = probe(
-            &hosts,
-            &before.owner(),
-            |key| K::request(&before, key, Stage::Read),
-            ignored,
-        )
-        .await;
+        let request = |key: &_| K::request(&before, key, Stage::Read);
+        let (facts, failures) = hosts
+            .observe_all(&before.owner(), PROBE_TIMEOUT, request)
+            .await;
+        if let Some(error) = failures.iter().find(|error| !error.is_unreachable()) {
+            let detail = format!(
+                "{}\nHint: Power it off. If another machine has its address now, run `tofu state rm` for this resource, and apply again.",
+                diagnostics::sentence(&error.line())
+            );
+            return Err(
+                Diagnostic::error("A host that was declared lost still answers", detail).into(),
+            );
+        }
         let problems = refuse_survivors(&before, &Observed::of(facts));
         if problems.has_errors() {
             return Err(diagnostics::problems(problems));
@@ -104,11 +110,21 @@ async fn admitted<K: Kind>(
     if let (false, Ok(Some(known))) = (change.prior.is_null(), Observed::load(&change.private)) {
         view.observed = view.observed.with_revoked(&known.revoked());
     }
-    let (config, ignored) = (&change.config, &mut Diagnostics::new());
-    K::query(target, Stage::Creation, &mut view, config, ignored).await;
-    let problems = K::Desired::check(Stage::Creation, &view);
-    if problems.has_errors() {
-        return Err(errors(&diagnostics::problems(problems)));
+    let mut found = Diagnostics::new();
+    K::query(
+        target,
+        Stage::Creation,
+        &mut view,
+        &change.config,
+        &mut found,
+    )
+    .await;
+    found.extend(diagnostics::problems(K::Desired::check(
+        Stage::Creation,
+        &view,
+    )));
+    if found.has_errors() {
+        return Err(errors(&found));
     }
     Ok(view)
 }
@@ -122,10 +138,7 @@ async fn create_locked<K: Kind>(
     // The lock's previous holder may have created the resource meanwhile.
     let view = admitted::<K>(target, change).await?;
     let hosts = &target.hosts;
-    let (owner, fingerprint) = (
-        target.desired.owner(),
-        target.desired.creation_fingerprint(),
-    );
+    let (owner, fingerprint) = (target.desired.owner(), view.desired.creation_fingerprint());
     let start_failed = |error| creation::start_failed(&target.desired, &error);
     let id = session::settle_id(hosts, &view.observed.hosts, &owner, &fingerprint)
         .await

@@ -36,9 +36,16 @@ pub(super) async fn find(
             continue;
         }
         let path = name.path();
-        let text = bucket
+        let text = match bucket
             .read(&format!("{folder}{path}"), MAX_RECORD_BYTES)
-            .await?;
+            .await
+        {
+            Err(error) if !matches!(error.kind, store::Kind::Unreachable | store::Kind::Busy) => {
+                saved.error = Some(format!("{path} cannot be read: {error}"));
+                continue;
+            }
+            read => read?,
+        };
         let record = serde_json::from_slice::<Record>(&text)
             .ok()
             .filter(|record| record.manifest.format <= MANIFEST_FORMAT);
