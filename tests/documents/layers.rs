@@ -14,7 +14,6 @@ const LAYERED: &[(&str, &str)] = &[
     ("src/node", ""),
     ("src/node", "backup"),
     ("src/node", "client"),
-    ("src/node", "delta"),
     ("src/node", "ensure"),
     ("src/node", "etcd"),
     ("src/node", "files"),
