@@ -320,12 +320,14 @@ mod tests {
         let root = Root::below(directory.path());
         let path = root.at(DIRECTORY).join("host.lock");
         let first = host(&root, "first").expect("free");
+        let removed = File::open(&path).expect("the lock file");
         let waiting = {
             let root = root.clone();
             std::thread::spawn(move || host(&root, "second"))
         };
         remove_files(&root);
-        assert!(!path.exists());
+        // The waiter may already have created a new file at that path.
+        assert_eq!(removed.metadata().expect("its metadata").nlink(), 0);
         drop(first);
         let second = waiting
             .join()
