@@ -99,14 +99,15 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     for host in &site.hosts()[..3] {
         host.kill()?;
     }
-    let forget = code(GUIDE, "## 5. Restore", "shell")?
-        .concat()
-        .replace("k8s", "demo");
-    let forget = forget
-        .split_whitespace()
-        .skip(1)
-        .chain(["etcd_cluster.events", "etcd_snapshot.demo"]);
-    site.run(&forget.collect::<Vec<_>>())?.expect_ok();
+    site.run(&[
+        "state",
+        "rm",
+        "etcd_backup_schedule.demo",
+        "etcd_cluster.demo",
+        "etcd_cluster.events",
+        "etcd_snapshot.demo",
+    ])?
+    .expect_ok();
     site.write("neighbour.tf", "")?;
     on(&site, &[4])?;
     let member = Member {
