@@ -163,6 +163,11 @@ fn arguments() -> Vec<Attribute> {
             "Whether members reject [revoked client certificates](../guides/revocation.md). \
              Changing it triggers a rolling restart. Default: `false`.",
         ),
+Attribute::optional("client_admission", Type::String,
+            "Which clients can connect: `cluster`, those with a certificate for this cluster; `ca`, those with any \
+             certificate from its CA, including those of other clusters; or `password`, \
+             [anyone who logs in](../guides/password-only-clients.md). It replaces `verify_client_name` and \
+             `password_only_clients`. Changing it triggers a rolling restart. Default: `cluster`."),
         Attribute::optional(
             "verify_client_name",
             Type::Bool,

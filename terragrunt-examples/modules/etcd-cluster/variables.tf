@@ -85,6 +85,12 @@ variable "certificate_revocation" {
   default     = null
 }
 
+variable "client_admission" {
+  description = "Which clients can connect: `cluster`, `ca` or `password`. If null, `cluster`."
+  type        = string
+  default     = null
+}
+
 variable "verify_client_name" {
   description = "Whether a client certificate must contain the cluster's client name. If null, it must."
   type        = bool

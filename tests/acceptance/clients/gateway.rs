@@ -68,7 +68,7 @@ fn switching_the_gateway_and_tls_1_3_loses_no_write_and_admits_no_other_cluster(
     while_writing(&members, || {
         let apply = site.apply()?;
         apply.expect_ok();
-        apply.expect_output("will reject client certificates with additional names");
+        apply.expect_output("Lose access: client certificates with additional names");
         Ok(())
     })?;
     site.expect_no_change()?;

@@ -26,7 +26,7 @@ const URI: u8 = 0x86;
 const IP: u8 = 0x87;
 
 /// An anchor for each certificate in `roots_pem`, which permits only the DNS name `name`. `None` if there is no
-/// certificate, or one that is not X.509 v3 with extensions.
+/// certificate, or one that is not X.509 v3 with extensions. Without a name, the anchors are the roots.
 pub(super) fn constrained(roots_pem: &[u8], name: &str) -> Option<String> {
     let anchors: Option<String> = Pem::iter_from_buffer(roots_pem)
         .map(|block| Some(pem(&anchor(&block.ok()?.contents, name)?)))
@@ -35,6 +35,9 @@ pub(super) fn constrained(roots_pem: &[u8], name: &str) -> Option<String> {
 }
 
 fn anchor(root: &[u8], name: &str) -> Option<Vec<u8>> {
+    if name.is_empty() {
+        return Some(root.to_vec());
+    }
     let [signed, algorithm, signature] = <[_; 3]>::try_from(children(root)?).ok()?;
     let fields = children(signed)?;
     let (extensions, fields) = fields.split_last()?;

@@ -1,10 +1,6 @@
 //! Checks of a change to `admin_user`, the etcd user that the provider, backups and timers authenticate as.
 
-use crate::{
-    etcd_cluster::{change::Desired, names},
-    observation::observed::Observed,
-    problem::Problems,
-};
+use crate::{etcd_cluster::change::Desired, observation::observed::Observed, problem::Problems};
 
 pub(super) fn check(
     before: &Desired,
@@ -13,21 +9,11 @@ pub(super) fn check(
     problems: &mut Problems,
 ) {
     let mut members = before.nodes.keys().filter_map(|key| observed.member(key));
-    match (&before.admin_user, &desired.admin_user) {
-        (None, Some(_)) => problems.warning(
-            &["admin_user"],
-            format!("Cluster {}: the client certificates of the members become root's", desired.name),
-            format!(
-                "While authentication is enabled, any service that uses {}/etcd-{}-*-client.crt has full access to the \
-                 cluster. The private keys do not change, so an earlier copy of one, together with the new certificate, \
-                 also authenticates as root.\nHint: Before you apply this, give each such service an \
-                 etcd_client_certificate with its own common_name. If a member's client key was ever copied off its host, \
-                 first replace that member with a new node, in a separate apply.",
-                names::TLS,
-                desired.name
-            ),
-        ),
-        (Some(_), None) if before.is_root() && !members.any(|etcd| etcd.is_authentication_off) => problems.error(
+    if before.is_root()
+        && desired.admin_user.is_none()
+        && !members.any(|etcd| etcd.is_authentication_off)
+    {
+        problems.error(
             &["admin_user"],
             "admin_user cannot be removed while authentication may be enabled",
             format!(
@@ -36,8 +22,7 @@ pub(super) fn check(
                  cluster's etcd_rbac.",
                 desired.name
             ),
-        ),
-        _ => {}
+        );
     }
 }
 
@@ -86,14 +71,6 @@ mod tests {
         assert!(!steps.contains("blocked"), "{steps}");
         let (issued, removed) = (steps.rfind("client certificate"), steps.find("remove"));
         assert!(issued.is_some() && issued < removed, "{steps}");
-    }
-
-    #[test]
-    fn warns_that_copies_of_the_keys_become_root() {
-        let (before, mut problems) = (desired(3), Problems::default());
-        check(&before, &as_root(), &observed(&before), &mut problems);
-        assert!(!problems.has_errors());
-        assert!(problems.0[0].detail.contains("an earlier copy"));
     }
 
     #[test]

@@ -112,7 +112,6 @@ pub(crate) fn check_change(before: &Desired, desired: &Desired, problems: &mut P
         problems.error(&[attribute], summary, detail);
     };
     match (was.joins(), now.joins()) {
-        (false, false) => {}
         (false, true) => refuse(
             "join_endpoints",
             "An existing cluster cannot join another",
@@ -124,7 +123,7 @@ pub(crate) fn check_change(before: &Desired, desired: &Desired, problems: &mut P
             "Keep join_endpoints, set clients_moved = true and apply. To roll back instead, destroy \
              this resource.",
         ),
-        (true, false) => warn_of_rejected_clients(before, desired, problems),
+        (_, false) => {}
         (true, true) if was.are_clients_moved && !now.are_clients_moved => refuse(
             "clients_moved",
             "The old members have been removed",
@@ -192,21 +191,6 @@ fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Pro
                  removal.\nHint: Before you apply, make sure that all clients use these endpoints:\n  {}",
                 desired.endpoints_for_old_clients().join(",")
             ),
-        );
-    }
-}
-
-fn warn_of_rejected_clients(before: &Desired, desired: &Desired, problems: &mut Problems) {
-    if before.migration.accepts_whole_ca() {
-        problems.warning(
-            &["join_endpoints"],
-            format!(
-                "Cluster {} will reject the old client certificates",
-                desired.name
-            ),
-            "After its restart, each member accepts only certificates that were issued for this \
-             cluster, and serves the HTTP gateway only with http_gateway.\nHint: Before you apply, \
-             give every client an etcd_client_certificate.",
         );
     }
 }

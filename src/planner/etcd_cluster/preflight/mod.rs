@@ -1,13 +1,12 @@
 //! The table of preflight checks for a cluster, and the stages at which each one runs.
 
+mod access;
 mod admin_user;
 pub(crate) mod admission;
 pub(crate) mod backup;
 pub(crate) mod ca_rotation;
-mod client_names;
 pub(crate) mod combinations;
 pub(crate) mod data_directories;
-pub(crate) mod gateway;
 pub(crate) mod leftovers;
 pub(crate) mod loopback;
 pub(crate) mod lost_ledger;
@@ -18,7 +17,6 @@ pub(crate) mod password_only;
 pub(crate) mod readdress;
 pub(crate) mod remains;
 pub(crate) mod restored_access;
-mod revocation;
 pub(crate) mod steps;
 pub(crate) mod total_loss;
 pub(crate) mod unapplied;
@@ -86,9 +84,7 @@ const CHECKS: &[Check<View>] = &[
         check_settings(view.before.as_ref(), &view.desired, problems);
     }),
     row(PLANS, |view, problems| {
-        gateway::warn(view.before.as_ref(), &view.desired, problems);
-        password_only::announce(view.before.as_ref(), &view.desired, problems);
-        client_names::warn(view.before.as_ref(), &view.desired, problems);
+        access::announce(view.before.as_ref(), &view.desired, problems);
     }),
     row(PLANS, |view, problems| {
         check_token_files(&view.desired, &view.answers.access, problems);
@@ -101,7 +97,6 @@ const CHECKS: &[Check<View>] = &[
             migration::check_change(before, &view.desired, problems);
             migration::check_confirmation(&view.desired, &view.observed, problems);
             admin_user::check(before, &view.desired, &view.observed, problems);
-            revocation::warn(before, &view.desired, problems);
             // Adopted members get their directories when they converge.
             if before
                 .nodes

@@ -119,32 +119,6 @@ pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Ref
     })
 }
 
-/// States what clients notice, in the plan that switches the mode.
-pub(super) fn announce(before: Option<&Desired>, desired: &Desired, problems: &mut Problems) {
-    let name = &desired.name;
-    let (summary, detail) = match (
-        before.map(|before| before.is_password_only),
-        desired.is_password_only,
-    ) {
-        (Some(false), true) => (
-            format!(
-                "Cluster {name}: clients that are identified by a certificate will lose access"
-            ),
-            "Members no longer ask for client certificates, so common names and revocations have no effect. This includes \
-             kube-apiserver, which cannot log in with a password, and etcdctl with a member's certificate. Anyone who can \
-             reach the client port can try passwords and read /metrics.\nHint: Before you apply this, give every client a \
-             user with a password in the cluster's etcd_rbac, and add one with the role root for operators.",
-        ),
-        (Some(true), false) => (
-            format!("Cluster {name}: clients without a certificate will lose access"),
-            "Members require a client certificate again, also from clients that log in with a password.\nHint: Before you \
-             apply this, give each of them an etcd_client_certificate with common_name = \"\".",
-        ),
-        _ => return,
-    };
-    problems.warning(&[ATTRIBUTE], summary, detail);
-}
-
 /// Warns at each refresh. An error would block the apply that repairs the cluster.
 pub(super) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let name = &desired.name;

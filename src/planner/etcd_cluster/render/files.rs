@@ -13,7 +13,7 @@ use crate::{
             certificate::admitted, defragmentation, gateway::GatewayFiles, revocation, token_key,
         },
         spec::{
-            ClientNames,
+            access::Admission,
             disks::Disks,
             trust::{self, Trust},
         },
@@ -225,10 +225,10 @@ fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
         .into_iter()
         .map(|(name, text)| (name, quote(&text)))
         .collect();
-    let gateway = (desired.has_gateway
-        || desired.adoption.keeps_gateway
-        || desired.migration.accepts_whole_ca())
-    .then(|| (GATEWAY, "true".to_owned()));
+    let gateway = desired
+        .access()
+        .serves_http
+        .then(|| (GATEWAY, "true".to_owned()));
     let options = options.into_iter().chain(gateway);
     let options: Vec<_> = options.chain(token_key::option(desired, key)).collect();
     desired.options.in_file(&desired.version, &options)
@@ -237,6 +237,7 @@ fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
 type Block = (&'static str, Vec<(&'static str, String)>);
 
 fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
+    let policy = desired.access();
     let block = |role: Role, allowed: Role| {
         let stem = match desired.trust {
             Trust::Kept => trust::stem(&desired.name, key, role),
@@ -244,7 +245,7 @@ fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
                 names::certificate_stem(&desired.name, key, role.as_str())
             }
         };
-        let is_anonymous = desired.is_password_only && role == Role::Server;
+        let is_anonymous = policy.admission == Admission::Password && role == Role::Server;
         let mut options = vec![
             ("cert-file", quote(&format!("{stem}.crt"))),
             ("key-file", quote(&format!("{stem}.key"))),
@@ -262,10 +263,11 @@ fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
             return options;
         }
         options.push(("trusted-ca-file", quote(&desired.trusted_path())));
-        // The previous tool's certificates do not contain this cluster's names.
-        let is_open = desired.migration.accepts_whole_ca()
-            || (role != Role::Peer && desired.client_names == ClientNames::Any);
-        if desired.trust == Trust::Issuer && !is_open {
+        let checks_name = match role {
+            Role::Peer => !policy.admits_any_peer,
+            Role::Server | Role::Client => policy.admission == Admission::ClientName,
+        };
+        if checks_name {
             let allowed = format!("[{}]", admitted(desired, allowed));
             options.push(("allowed-hostname", allowed));
         }

@@ -6,7 +6,9 @@
 use formats::role::Role;
 
 use crate::{
-    etcd_cluster::{change::Desired, names, render::certificate::admitted, spec::trust::Trust},
+    etcd_cluster::{
+        change::Desired, names, render::certificate::admitted, spec::access::Admission,
+    },
     host::{item::Item, rendered_file::sha256},
     name::NodeKey,
 };
@@ -25,7 +27,12 @@ impl GatewayFiles {
     /// file never refers to those of another stage of a CA rotation.
     pub fn paths(desired: &Desired, key: &NodeKey) -> Self {
         let stem = names::certificate_stem(&desired.name, key, "gateway");
-        let roots = sha256(desired.trusted_path().as_bytes());
+        let kind = if required_name(desired).is_some() {
+            ""
+        } else {
+            " unconstrained"
+        };
+        let roots = sha256((desired.trusted_path() + kind).as_bytes());
         Self {
             anchors: format!("{stem}-{}-anchors.crt", &roots[..8]),
             identity: format!("{stem}.pem"),
@@ -35,9 +42,15 @@ impl GatewayFiles {
     /// The paths, if the member uses the files. While it still accepts the certificates of a previous tool, it checks
     /// no names, and the gateway works without them. So it does if clients need no certificate.
     pub(crate) fn in_use(desired: &Desired, key: &NodeKey) -> Option<Self> {
-        (desired.constrains_names() && desired.trust == Trust::Issuer)
+        desired
+            .access()
+            .has_gateway_identity()
             .then(|| Self::paths(desired, key))
     }
+}
+
+fn required_name(desired: &Desired) -> Option<String> {
+    (desired.access().admission != Admission::WholeCa).then(|| admitted(desired, Role::Client))
 }
 
 /// The items that must precede the configuration file.
@@ -47,7 +60,7 @@ pub(crate) fn prerequisites(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     };
     let trust = Item::GatewayTrust {
         roots_path: desired.trusted_path(),
-        client_name: admitted(desired, Role::Client),
+        client_name: required_name(desired).unwrap_or_default(),
         anchors_path: files.anchors,
         identity_path: files.identity,
         user: desired.user.clone(),

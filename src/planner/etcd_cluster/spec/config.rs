@@ -56,6 +56,8 @@ pub struct Config {
     pub certificate_revocation: Option<bool>,
     /// Whether clients need the cluster's client name in their certificates. Defaults to true.
     pub verify_client_name: Option<bool>,
+    /// Names what `password_only_clients` and `verify_client_name` select.
+    pub client_admission: Option<String>,
     /// Hour of the day for scheduled defragmentation, which is disabled if unset.
     pub defragmentation_hour: Option<i64>,
     /// Parent of the members' data directories. Defaults to `/var/lib/etcd`.
@@ -152,7 +154,7 @@ impl Spec {
         check_scope(config, problems);
         check_admin_user(config.admin_user.as_deref(), problems);
         let adoption = read_adoption(config, problems);
-        let client_names = read_client_names(config, problems);
+        let (is_password_only, client_names) = read_admission(config, problems);
         let user = config
             .user
             .clone()
@@ -172,7 +174,7 @@ impl Spec {
             metrics_port,
             metrics_address,
             has_gateway: config.http_gateway == Some(true),
-            is_password_only: config.password_only_clients == Some(true),
+            is_password_only,
             checks_revocation: config.certificate_revocation == Some(true),
             client_names,
             defragmentation_hour,
@@ -199,7 +201,7 @@ impl Spec {
             migration,
             record: String::new(),
         })
-        .filter(|spec| password_only::is_valid(spec, problems))
+        .filter(|spec| is_access_valid(config, spec, problems))
     }
 }
 
@@ -469,19 +471,54 @@ fn read_migration(config: &Config, problems: &mut Problems) -> Migration {
     migration
 }
 
-fn read_client_names(config: &Config, problems: &mut Problems) -> super::ClientNames {
-    if config.verify_client_name != Some(false) {
-        return super::ClientNames::Verified;
+/// Whether clients need only a password, and which certificates are admitted otherwise.
+fn read_admission(config: &Config, problems: &mut Problems) -> (bool, super::ClientNames) {
+    use super::ClientNames::{Any, Verified};
+
+    let Some(named) = config.client_admission.as_deref() else {
+        let names = if config.verify_client_name == Some(false) {
+            Any
+        } else {
+            Verified
+        };
+        return (config.password_only_clients == Some(true), names);
+    };
+    for (alias, value) in [
+        ("password_only_clients", config.password_only_clients),
+        ("verify_client_name", config.verify_client_name),
+    ] {
+        if value.is_some() {
+            problems.error(
+                &[alias],
+                format!("{alias} cannot be set together with client_admission"),
+                format!("Remove {alias}."),
+            );
+        }
     }
-    if config.http_gateway == Some(true) {
+    if !["cluster", "ca", "password"].contains(&named) {
         problems.error(
-            &["verify_client_name"],
-            "verify_client_name cannot be false together with http_gateway",
-            "With the HTTP gateway, members always check the name in a client certificate. Give \
-             every client a certificate from this provider, and remove verify_client_name.",
+            &["client_admission"],
+            "Invalid client_admission",
+            format!("Use \"cluster\", \"ca\" or \"password\" instead of {named:?}."),
         );
     }
-    super::ClientNames::Any
+    (
+        named == "password",
+        if named == "ca" { Any } else { Verified },
+    )
+}
+
+/// Only a configuration with `client_admission` is refused for a flaw. Earlier releases accepted the others, so their plans warn.
+fn is_access_valid(config: &Config, spec: &Spec, problems: &mut Problems) -> bool {
+    if let Some(flaw) = spec
+        .access()
+        .flaw()
+        .filter(|_| config.client_admission.is_some())
+    {
+        problems.error(&[flaw.attribute], flaw.summary, flaw.detail);
+        return false;
+    }
+    super::password_only::is_valid(spec, problems)
 }
 
 fn read_adoption(config: &Config, problems: &mut Problems) -> Adoption {

@@ -1,5 +1,6 @@
 //! What the user configured, validated. It holds no observation and no progress of a change.
 
+pub(crate) mod access;
 pub(crate) mod adoption;
 pub(crate) mod checksums;
 pub(crate) mod config;
@@ -116,11 +117,6 @@ impl Spec {
     /// Whether the provider authenticates as etcd's user root. During a takeover it uses the previous tool's certificates.
     pub fn is_root(&self) -> bool {
         self.admin_user.is_some() && self.trust != Trust::Kept
-    }
-
-    /// Whether the client port checks certificates with name constraints, as the HTTP gateway requires.
-    pub(crate) fn constrains_names(&self) -> bool {
-        self.has_gateway && !self.is_password_only
     }
 
     /// The trigger of an in-place restore, if one is configured.

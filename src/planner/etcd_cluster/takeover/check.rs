@@ -461,14 +461,6 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
     let hint = "First apply the removal of take_over on its own, then make this change. Nothing was \
          changed.";
     problems.reject_combined_changes("take_over", hint, others);
-    if prior.adoption.keeps_gateway && !desired.has_gateway {
-        problems.warning(
-            &place,
-            format!("Members of {name} stop serving the gRPC gateway"),
-            "Clients that use JSON over HTTP, such as Patroni and APISIX, can no longer connect.\nHint: To keep \
-             the gateway, set http_gateway = true in this apply.",
-        );
-    }
     problems.warning(
         &place,
         format!(

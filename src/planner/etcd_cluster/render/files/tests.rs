@@ -261,3 +261,27 @@ fn the_gateway_replaces_the_name_check_of_the_client_port_only() {
         "enable-grpc-gateway"
     );
 }
+
+#[test]
+fn admitting_the_whole_ca_changes_only_the_check_of_client_names() {
+    use crate::etcd_cluster::{
+        fixture::{desired, key},
+        spec::ClientNames,
+    };
+
+    let options = |desired: &Desired| effective(desired, &key("1"), &desired.nodes[&key("1")]);
+    for (has_gateway, check) in [(false, "allowed-hostname"), (true, "trusted-ca-file")] {
+        let verified = desired(3).with(|next| next.has_gateway = has_gateway);
+        let (mut own, mut any) = (
+            options(&verified),
+            options(&verified.with(|next| next.client_names = ClientNames::Any)),
+        );
+        let check = format!("client-transport-security.{check}");
+        assert_ne!(own.remove(&check), any.remove(&check));
+        assert_eq!(own, any);
+        assert_eq!(
+            any.contains_key("client-transport-security.client-cert-file"),
+            has_gateway
+        );
+    }
+}

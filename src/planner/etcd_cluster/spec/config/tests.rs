@@ -193,3 +193,28 @@ fn same_configuration_has_the_same_fingerprint() {
     };
     assert_ne!(same, of(moved));
 }
+
+#[test]
+fn a_named_admission_refuses_what_its_alias_only_warns_of() {
+    let refused_at = |named: Option<&str>, verify_client_name, admin_user: Option<&str>| {
+        let config = Config {
+            client_admission: named.map(str::to_owned),
+            verify_client_name,
+            admin_user: admin_user.map(str::to_owned),
+            http_gateway: Some(true),
+            ..config(3)
+        };
+        problems(&config)
+            .into_iter()
+            .flat_map(|problem| problem.place)
+            .collect::<String>()
+    };
+    assert_eq!(refused_at(Some("ca"), None, None), "");
+    assert_eq!(refused_at(None, Some(false), Some("root")), "");
+    assert_eq!(refused_at(Some("ca"), None, Some("root")), "admin_user");
+    assert_eq!(
+        refused_at(Some("cluster"), Some(false), None),
+        "verify_client_name"
+    );
+    assert_eq!(refused_at(Some("all"), None, None), "client_admission");
+}

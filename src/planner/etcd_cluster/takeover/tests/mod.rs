@@ -311,7 +311,7 @@ fn nothing_else_changes_while_certificates_are_kept() {
     let mut own = desired(3);
     assert_eq!(
         message(&kept, &own),
-        "Members of k8s stop serving the gRPC gateway; Members of k8s will switch to certificates from main"
+        "Members of k8s will switch to certificates from main"
     );
     own.version.patch -= 1;
     assert!(message(&kept, &own).starts_with("version cannot change together with take_over"));
