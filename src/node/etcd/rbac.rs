@@ -71,7 +71,11 @@ pub(crate) async fn change(root: &Root, request: &ChangeRbacRequest) -> Result<(
         connection.check(USER_ADD)?;
     }
     let result = match request.action() {
-        Action::Enable if connection.has_authentication().await? => Ok(()),
+        // etcd refuses to delete root now.
+        Action::Enable if connection.has_authentication().await? => client
+            .user_change_password(ROOT_USER, random_password()?)
+            .await
+            .map(drop),
         Action::Enable => {
             check_root(root, &query)?;
             enable(client).await

@@ -15,6 +15,6 @@ pub use checks::{
 };
 pub use desired::{Config, Desired, PermissionConfig, UserConfig, Versions};
 pub use losses::warn;
-pub use plan::{drift, plan};
+pub use plan::{drift, plan, unobservable};
 pub use rules::{Access, Keys, Permission, Rules};
 pub use step::Step;

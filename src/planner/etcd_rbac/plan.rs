@@ -58,6 +58,37 @@ pub fn plan(desired: &Desired, observed: &Rules, applied: &Versions) -> Vec<Step
     steps
 }
 
+/// The steps that [`plan`] cannot derive, because etcd does not reveal passwords. A user that the plan announced as new may
+/// exist with any password, and so may every user of a restored backup.
+pub fn unobservable(
+    desired: &Desired,
+    observed: &Rules,
+    announced: &[Step],
+    is_restored: bool,
+) -> Vec<Step> {
+    let is_new = |name: &String| {
+        announced
+            .iter()
+            .any(|step| matches!(step, Step::CreateUser { user, .. } if user == name))
+    };
+    let users = desired
+        .rules
+        .users
+        .keys()
+        .filter(|user| observed.users.contains_key(*user) && (is_restored || is_new(user)));
+    let passwords = users.cloned().map(|user| {
+        if desired.password_versions.contains_key(&user) {
+            Step::SetPassword { user }
+        } else {
+            Step::RemovePassword { user }
+        }
+    });
+    // Enabling also removes the password of root.
+    passwords
+        .chain(announced.contains(&Step::Enable).then_some(Step::Enable))
+        .collect()
+}
+
 fn plan_role(
     name: &str,
     desired: &BTreeSet<Permission>,
@@ -179,5 +210,23 @@ mod tests {
         assert_eq!(change(None, Some("1")), "set the password of user app");
         assert_eq!(change(Some("1"), Some("2")), "set the password of user app");
         assert_eq!(change(Some("1"), None), "remove the password of user app");
+    }
+
+    #[test]
+    fn a_creation_over_existing_users_replaces_their_passwords() {
+        let desired = desired(&["a: read=/"], &["app: a"]);
+        let announced = plan(&desired, &Rules::default(), &Versions::new());
+        let removal = || Step::RemovePassword {
+            user: "app".to_owned(),
+        };
+        assert_eq!(
+            unobservable(&desired, &desired.rules, &announced, false),
+            [removal(), Step::Enable]
+        );
+        assert_eq!(
+            unobservable(&desired, &desired.rules, &[], true),
+            [removal()]
+        );
+        assert_eq!(unobservable(&desired, &desired.rules, &[], false), []);
     }
 }

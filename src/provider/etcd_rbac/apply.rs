@@ -5,6 +5,7 @@ use std::time::Duration;
 use planner::{
     etcd_rbac::{
         Desired, Rules, Step, check_announced, check_cluster_version, needs_all_members, plan,
+        unobservable,
     },
     problem::Problems,
 };
@@ -89,7 +90,19 @@ impl Run<'_> {
             let read = self.members.read().await;
             let (key, observed) =
                 read.map_err(|error| Failure::Host("read users and roles".to_owned(), error))?;
-            let steps = plan(self.desired, &observed.rules, applied);
+            let differences = plan(self.desired, &observed.rules, applied);
+            let mut steps = differences.clone();
+            if rounds == 0 {
+                let announced = self.baseline.steps(self.desired);
+                steps.extend(unobservable(
+                    self.desired,
+                    &observed.rules,
+                    &announced,
+                    self.baseline.is_restored,
+                ));
+                steps.sort();
+                steps.dedup();
+            }
             let Some(first) = steps.first() else {
                 return Ok(observed.rules);
             };
@@ -119,7 +132,7 @@ impl Run<'_> {
                 );
                 return Err(Failure::Host(first.to_string(), HostError::NotYet(why)));
             }
-            self.check(&steps).await.map_err(Failure::Refused)?;
+            self.check(&differences).await.map_err(Failure::Refused)?;
             for step in &steps {
                 tracing::info!(%step, "changing users and roles");
                 let taken = self.members.take(key, step, self.config).await;
