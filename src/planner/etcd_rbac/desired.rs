@@ -114,9 +114,8 @@ fn check_user(name: &str, user: &UserConfig, config: &Config, problems: &mut Pro
         } else if role != ROOT_USER && !config.roles.contains_key(role) {
             let near = nearest(role, config.roles.keys().map(String::as_str));
             let near = near.map_or_else(String::new, |near| format!(" Did you mean {near:?}?"));
-            let detail = format!(
-                "User {name:?} has the role {role:?}, but no role block has this name.{near}"
-            );
+            let detail =
+                format!("User {name:?} has the role {role:?}, but no role has this name.{near}");
             problems.error(&["user", name], "Unknown role", detail);
         }
     }

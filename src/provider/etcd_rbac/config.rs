@@ -8,6 +8,7 @@ use planner::{
 };
 use tf_plugin::Value;
 
+use super::maps;
 use crate::config::values::{text, texts};
 
 /// bcrypt, which etcd hashes passwords with, accepts no more.
@@ -21,7 +22,9 @@ fn blocks<'a>(
 }
 
 /// Reads a configuration, plan or state. Returns `None` if anything but a password is unknown.
-pub(super) fn read(values: &Value, problems: &mut Problems) -> Option<Desired> {
+pub(super) fn read(given: &Value, problems: &mut Problems) -> Option<Desired> {
+    maps::check(given, problems);
+    let values = &maps::as_blocks(given);
     let is_user_known = |user: &Value| {
         !user.is_unknown()
             && user.get("roles").is_wholly_known()
@@ -55,17 +58,20 @@ pub(super) fn read(values: &Value, problems: &mut Problems) -> Option<Desired> {
         });
         config.roles.insert(name.clone(), permissions.collect());
     }
-    Some(Desired::read(&config, problems))
+    let desired = Desired::read(&config, problems);
+    maps::relocate(given, problems);
+    Some(desired)
 }
 
 /// The write-only password of a user. Only a configuration has it.
 pub(super) fn password<'a>(config: &'a Value, user: &str) -> Option<&'a str> {
-    config.get("user").get(user).get("password").as_str()
+    let of_block = config.get("user").get(user).get("password").as_str();
+    of_block.or_else(|| config.get("passwords").get(user).as_str())
 }
 
 /// Validates the passwords that are known, without quoting them.
 pub(super) fn check_passwords(config: &Value, problems: &mut Problems) {
-    for (name, user) in blocks(config, "user") {
+    for (name, user) in blocks(&maps::as_blocks(config), "user") {
         let (password, version) = (user.get("password"), user.get("password_version"));
         let is_known = !password.is_unknown() && !version.is_unknown();
         let detail = if is_known && password.is_null() != version.is_null() {
@@ -83,6 +89,7 @@ pub(super) fn check_passwords(config: &Value, problems: &mut Problems) {
         };
         problems.error(&["user", name], "Invalid password", detail);
     }
+    maps::relocate(config, problems);
 }
 
 /// Sets the arguments that describe `rules`, for an import.

@@ -3,6 +3,7 @@
 mod apply;
 mod baseline;
 mod config;
+mod maps;
 mod members;
 mod schema;
 

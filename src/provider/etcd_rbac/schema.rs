@@ -37,6 +37,7 @@ pub(super) fn schema() -> Schema {
             ),
         ),
     ];
+    attributes.extend(super::maps::attributes());
     attributes.extend(attributes::reports());
     Schema {
         version: 0,
