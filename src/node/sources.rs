@@ -14,8 +14,15 @@ use sha2::{Digest, Sha256};
 pub(crate) const MARK: &str = "sources ";
 
 /// The crates under `src/` that the helper is built from.
-const CRATES: [&str; 7] = [
-    "dns", "formats", "input", "messages", "node", "secret", "store",
+const CRATES: [&str; 8] = [
+    "dns",
+    "formats",
+    "input",
+    "messages",
+    "node",
+    "provisioner",
+    "secret",
+    "store",
 ];
 
 /// SHA-256 (hex) of those crates' sources. Also tells Cargo to rerun when they change.

@@ -15,6 +15,7 @@ use crate::{
     download::{Delivery, Downloads},
     lifecycle::state_index::InState,
     mutex::held,
+    pki::external::Signers,
     talos_artifact::Claims,
 };
 
@@ -43,6 +44,7 @@ pub(crate) struct Context {
     pub(crate) wrong_keys: Mutex<HashMap<(String, HostKey), Diagnostic>>,
     /// The Talos image files that objects in this run use.
     pub(crate) claims: Claims,
+    pub(crate) signers: Signers,
 }
 
 /// The phase in which a name is reserved. They are separate because Core plans a creation again

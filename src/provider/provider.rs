@@ -34,6 +34,7 @@ use crate::{
     etcd_step_ca::EtcdStepCa,
     lifecycle::state_index::InState,
     on_hosts::HostResource,
+    pki::external::Signers,
     remote::helper,
     talos_artifact::{Claims, SchematicId, TalosArtifact},
 };
@@ -124,6 +125,7 @@ impl EtcdProvider {
             in_state: InState::default(),
             wrong_keys: Mutex::default(),
             claims: Claims::default(),
+            signers: Signers::default(),
         }))
     }
 }

@@ -170,6 +170,7 @@ impl Sent for proto::CaFact {
         self.intermediate_fingerprint.make_printable();
         self.request_der.make_printable();
         self.previous.make_printable();
+        self.encrypted_key.make_printable();
     }
 }
 impl Sent for proto::PreviousCa {

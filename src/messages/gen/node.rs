@@ -333,6 +333,9 @@ pub struct CaQuery {
     /// The service with which another tool runs a step-ca. `directory` may then be empty.
     #[prost(string, tag = "60")]
     pub previous_unit: ::prost::alloc::string::String,
+    /// With `urls`: fetch this provisioner's encrypted key instead of the root.
+    #[prost(string, tag = "61")]
+    pub provisioner: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -941,6 +944,9 @@ pub struct CaFact {
     /// Set if the query names a previous unit.
     #[prost(message, optional, tag = "60")]
     pub previous: ::core::option::Option<PreviousCa>,
+    /// The encrypted key that the query asked for.
+    #[prost(string, tag = "61")]
+    pub encrypted_key: ::prost::alloc::string::String,
 }
 /// A step-ca that another tool runs, as its command line and its ca.json describe it.
 #[allow(clippy::all)]
@@ -1712,11 +1718,9 @@ pub struct ExternalCa {
     /// SHA-256 of its root in DER, hex.
     #[prost(string, tag = "2")]
     pub root_fingerprint: ::prost::alloc::string::String,
-    /// A JWK provisioner and the password of its key. The password is never stored.
-    #[prost(string, tag = "3")]
-    pub provisioner: ::prost::alloc::string::String,
-    #[prost(string, tag = "4")]
-    pub password: ::prost::alloc::string::String,
+    /// A one-time token for exactly this CSR and its names.
+    #[prost(string, tag = "5")]
+    pub token: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -109,8 +109,22 @@ async fn health(place: &Path, port: u32, root_pem: &str) -> Result<(), String> {
     }
 }
 
-/// Fetches the root of an external CA.
+/// Fetches the root of an external CA, or a provisioner's encrypted key.
 async fn external_fact(query: &CaQuery) -> CaFact {
+    if !query.provisioner.is_empty() {
+        return match ca::encrypted_key(&query.urls, &query.root_fingerprint, &query.provisioner)
+            .await
+        {
+            Ok(encrypted_key) => CaFact {
+                encrypted_key,
+                ..CaFact::default()
+            },
+            Err(failed) => CaFact {
+                error: failed.to_string(),
+                ..CaFact::default()
+            },
+        };
+    }
     match ca::external_root(&query.urls, &query.root_fingerprint).await {
         Ok(root_pem) => CaFact {
             present: true,

@@ -10,6 +10,7 @@ use planner::{
 use crate::{
     lifecycle::{diagnostics::HostError, executor::Ensure},
     on_hosts::{Job, Target},
+    pki::external::Provisioner,
     pki::issuance::{self, Order},
     remote::{
         hosts::Hosts,
@@ -69,7 +70,7 @@ pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensur
             ..Consumer::default()
         },
         serial: planner::revocation::serial(&desired.id).filter(|_| desired.is_revocable),
-        external_ca: issuance::external_ca(
+        external_ca: Provisioner::of(
             &desired.issuer,
             job.config.get("cluster").get("issuer"),
             job.config,

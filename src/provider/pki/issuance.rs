@@ -4,20 +4,21 @@
 use std::time::Duration;
 
 use host::proto::{
-    CaQuery, Consumer, CreateCertificateRequestRequest, ExternalCa, FileQuery,
-    InstallCertificateRequest, ObserveRequest, SignRequest, SignResponse,
+    CaQuery, Consumer, CreateCertificateRequestRequest, FileQuery, InstallCertificateRequest,
+    ObserveRequest, SignRequest, SignResponse,
 };
 use planner::{
     etcd_cluster::{CERTIFICATE_MODE, Subject},
     name::{Name, NodeKey},
     pki::issuer::Issuer,
 };
-use tf_plugin::Value;
 
 use crate::{
-    config::values::text,
     lifecycle::{diagnostics::HostError, executor::Ensure},
-    pki::root_certificate,
+    pki::{
+        external::{self, Provisioner},
+        root_certificate,
+    },
     remote::{
         hosts::{Hosts, join_with_grace},
         requests::ensured,
@@ -40,45 +41,11 @@ pub(crate) async fn known_root(hosts: &Hosts, issuer: &Issuer, key: &NodeKey) ->
     root_certificate::find(&pem, issuer.fingerprint.as_deref()?)
 }
 
-/// Fetches the root certificate of an external CA through the first host that can reach it.
-async fn external_root(hosts: &Hosts, issuer: &Issuer) -> Result<String, HostError> {
-    let expected = issuer.fingerprint.clone().unwrap_or_default();
-    let query = CaQuery {
-        urls: issuer.urls.clone(),
-        root_fingerprint: expected.clone(),
-        ..CaQuery::default()
-    };
-    let mut why = "no host is reachable".to_owned();
-    for key in hosts.keys() {
-        let request = ObserveRequest {
-            cas: vec![query.clone()],
-            ..ObserveRequest::default()
-        };
-        let Ok(response) = hosts.observe(key, request).await else {
-            continue;
-        };
-        let fact = response.cas.into_iter().next().unwrap_or_default();
-        if let Some(root) = root_certificate::find(&fact.root_pem, &expected) {
-            return Ok(root);
-        }
-        why = fact.error;
-    }
-    Err(HostError::Refused {
-        why: format!(
-            "cannot fetch the root certificate of CA {}: {why}",
-            issuer.name
-        ),
-        hint: "check urls and root_fingerprint in issuer, and make sure that the hosts can reach \
-             the CA's port."
-            .to_owned(),
-    })
-}
-
 /// Fetches the issuer's root certificate and verifies its fingerprint. `hosts` are the consumer's
 /// hosts.
 pub(crate) async fn root(hosts: &Hosts, ca: &Hosts, issuer: &Issuer) -> Result<String, HostError> {
     if issuer.is_external() {
-        return external_root(hosts, issuer).await;
+        return external::root(hosts, issuer).await;
     }
     let expected = issuer.fingerprint.clone().unwrap_or_default();
     let query = CaQuery {
@@ -133,31 +100,6 @@ pub(crate) fn of_ca(ca: &Hosts, key: &NodeKey, name: &Name, error: HostError) ->
     }
 }
 
-/// How to reach an external CA; `None` for a managed one. `handle` is the `issuer` object, and
-/// `config` has the write-only password.
-pub(crate) fn external_ca(
-    issuer: &Issuer,
-    handle: &Value,
-    config: &Value,
-) -> Result<Option<ExternalCa>, HostError> {
-    if !issuer.is_external() {
-        return Ok(None);
-    }
-    let password = text(config, "issuer_password").ok_or_else(|| HostError::Refused {
-        why: format!(
-            "the CA {} requires its provisioner password to sign certificates",
-            issuer.name
-        ),
-        hint: "set issuer_password, and apply again.".to_owned(),
-    })?;
-    Ok(Some(ExternalCa {
-        urls: issuer.urls.clone(),
-        root_fingerprint: issuer.fingerprint.clone().unwrap_or_default(),
-        provisioner: text(handle, "provisioner").unwrap_or_default(),
-        password,
-    }))
-}
-
 /// A certificate to issue.
 pub(crate) struct Order<'a> {
     /// The owner's name in the host's ledger, and its ID.
@@ -175,7 +117,7 @@ pub(crate) struct Order<'a> {
     /// The serial number of a revocable certificate, which step-ca does not renew.
     pub(crate) serial: Option<u64>,
     /// How to reach an external CA.
-    pub(crate) external_ca: Option<ExternalCa>,
+    pub(crate) external_ca: Option<Provisioner>,
 }
 
 /// Generates the key if it is missing, has the CA sign the certificate, and installs it.
@@ -203,7 +145,7 @@ pub(crate) async fn issue(
             client.create_certificate_request(request).await
         })
         .await?;
-    let request = SignRequest {
+    let mut request = SignRequest {
         ca_directory: order.issuer.directory.clone(),
         ca_port: order.issuer.port.into(),
         csr_pem: csr.csr_pem,
@@ -212,13 +154,13 @@ pub(crate) async fn issue(
         ip_addresses: expected.ip_addresses,
         lifetime_seconds: order.lifetime_s,
         consumer: Some(order.consumer),
-        external_ca: order.external_ca,
         is_short_lived: order.serial.is_some(),
         serial: order.serial.unwrap_or_default(),
         ..SignRequest::default()
     };
     let name = &order.issuer.name;
-    let signed = if request.external_ca.is_some() {
+    let signed = if let Some(provisioner) = &order.external_ca {
+        request.external_ca = Some(provisioner.authorize(hosts, key, &request).await?);
         let signed = hosts.call(key, "Sign", |mut client| async move {
             client.sign(request).await
         });

@@ -2,6 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
+use provisioner::http::{MAX_RESPONSE_BYTES, text_up_to};
 use rustls::{
     ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
     client::{
@@ -188,28 +189,9 @@ pub(crate) fn with_tls(config: ClientConfig) -> Result<reqwest::Client, Failed> 
         })
 }
 
-/// Certificates and error responses have only a few kilobytes.
-pub(super) const MAX_RESPONSE_BYTES: usize = 64 << 10;
-
 /// Reads a response body up to the size limit, so that an endless one cannot fill memory or logs.
 pub(crate) async fn text(answer: reqwest::Response) -> reqwest::Result<String> {
     text_up_to(answer, MAX_RESPONSE_BYTES).await
-}
-
-/// Like [`text`], with a custom limit.
-pub(super) async fn text_up_to(
-    mut answer: reqwest::Response,
-    limit_bytes: usize,
-) -> reqwest::Result<String> {
-    let mut bytes = Vec::new();
-    while let Some(chunk) = answer.chunk().await? {
-        let room = limit_bytes - bytes.len();
-        bytes.extend_from_slice(&chunk[..chunk.len().min(room)]);
-        if chunk.len() >= room {
-            break;
-        }
-    }
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// A client for the CA on this host, and its base URL.

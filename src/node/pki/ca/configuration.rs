@@ -6,11 +6,12 @@ use std::{
 };
 
 use formats::issuer::is_reserved_ca_name;
+use provisioner::token;
 use rcgen::KeyPair;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use super::{CONFIGURATION, previous::Kept, token};
+use super::{CONFIGURATION, previous::Kept};
 use crate::{
     failure::Failed,
     proto::{InitialiseCaRequest, failure::Kind},

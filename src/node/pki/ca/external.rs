@@ -1,48 +1,22 @@
-//! An external step-ca: fetches its root, and signs with a password-protected provisioner.
+//! An external step-ca: fetches its root, and requests certificates with one-time tokens from the controller.
 //!
-//! Requests are sent from the host that needs the certificate, which must reach the CA for renewals
-//! anyway. The password is held in memory only during the request.
+//! Requests are sent from the host that needs the certificate, which must reach the CA for renewals anyway.
 
-use reqwest::{Client, Url};
+use provisioner::http::{MAX_RESPONSE_BYTES, read};
+use reqwest::Client;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::{
-    client::{MAX_RESPONSE_BYTES, client, text_up_to, unverified},
-    csr, jwe,
-    response::{Signed, reason},
-    token::{self, Grant, Signer},
+    client::{client, unverified},
+    csr,
+    response::Signed,
 };
 use crate::{
-    failure::{Failed, chain},
+    failure::Failed,
     pki::x509,
     proto::{ExternalCa, SignRequest, SignResponse, failure::Kind},
-    secret::Secret,
 };
-
-/// step-ca's default page size. Each provisioner includes its certificate templates.
-const PAGE_LENGTH: &str = "20";
-/// The maximum size of one page.
-const PAGE_BYTES: usize = 4 << 20;
-/// Guards against an endless list.
-const MAX_PAGES: usize = 500;
-
-/// The response to /provisioners (`api/api.go` in smallstep/certificates).
-#[derive(Deserialize)]
-struct Provisioners {
-    provisioners: Vec<Provisioner>,
-    /// Empty on the last page.
-    #[serde(default, rename = "nextCursor")]
-    next_cursor: String,
-}
-
-#[derive(Deserialize)]
-struct Provisioner {
-    #[serde(default)]
-    name: String,
-    #[serde(default, rename = "encryptedKey")]
-    encrypted_key: String,
-}
 
 /// The response to /root/{sha256}.
 #[derive(Deserialize)]
@@ -80,24 +54,12 @@ pub(crate) async fn root(urls: &[String], fingerprint: &str) -> Result<String, F
 
 /// Validates a CSR and has the external CA sign it.
 pub(super) async fn sign(request: &SignRequest, ca: &ExternalCa) -> Result<SignResponse, Failed> {
-    let der = csr::check(request)?;
+    csr::check(request)?;
     let (url, root_pem) = find(&ca.urls, &ca.root_fingerprint).await?;
     let client = client(&root_pem, None, None)?;
-    let provisioner = signer(&client, &url, ca).await?;
-    let sans = request.dns_names.iter().chain(&request.ip_addresses);
-    let sans: Vec<String> = sans.cloned().collect();
-    // The CA accepts a token for any of its names, regardless of the port.
-    let grant = Grant {
-        provisioner: &ca.provisioner,
-        audience: &format!("{url}/1.0/sign"),
-        root_fingerprint: &ca.root_fingerprint,
-        subject: &request.common_name,
-        sans: &sans,
-        request: &der,
-    };
     let body = json!({
         "csr": request.csr_pem,
-        "ott": token::mint(Some(&provisioner), &grant)?,
+        "ott": ca.token,
         "notAfter": format!("{}s", request.lifetime_seconds),
     });
     let answer = client.post(format!("{url}/1.0/sign")).json(&body).send();
@@ -117,81 +79,19 @@ pub(super) async fn sign(request: &SignRequest, ca: &ExternalCa) -> Result<SignR
     })
 }
 
-/// Downloads the provisioner's encrypted key, which is public, and decrypts it with the password.
-async fn signer(client: &Client, url: &str, ca: &ExternalCa) -> Result<Signer, Failed> {
-    let name = &ca.provisioner;
-    let refused = |why: String| {
-        let message = format!("the provisioner {name} of the CA at {url} cannot be used: {why}");
-        Failed::new(Kind::CaRefused, name, message)
-    };
-    let own = find_provisioner(client, url, name).await.map_err(refused)?;
-    let own = own.ok_or_else(|| {
-        refused(
-            "the CA has no JWK provisioner with this name that publishes its encrypted key"
-                .to_owned(),
-        )
-    })?;
-    let password = Secret::new(ca.password.clone());
-    // Key derivation takes about half a million rounds of SHA-256.
-    let opened = tokio::task::spawn_blocking(move || {
-        let key = jwe::open(&own.encrypted_key, password.expose())?;
-        Signer::read(&key).ok_or("its key is not a P-256 key")
-    });
-    let opened = opened.await;
-    let opened = opened.map_err(|error| Failed::internal("Sign", error))?;
-    opened.map_err(|why| refused(why.to_owned()))
-}
-
-/// Searches all pages for the named provisioner with an encrypted key.
-async fn find_provisioner(
-    client: &Client,
-    url: &str,
+/// Fetches a provisioner's encrypted key, which is public, for a controller that cannot reach the CA.
+pub(crate) async fn encrypted_key(
+    urls: &[String],
+    fingerprint: &str,
     name: &str,
-) -> Result<Option<Provisioner>, String> {
-    let mut cursor = String::new();
-    for _ in 0..MAX_PAGES {
-        let query = [("limit", PAGE_LENGTH), ("cursor", cursor.as_str())];
-        let page = Url::parse_with_params(&format!("{url}/provisioners"), query)
-            .map_err(|error| error.to_string())?;
-        let page = read(client.get(page).send().await, PAGE_BYTES).await?;
-        let page: Provisioners = serde_json::from_str(&page)
-            .map_err(|error| format!("the list of provisioners cannot be parsed: {error}"))?;
-        let mut listed = page.provisioners.into_iter();
-        let found = listed.find(|one| one.name == name && !one.encrypted_key.is_empty());
-        if found.is_some() || page.next_cursor.is_empty() {
-            return Ok(found);
-        }
-        cursor = page.next_cursor;
-    }
-    Err(format!(
-        "it is not on the first {MAX_PAGES} pages of the list of provisioners"
-    ))
+) -> Result<String, Failed> {
+    let (url, root_pem) = find(urls, fingerprint).await?;
+    let found = provisioner::http::encrypted_key(&client(&root_pem, None, None)?, &url, name).await;
+    found.map_err(|why| Failed::new(Kind::CaRefused, name, why))
 }
 
 async fn get(client: &Client, url: &str) -> Result<String, String> {
     read(client.get(url).send().await, MAX_RESPONSE_BYTES).await
-}
-
-/// Returns the body of a successful response, or the error.
-async fn read(
-    answer: reqwest::Result<reqwest::Response>,
-    limit_bytes: usize,
-) -> Result<String, String> {
-    let answer = answer.map_err(|error| chain(&error.without_url()))?;
-    let status = answer.status();
-    // An error body ends up in messages and logs, so keep it short.
-    let limit_bytes = if status.is_success() {
-        limit_bytes
-    } else {
-        MAX_RESPONSE_BYTES
-    };
-    let text = text_up_to(answer, limit_bytes).await;
-    let text = text.map_err(|error| chain(&error.without_url()))?;
-    if status.is_success() {
-        Ok(text)
-    } else {
-        Err(reason(&text).unwrap_or_else(|| status.to_string()))
-    }
 }
 
 #[cfg(test)]
@@ -206,7 +106,7 @@ mod tests {
     /// Looks up a provisioner on a CA that has `count` of them, each with a 4 KiB template.
     /// Pagination follows `Collection.Find` in authority/provisioner/collection.go of
     /// smallstep/certificates.
-    async fn look_up(name: &str, count: usize) -> String {
+    async fn look_up(name: &str, count: usize) -> Result<String, String> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
         let url = format!("http://{}", listener.local_addr().expect("an address"));
         std::thread::spawn(move || {
@@ -232,21 +132,14 @@ mod tests {
                 let _ = stream.write_all(answer.as_bytes());
             }
         });
-        let ca = ExternalCa {
-            provisioner: name.to_owned(),
-            ..ExternalCa::default()
-        };
         let client = client("", None, None).expect("a client");
-        let failed = signer(&client, &url, &ca).await.err();
-        failed.expect("no provisioner has a real key").to_string()
+        provisioner::http::encrypted_key(&client, &url, name).await
     }
 
     #[tokio::test]
     async fn finds_a_provisioner_on_a_later_page() {
-        // The provisioner is found, but its key is not a valid JWE.
-        let found = look_up("p129", 130).await;
-        assert!(found.contains("its encrypted key is malformed"), "{found}");
-        let absent = look_up("p130", 130).await;
+        assert_eq!(look_up("p129", 130).await.as_deref(), Ok("x"));
+        let absent = look_up("p130", 130).await.expect_err("no such provisioner");
         assert!(
             absent.contains("no JWK provisioner with this name"),
             "{absent}"

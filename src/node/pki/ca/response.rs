@@ -1,7 +1,6 @@
 //! Parses step-ca's responses to signing and renewal requests.
 
 use serde::Deserialize;
-use serde_json::Value as Json;
 
 /// The response to /1.0/sign and /1.0/renew (`api/api.go`).
 #[derive(Deserialize)]
@@ -27,25 +26,9 @@ impl Signed {
     }
 }
 
-/// The message in step-ca's error response (`errs/error.go`).
-pub(super) fn reason(text: &str) -> Option<String> {
-    let answer: Json = serde_json::from_str(text).ok()?;
-    let message = answer["message"].as_str()?.trim_end_matches('.');
-    (!message.is_empty()).then(|| message.to_owned())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn extracts_the_message_of_an_error_response() {
-        let text = r#"{"status":403,"message":"The request was forbidden."}"#;
-        assert_eq!(reason(text).as_deref(), Some("The request was forbidden"));
-        for other in ["", "Bad Gateway", "{}", r#"{"message":""}"#] {
-            assert_eq!(reason(other), None, "{other}");
-        }
-    }
 
     #[test]
     fn joins_the_whole_chain() {

@@ -6,6 +6,10 @@ use std::{
 };
 
 use formats::ca::Manifest;
+use provisioner::{
+    http::reason,
+    token::{self, Grant, Signer},
+};
 use rcgen::KeyPair;
 use reqwest::StatusCode;
 use serde_json::{Value as Json, json};
@@ -15,11 +19,11 @@ use super::{
     client::{loopback, text},
     configuration::Configuration,
     consumers, csr, external,
-    response::{Signed, reason},
+    response::Signed,
     short_lived,
-    token::{self, Grant, Signer},
 };
 use crate::{
+    clock,
     failure::{Failed, chain},
     files::root::Root,
     pki::x509,
@@ -30,6 +34,9 @@ use crate::{
 
 /// How long to retry while step-ca is starting.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
+/// The helper uses a token immediately, on the host that minted it.
+const TOKEN_LIFETIME_S: i64 = 10;
+
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The provisioner's private key; it never leaves this host.
@@ -163,17 +170,19 @@ fn body(request: &SignRequest, prepared: &Prepared) -> Result<Json, Failed> {
         .chain(&request.ip_addresses)
         .cloned()
         .collect();
-    let token = token::mint(
-        Signer::of(key).as_ref(),
-        &Grant {
-            provisioner,
-            audience: &audience(configuration.own_name()?),
-            root_fingerprint: &x509::fingerprint(root_pem),
-            subject: &request.common_name,
-            sans: &sans,
-            request: der,
-        },
-    )?;
+    let now = clock::now_ms() / 1000;
+    let grant = Grant {
+        validity_s: now..now + TOKEN_LIFETIME_S,
+        provisioner,
+        audiences: &[audience(configuration.own_name()?)],
+        root_fingerprint: &x509::fingerprint(root_pem),
+        subject: &request.common_name,
+        sans: &sans,
+        request: der,
+    };
+    let token = Signer::of(key).and_then(|signer| token::mint(&signer, &grant));
+    let token =
+        token.ok_or_else(|| Failed::internal(provisioner, "the provisioner's key cannot sign"))?;
     Ok(json!({
         "csr": request.csr_pem,
         "ott": token,

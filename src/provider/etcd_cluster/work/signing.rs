@@ -11,6 +11,7 @@ use super::{ClusterWork, held};
 use crate::{
     etcd_cluster::certify::order,
     lifecycle::{diagnostics::HostError, executor::Ensure},
+    pki::external::Provisioner,
     pki::issuance::{self, Order, issue},
     remote::{hosts::Hosts, requests},
 };
@@ -62,7 +63,7 @@ impl ClusterWork<'_> {
         let sources = sources.unwrap_or_default();
         let desired = self.current_configuration(key);
         let order = Order {
-            external_ca: issuance::external_ca(
+            external_ca: Provisioner::of(
                 &self.desired.issuer,
                 self.config.get("issuer"),
                 self.config,

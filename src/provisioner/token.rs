@@ -1,5 +1,7 @@
 //! One-time tokens of a JWK provisioner (step-ca `authority/provisioner/jwk.go`).
 
+use std::ops::Range;
+
 use aws_lc_rs::{
     digest::{SHA256, digest},
     rand::SystemRandom,
@@ -9,26 +11,28 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use rcgen::KeyPair;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
+use zeroize::Zeroizing;
 
-use crate::{clock, failure::Failed, files::digest, secret::Secret};
-
-/// The helper uses a token immediately, on the host that minted it. step-ca allows another minute
-/// of clock skew.
-const LIFETIME_S: i64 = 10;
+use crate::jwe;
 
 /// What a token authorizes, and who issues it.
-pub(super) struct Grant<'a> {
-    pub(super) provisioner: &'a str,
-    pub(super) audience: &'a str,
-    pub(super) root_fingerprint: &'a str,
-    pub(super) subject: &'a str,
-    pub(super) sans: &'a [String],
+#[derive(Debug)]
+#[allow(missing_docs, reason = "some names need no explanation")]
+pub struct Grant<'a> {
+    pub provisioner: &'a str,
+    /// The signing URLs at which the token is valid.
+    pub audiences: &'a [String],
+    /// In Unix seconds. step-ca allows another minute of clock skew.
+    pub validity_s: Range<i64>,
+    pub root_fingerprint: &'a str,
+    pub subject: &'a str,
+    pub sans: &'a [String],
     /// The only CSR that the token is valid for, in DER.
-    pub(super) request: &'a [u8],
+    pub request: &'a [u8],
 }
 
 /// The provisioner's public key as a JWK, for ca.json.
-pub(super) fn jwk(key: &KeyPair) -> Json {
+pub fn jwk(key: &KeyPair) -> Json {
     // An uncompressed point: 4, then x and y of 32 bytes each (SEC 1, 2.3.3).
     let point = key.public_key_raw();
     let (x, y) = (encode(&point[1..33]), encode(&point[33..65]));
@@ -40,29 +44,39 @@ fn encode(bytes: impl AsRef<[u8]>) -> String {
 }
 
 /// The key ID in ca.json and in tokens.
-pub(super) fn kid(key: &KeyPair) -> String {
-    digest::bytes(key.public_key_raw())[..32].to_owned()
+pub fn kid(key: &KeyPair) -> String {
+    hex::encode(digest(&SHA256, key.public_key_raw()))[..32].to_owned()
 }
 
 /// A provisioner's private key and its key ID.
-pub(super) struct Signer {
+#[derive(Debug)]
+pub struct Signer {
     kid: String,
     pair: EcdsaKeyPair,
 }
 
 impl Signer {
     /// From a key that the helper generated.
-    pub(super) fn of(key: &KeyPair) -> Option<Self> {
-        let pkcs8 = Secret::new(key.serialize_der());
-        let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, pkcs8.expose());
+    pub fn of(key: &KeyPair) -> Option<Self> {
+        let pkcs8 = Zeroizing::new(key.serialize_der());
+        let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, pkcs8.as_slice());
         Some(Self {
             kid: kid(key),
             pair: pair.ok()?,
         })
     }
 
+    /// From the encrypted key that step-ca publishes. This takes about half a million rounds of SHA-256.
+    ///
+    /// # Errors
+    /// The password is wrong, or the key is unsupported.
+    pub fn decrypt(encrypted_key: &str, password: &str) -> Result<Self, &'static str> {
+        Self::read(&jwe::open(encrypted_key, password.as_bytes())?)
+            .ok_or("its key is not a P-256 key")
+    }
+
     /// From a JWK (RFC 7518, 6.2). Only P-256, step's default, is supported.
-    pub(super) fn read(jwk: &Secret) -> Option<Self> {
+    fn read(jwk: &[u8]) -> Option<Self> {
         #[derive(Deserialize)]
         struct Key {
             kid: String,
@@ -70,13 +84,13 @@ impl Signer {
             y: String,
             d: String,
         }
-        let key: Key = serde_json::from_slice(jwk.expose()).ok()?;
+        let key: Key = serde_json::from_slice(jwk).ok()?;
         let decode = |text: &str| URL_SAFE_NO_PAD.decode(text).ok();
         let point = [vec![4], decode(&key.x)?, decode(&key.y)?].concat();
-        let private = Secret::new(decode(&key.d)?);
+        let private = Zeroizing::new(decode(&key.d)?);
         let pair = EcdsaKeyPair::from_private_key_and_public_key(
             &ECDSA_P256_SHA256_FIXED_SIGNING,
-            private.expose(),
+            private.as_slice(),
             &point,
         );
         Some(Self {
@@ -86,26 +100,25 @@ impl Signer {
     }
 }
 
-/// Mints a token that authorizes one CSR with exactly these names, for a few seconds.
+/// Mints a token that authorizes one CSR with exactly these names.
 ///
 /// step-ca remembers used tokens until it restarts, and then rejects all older ones. Even a leaked
 /// token cannot be used for another key.
-pub(super) fn mint(signer: Option<&Signer>, grant: &Grant<'_>) -> Result<String, Failed> {
-    let failed = || Failed::internal(grant.provisioner, "the provisioner's key cannot sign");
-    let signer = signer.ok_or_else(failed)?;
-    let now = clock::now_ms() / 1000;
+pub fn mint(signer: &Signer, grant: &Grant<'_>) -> Option<String> {
+    let mut id = [0; 32];
+    aws_lc_rs::rand::fill(&mut id).ok()?;
     let header = json!({ "alg": "ES256", "kid": signer.kid, "typ": "JWT" });
     let claims = json!({
         "iss": grant.provisioner,
-        "aud": grant.audience,
+        "aud": grant.audiences,
         "sub": grant.subject,
         "sans": grant.sans,
         "sha": grant.root_fingerprint,
-        "iat": now,
-        "nbf": now,
-        "exp": now + LIFETIME_S,
+        "iat": grant.validity_s.start,
+        "nbf": grant.validity_s.start,
+        "exp": grant.validity_s.end,
         "cnf": { "x5rt#S256": encode(digest(&SHA256, grant.request)) },
-        "jti": String::from_utf8_lossy(Secret::random(32).expose()),
+        "jti": hex::encode(id),
     });
     let text = format!(
         "{}.{}",
@@ -115,8 +128,8 @@ pub(super) fn mint(signer: Option<&Signer>, grant: &Grant<'_>) -> Result<String,
     let signature = signer
         .pair
         .sign(&SystemRandom::new(), text.as_bytes())
-        .map_err(|_| failed())?;
-    Ok(format!("{text}.{}", encode(signature)))
+        .ok()?;
+    Some(format!("{text}.{}", encode(signature)))
 }
 
 #[cfg(test)]
@@ -131,21 +144,22 @@ mod tests {
         let sans = ["k8s.peer.etcd.internal".to_owned()];
         let grant = Grant {
             provisioner: "etcd-provisioner",
-            audience: "https://localhost/1.0/sign",
+            audiences: &["https://localhost/1.0/sign".to_owned()],
+            validity_s: 100..110,
             root_fingerprint: "ab",
             subject: "k8s.peer.etcd.internal",
             sans: &sans,
             request: b"abc",
         };
-        let signer = Signer::of(&key);
-        let token = mint(signer.as_ref(), &grant).expect("a token");
+        let signer = Signer::of(&key).expect("a signer");
+        let token = mint(&signer, &grant).expect("a token");
         let parts: Vec<&str> = token.split('.').collect();
         let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).expect("base64");
         let header: Json = serde_json::from_slice(&decode(parts[0])).expect("JSON");
         let claims: Json = serde_json::from_slice(&decode(parts[1])).expect("JSON");
         let public = jwk(&key);
         assert_eq!(header["kid"], public["kid"]);
-        assert_eq!(claims["aud"], "https://localhost/1.0/sign");
+        assert_eq!(claims["aud"][0], "https://localhost/1.0/sign");
         assert_eq!(
             claims["exp"].as_i64().expect("a time") - claims["iat"].as_i64().expect("a time"),
             10
@@ -164,7 +178,7 @@ mod tests {
             .expect("a good signature");
         assert_ne!(
             token,
-            mint(signer.as_ref(), &grant).expect("another"),
+            mint(&signer, &grant).expect("another"),
             "each token is unique"
         );
     }
@@ -179,8 +193,8 @@ mod tests {
         let start = start.expect("a private key") + 3;
         jwk["d"] = encode(&der[start..start + 32]).into();
         jwk["kid"] = "theirs".into();
-        let signer = Signer::read(&Secret::new(jwk.to_string())).expect("a signer");
+        let signer = Signer::read(jwk.to_string().as_bytes()).expect("a signer");
         assert_eq!(signer.kid, "theirs");
-        assert!(Signer::read(&Secret::new("{}")).is_none());
+        assert!(Signer::read(b"{}").is_none());
     }
 }

@@ -12,13 +12,12 @@ use aws_lc_rs::{
 };
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde::Deserialize;
-
-use crate::secret::Secret;
+use zeroize::Zeroizing;
 
 /// The algorithms that the step CLI uses.
 const ALGORITHMS: (&str, &str) = ("PBES2-HS256+A128KW", "A256GCM");
 
-/// Ten times the step CLI's default. More would only tie up this host.
+/// Ten times the step CLI's default. More would only tie up the processor.
 const MAX_ROUNDS: u32 = 6_000_000;
 
 #[derive(Deserialize)]
@@ -32,7 +31,7 @@ struct Header {
 }
 
 /// Decrypts a JWE with its password.
-pub(super) fn open(text: &str, password: &[u8]) -> Result<Secret, &'static str> {
+pub(crate) fn open(text: &str, password: &[u8]) -> Result<Zeroizing<Vec<u8>>, &'static str> {
     const MALFORMED: &str = "its encrypted key is malformed";
     let parts: Vec<&str> = text.trim().split('.').collect();
     let &[protected, wrapped, nonce, content, tag] = parts.as_slice() else {
@@ -53,12 +52,16 @@ pub(super) fn open(text: &str, password: &[u8]) -> Result<Secret, &'static str> 
         password,
         &mut outer,
     );
-    let outer = Secret::new(outer);
+    let outer = Zeroizing::new(outer);
     let wrong = |_| "the password does not decrypt its key";
-    let kek = AesKek::new(&AES_128, outer.expose()).map_err(wrong)?;
+    let kek = AesKek::new(&AES_128, outer.as_slice()).map_err(wrong)?;
     let mut inner = [0; 32];
-    let inner = Secret::new(&*kek.unwrap(&decode(wrapped)?, &mut inner).map_err(wrong)?);
-    let key = UnboundKey::new(&AES_256_GCM, inner.expose()).map_err(wrong)?;
+    let inner = Zeroizing::new(
+        kek.unwrap(&decode(wrapped)?, &mut inner)
+            .map_err(wrong)?
+            .to_vec(),
+    );
+    let key = UnboundKey::new(&AES_256_GCM, inner.as_slice()).map_err(wrong)?;
     let nonce = Nonce::try_assume_unique_for_key(&decode(nonce)?).map_err(|_| MALFORMED)?;
     let mut sealed = [decode(content)?, decode(tag)?].concat();
     let length = LessSafeKey::new(key)
@@ -66,7 +69,7 @@ pub(super) fn open(text: &str, password: &[u8]) -> Result<Secret, &'static str> 
         .map_err(wrong)?
         .len();
     sealed.truncate(length);
-    Ok(Secret::new(sealed))
+    Ok(Zeroizing::new(sealed))
 }
 
 #[cfg(test)]
@@ -80,7 +83,7 @@ mod tests {
     #[test]
     fn decrypts_only_with_the_right_password() {
         let opened = open(SAMPLE, b"s3cret").expect("a key");
-        assert_eq!(opened.expose(), br#"{"kty":"EC"}"#);
+        assert_eq!(opened.as_slice(), br#"{"kty":"EC"}"#);
         assert!(open(SAMPLE, b"other").is_err());
         let other = SAMPLE.replacen('.', ".A", 1);
         assert!(open(&other, b"s3cret").is_err());
