@@ -39,6 +39,7 @@ impl Sent for proto::ObserveResponse {
         self.scheduled_owners.make_printable();
         self.firewall.make_printable();
         self.peer_ports.make_printable();
+        self.ca_backup_jobs.make_printable();
     }
 }
 impl Sent for proto::FirewallFact {

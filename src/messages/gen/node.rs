@@ -422,6 +422,9 @@ pub struct ObserveResponse {
     /// In the order of the request.
     #[prost(enumeration = "PeerPortState", repeated, tag = "45")]
     pub peer_ports: ::prost::alloc::vec::Vec<i32>,
+    /// The `jobs` that back a CA up.
+    #[prost(string, repeated, tag = "190")]
+    pub ca_backup_jobs: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The firewall that filters incoming connections.
 #[allow(clippy::all)]

@@ -175,6 +175,7 @@ fn local_facts(
         ca_units: others.ca_units,
         jobs: others.jobs,
         backup_jobs: others.backup_jobs,
+        ca_backup_jobs: others.ca_backup_jobs,
         scheduled_owners: others.scheduled_owners,
         log: audit_log::last(root, request.log_lines),
         shown: served_certificate::fingerprints(&request.shown),

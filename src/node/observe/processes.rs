@@ -45,7 +45,7 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Faile
     let units = unit_file::named(root, "etcd").into_iter();
     let idle = units.filter(|unit| processes.iter().all(|process| process.unit != *unit));
     let cas = unit_file::named(root, "step").into_iter();
-    let (jobs, backup_jobs) = jobs::names(root, ledger);
+    let [jobs, backup_jobs, ca_backup_jobs] = jobs::names(root, ledger);
     Ok(ObserveResponse {
         stopped: idle.filter_map(|unit| stopped(root, unit)).collect(),
         ca_units: cas
@@ -53,21 +53,24 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Faile
             .collect(),
         jobs,
         backup_jobs,
+        ca_backup_jobs,
         scheduled_owners: scheduled_owners(root, ledger),
         processes,
         ..ObserveResponse::default()
     })
 }
 
-/// The clusters that the backup schedules on this host cover.
+/// The clusters and CAs that the backup schedules on this host cover.
 fn scheduled_owners(root: &Root, ledger: &Ledger) -> Vec<String> {
     let cluster = |owner: &String| {
         let schedule = Name::parse(owner.strip_prefix("etcd_backup_schedule/")?).ok()?;
         let text = bounded::text(&root.at(&job_file(&schedule)))?;
         let job: Job = serde_json::from_str(&text).ok()?;
-        job.ca_directory
-            .is_none()
-            .then(|| member::owner(&job.cluster))
+        Some(if job.ca_directory.is_some() {
+            format!("etcd_step_ca/{}", job.cluster)
+        } else {
+            member::owner(&job.cluster)
+        })
     };
     ledger.owners.keys().filter_map(cluster).collect()
 }

@@ -34,6 +34,12 @@ const MAX_SCRIPTS: usize = 4;
 
 const EXECUTABLE: u32 = 0o111;
 
+#[derive(Clone, Copy, PartialEq)]
+enum Backup {
+    Cluster,
+    Ca,
+}
+
 enum Job {
     Unit,
     Script,
@@ -41,17 +47,25 @@ enum Job {
     Line(String, usize),
 }
 
-/// The names of all jobs, and of those that appear to take backups. A name never includes the whole command, which may
-/// contain a password.
-pub(crate) fn names(root: &Root, ledger: &Ledger) -> (Vec<String>, Vec<String>) {
+/// The names of all jobs, of those that appear to back a cluster up, and of those that back a CA up. A name never includes
+/// the whole command, which may contain a password.
+pub(crate) fn names(root: &Root, ledger: &Ledger) -> [Vec<String>; 3] {
     let jobs = all(root, ledger);
-    let backups = jobs.iter().filter(|(name, job)| is_backup(root, name, job));
-    let backups = backups.map(|(name, _)| name.clone()).collect();
-    (jobs.into_iter().map(|(name, _)| name).collect(), backups)
+    let names = |purpose| {
+        jobs.iter()
+            .filter(|(name, job)| backs_up(root, name, job) == Some(purpose))
+            .map(|(name, _)| name.clone())
+            .collect()
+    };
+    [
+        jobs.iter().map(|(name, _)| name.clone()).collect(),
+        names(Backup::Cluster),
+        names(Backup::Ca),
+    ]
 }
 
-/// Whether a job's name or command mentions a backup or a snapshot, or a script that it names saves one.
-fn is_backup(root: &Root, name: &str, job: &Job) -> bool {
+/// A job takes backups if its name or command mentions a backup or a snapshot, or a script that it names saves one.
+fn backs_up(root: &Root, name: &str, job: &Job) -> Option<Backup> {
     // Any user can name any path in a crontab, and merely opening a device can have effects.
     let text = |path: &str| {
         let path = root.at(path);
@@ -83,10 +97,12 @@ fn is_backup(root: &Root, name: &str, job: &Job) -> bool {
         .iter()
         .any(|word| command.contains(word));
     // etcd-ansible backs its CA up with ca-backup-check.py.
-    !["step ca renew", "ca-backup"]
-        .iter()
-        .any(|other| command.contains(other))
-        && (is_named || scripts.any(|path| text(path).contains("snapshot save")))
+    if command.contains("ca-backup") {
+        return Some(Backup::Ca);
+    }
+    let is_backup = !command.contains("step ca renew")
+        && (is_named || scripts.any(|path| text(path).contains("snapshot save")));
+    is_backup.then_some(Backup::Cluster)
 }
 
 fn all(root: &Root, ledger: &Ledger) -> Vec<(String, Job)> {
@@ -210,7 +226,7 @@ mod tests {
     use crate::test_host::TestHost;
 
     fn listed(host: &TestHost) -> Vec<String> {
-        names(host.root(), &Ledger::load(host.root()).expect("a ledger")).0
+        names(host.root(), &Ledger::load(host.root()).expect("a ledger"))[0].clone()
     }
 
     #[test]
@@ -219,7 +235,9 @@ mod tests {
         let table = "@daily root /opt/ca-backup-check.py --config /etc/etcd/ca.yaml\n@daily root /opt/etcd-nightly\n@daily root etcdctl snapshot save x\n";
         host.write("/etc/crontab", table);
         host.write("/opt/etcd-nightly", "etcdctl snapshot save /srv/x\n");
-        let (jobs, backups) = names(host.root(), &Ledger::load(host.root()).expect("a ledger"));
+        let [jobs, backups, ca_backups] =
+            names(host.root(), &Ledger::load(host.root()).expect("a ledger"));
+        assert_eq!(ca_backups.len(), 1);
         assert_eq!((jobs.len(), &backups[..]), (3, &jobs[1..]));
     }
 

@@ -32,10 +32,10 @@ impl UnmanagedCa {
     }
 
     /// Until etcd-ansible has replicated the keys, a standby has a disabled CA of its own with the active node's settings.
+    /// A handler starts it at the end of the first run.
     fn is_standby_of(&self, active: &Self) -> bool {
         let (own, other) = (&self.facts, &active.facts);
-        let awaits_keys = !self.is_running
-            && !self.is_enabled
+        let awaits_keys = !self.is_enabled
             && (&own.dns_names, own.port, &own.provisioners)
                 == (&other.dns_names, other.port, &other.provisioners);
         self.host != active.host
@@ -89,6 +89,8 @@ mod tests {
         };
         assert_eq!(hosts(&all, "root"), "bac");
         assert_eq!(hosts(&all, "unknown") + &hosts(&all, ""), "");
+        all[2].is_running = true;
+        assert_eq!(hosts(&all, "root"), "bac");
         // After a failover.
         all[0].is_running = true;
         assert_eq!(hosts(&all, "root"), "abc");

@@ -127,6 +127,12 @@ pub struct HostFacts {
     /// Whether an `etcd_backup_schedule` backs the cluster up from this host. Only observed during a takeover.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_backup_schedule: bool,
+    /// The `jobs` that back a CA up.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ca_backup_jobs: Vec<String>,
+    /// Whether an `etcd_backup_schedule` backs a CA up from this host. Only observed during a takeover.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_ca_schedule: bool,
     /// Other services that use the addresses of the member, or will at boot.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub port_conflicts: Vec<PortConflict>,

@@ -112,6 +112,11 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
         processes: response.processes.into_iter().map(process).collect(),
         jobs: response.jobs,
         backup_jobs: response.backup_jobs,
+        ca_backup_jobs: response.ca_backup_jobs,
+        has_ca_schedule: response
+            .scheduled_owners
+            .iter()
+            .any(|other| other.starts_with("etcd_step_ca/")),
         has_backup_schedule: response.scheduled_owners.iter().any(|other| other == owner),
         port_conflicts: response
             .port_conflicts

@@ -1,4 +1,4 @@
-//! Warns before `retire` leaves a cluster without backups.
+//! Warns before `retire` leaves a cluster or its CA without backups.
 
 use crate::{
     etcd_cluster::{change::Desired, spec::trust::Trust},
@@ -9,6 +9,7 @@ use crate::{
 /// Warns if the plan disables a backup job, and no schedule backs the cluster up. The jobs that remain prove nothing, because a
 /// host does not record which cluster a job serves.
 pub(crate) fn warn_of_last_backup(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    warn_of_ca_backup(desired, observed, problems);
     let (mut retired, mut remaining) = (Vec::new(), Vec::new());
     for key in desired.nodes.keys() {
         let Some(host) = observed.host(key) else {
@@ -50,6 +51,29 @@ pub(crate) fn warn_of_last_backup(desired: &Desired, observed: &Observed, proble
     );
 }
 
+fn warn_of_ca_backup(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    let hosts = || {
+        desired
+            .nodes
+            .keys()
+            .filter_map(|key| Some((key, observed.host(key)?)))
+    };
+    let jobs =
+        hosts().flat_map(|(key, host)| host.ca_backup_jobs.iter().map(move |job| (key, job)));
+    let retired: Vec<_> = jobs
+        .filter(|(key, job)| desired.adoption.retires(key, job))
+        .map(|(key, job)| format!("\"{key}: {job}\""))
+        .collect();
+    if desired.trust == Trust::Kept
+        && !retired.is_empty()
+        && !hosts().any(|(_, host)| host.has_ca_schedule)
+    {
+        problems.warning(&["retire"], format!("Cluster {}: retire disables the backups of a CA", desired.name),
+            format!("The apply disables {}, and no etcd_backup_schedule backs a CA up from these hosts.\nHint: Apply an \
+                 etcd_backup_schedule with the CA's issuer first, and retire the job in a later apply.", retired.join(", ")));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -81,5 +105,23 @@ mod tests {
         assert!(warns(&["1", "2"], false).contains("No other backup job"));
         assert!(warns(&["1"], false).contains("may serve other clusters: \"2: backup.timer\""));
         assert_eq!([warns(&["1", "2"], true), warns(&[], false)], ["", ""]);
+    }
+
+    #[test]
+    fn the_backup_job_of_a_ca_needs_a_schedule_for_the_ca() {
+        use crate::etcd_cluster::fixture::{desired, key, observed};
+
+        let mut facts = observed(&desired(3));
+        let adopted = desired(3).with(|next| {
+            next.trust = Trust::Kept;
+            next.adoption.retired = vec![(key("1"), "ca-backup.timer".to_owned())];
+        });
+        for has_ca_schedule in [false, true] {
+            let (host, mut problems) = (host_mut(&mut facts, "1"), Problems::default());
+            host.ca_backup_jobs = vec!["ca-backup.timer".to_owned()];
+            (host.has_backup_schedule, host.has_ca_schedule) = (true, has_ca_schedule);
+            warn_of_last_backup(&adopted, &facts, &mut problems);
+            assert_eq!(problems.0.is_empty(), has_ca_schedule);
+        }
     }
 }
