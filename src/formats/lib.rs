@@ -11,6 +11,7 @@
 pub mod backup;
 pub mod ca;
 pub mod digest;
+pub mod domain;
 pub mod etcd_request;
 pub mod issuer;
 pub mod member;

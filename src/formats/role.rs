@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{issuer::is_reserved_ca_name, name::Name};
+use crate::{domain, issuer::is_reserved_ca_name, name::Name};
 
 /// The purpose of a member's certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -47,7 +47,11 @@ pub const ROOT_USER: &str = "root";
 
 /// Whether a name is below `etcd.internal`, where names grant access.
 pub fn is_reserved(name: &str) -> bool {
-    format!(".{}", name.to_ascii_lowercase().trim_end_matches('.')).ends_with(ROLES)
+    format!(
+        ".{}",
+        domain::strip(name.to_ascii_lowercase().trim_end_matches('.'))
+    )
+    .ends_with(ROLES)
 }
 
 /// Whether `cluster` may have `name` in its certificates. Role names grant access, so a cluster may
@@ -55,7 +59,7 @@ pub fn is_reserved(name: &str) -> bool {
 pub fn may_have(cluster: &str, name: &str) -> bool {
     // DNS names and certificate checks are case-insensitive.
     let name = name.to_ascii_lowercase();
-    let name = name.trim_end_matches('.');
+    let name = domain::strip(name.trim_end_matches('.'));
     // This also applies to a cluster with the same name as a CA.
     if is_reserved_ca_name(name) {
         return false;

@@ -6,7 +6,9 @@ use std::{
 };
 
 use host::{HostKey, Pool, Target};
-use planner::{config::node::NodeConfig, release::checksums::Archives};
+use planner::{
+    config::node::NodeConfig, pki::certificate::Certificate, release::checksums::Archives,
+};
 use tf_plugin::{Diagnostic, Diagnostics};
 use tokio::sync::watch;
 
@@ -45,6 +47,8 @@ pub(crate) struct Context {
     /// The Talos image files that objects in this run use.
     pub(crate) claims: Claims,
     pub(crate) signers: Signers,
+    /// The certificates of the CAs that this run has planned, by their URLs.
+    pub(crate) authorities: Mutex<HashMap<Vec<String>, Vec<Certificate>>>,
 }
 
 /// The phase in which a name is reserved. They are separate because Core plans a creation again

@@ -126,6 +126,7 @@ impl EtcdProvider {
             wrong_keys: Mutex::default(),
             claims: Claims::default(),
             signers: Signers::default(),
+            authorities: Mutex::default(),
         }))
     }
 }

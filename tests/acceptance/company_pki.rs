@@ -196,6 +196,56 @@ mod soak {
     use super::*;
 
     #[test]
+    fn a_company_may_permit_only_its_own_domain_and_network() -> Outcome {
+        let site =
+            Site::new("constraints", vec![HostSpec::new(Release::Bookworm)])?.with_helper()?;
+        let host = &site.hosts()[0];
+        let constraints = format!(
+            "nameConstraints=critical,permitted;DNS:corp.example,permitted;IP:{}/255.255.255.255",
+            host.address()
+        );
+        shell(
+            host,
+            &format!("{} -addext '{constraints}'", COMPANY_ROOT.trim()),
+        )?;
+        let domain = "certificate_domain = \"corp.example\"";
+        let configure = |ca_line: &str, cluster_line: &str| {
+            let ca = format!(
+                "resource \"etcd_step_ca\" \"main\" {{\n name = \"main\"\n nodes = {{ 1 = {{ host = \"{}\" }} }}\n active_node = \"1\"\n \
+             import_certificate = file(\"corp-root.crt\")\n import_key = file(\"corp-root.key\")\n {ca_line}\n}}\n",
+                host.address()
+            );
+            let cluster = cluster(
+                "demo",
+                "main",
+                host,
+                &format!("http_gateway = true\n{cluster_line}"),
+            );
+            site.write("main.tf", &format!("{}{ca}{cluster}", site.head()))
+        };
+        download(&site, host, "corp-root.crt")?;
+        download(&site, host, "corp-root.key")?;
+        configure("", domain)?;
+        site.init()?;
+        site.plan()?
+            .expect_output("would contain 127.0.0.1, ::1, localhost, main.ca.etcd.internal.");
+        configure(domain, "")?;
+        site.plan()?
+            .expect_output("demo.server.etcd.internal, etcd-demo-1, localhost.");
+        configure(domain, domain)?;
+        site.apply()?.expect_ok();
+        renew(host, "demo", "main")?;
+        verify(
+            host,
+            "demo",
+            ["corp-root.crt", "/etc/etcd/ssl/main-root_ca.crt"],
+        )?;
+        site.member(1).etcdctl(&["put", "a", "1"])?;
+        site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
     fn imports_an_rsa_intermediate_and_an_ec_root() -> Outcome {
         let site = Site::new("import-ca", vec![HostSpec::new(Release::Bookworm)])?;
         let host = &site.hosts()[0];

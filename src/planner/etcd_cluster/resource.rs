@@ -31,6 +31,7 @@ use crate::{
         facts::{Fact, HostFacts},
         observed::Observed,
     },
+    pki::certificate::Certificate,
     problem::Problems,
 };
 
@@ -47,6 +48,8 @@ pub struct Answers {
     pub disks: Observed,
     /// The holder of a new cluster's name at its CA.
     pub registered: Option<Registered>,
+    /// The certificates above those of the members, as far as they are known.
+    pub authorities: Vec<Certificate>,
     /// The backup to restore, and its manifest if known.
     pub backup: Option<(String, Option<backup::Manifest>)>,
     /// That backup is only the latest one so far, and the apply chooses again.

@@ -25,6 +25,11 @@ pub(super) fn refuse(
                 .map(ToString::to_string)
                 .unwrap_or_default(),
         ),
+        (
+            "certificate_domain",
+            prior.certificate_domain.clone().unwrap_or_default(),
+            desired.certificate_domain.clone().unwrap_or_default(),
+        ),
         ("port", prior.port.to_string(), desired.port.to_string()),
         (
             "provisioner_name",

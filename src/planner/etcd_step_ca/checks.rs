@@ -21,7 +21,7 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
     check::run(&CHECKS, stage, view)
 }
 
-const CHECKS: [Check<View>; 17] = [
+const CHECKS: [Check<View>; 18] = [
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
             refuse(before, &view.desired, &view.known, problems);
@@ -30,6 +30,10 @@ const CHECKS: [Check<View>; 17] = [
     row(CREATIONS, |view, problems| {
         admit(&view.desired, &view.observed, view.own_id(), problems);
     }),
+    row(
+        &[Stage::PlanCreation, Stage::PlanChange],
+        origin_checks::check_names,
+    ),
     row(CREATIONS, origin_checks::check_creation),
     row(&[Stage::PlanChange], origin_checks::check_change),
     row(CREATIONS, takeover::check_creation),

@@ -9,6 +9,7 @@ use crate::{
     },
     host::rendered_file::sha256,
     name::{Name, NodeKey},
+    pki::name_constraints::check_domain,
     pki::{
         certificate::Certificate,
         issuer::{Issuer, reserved_ca_name},
@@ -48,6 +49,7 @@ pub struct Config {
     pub origin: OriginConfig,
     /// The unit with which another tool runs the CA that is to be taken over.
     pub previous_unit: Option<String>,
+    pub certificate_domain: Option<String>,
     /// `restore.from`.
     pub restore: Option<String>,
     /// Known checksums of release archives.
@@ -70,6 +72,7 @@ pub struct Desired {
     pub origin: Origin,
     /// The unit with which another tool ran this CA. Its provisioners are kept while this is set.
     pub previous_unit: Option<String>,
+    pub certificate_domain: Option<String>,
     /// The backup that provides the keys if no node has them.
     pub restore: Option<String>,
     /// The active node of the previous apply. Set only during a change.
@@ -148,6 +151,7 @@ impl Desired {
         let lifetimes = read_lifetimes(config, problems);
         check_may_issue(config, problems);
         check_previous_unit(config, problems);
+        check_domain(config.certificate_domain.as_deref(), problems);
         let origin = Origin::read(&config.origin, problems);
         if problems.has_errors() {
             return None;
@@ -172,6 +176,7 @@ impl Desired {
             root: None,
             origin,
             previous_unit: config.previous_unit.clone(),
+            certificate_domain: config.certificate_domain.clone(),
             restore: config.restore.clone(),
             former_active: None,
         })
@@ -194,25 +199,18 @@ impl Desired {
 
     /// The sorted names and addresses at which step-ca is reached.
     pub fn dns_names(&self) -> Vec<String> {
-        let mut names: Vec<String> = self
-            .nodes
-            .values()
-            .flat_map(|node| {
-                [
-                    node.advertise.clone(),
-                    node.address.to_string(),
-                    node.host.clone(),
-                ]
-                .into_iter()
-                .chain(node.server_sans.clone())
-            })
-            .chain([
-                reserved_ca_name(self.name.as_str()),
-                "localhost".to_owned(),
-                "127.0.0.1".to_owned(),
-                "::1".to_owned(),
-            ])
-            .collect();
+        let domain = self.certificate_domain.as_deref();
+        let mut names = vec![formats::domain::below(
+            reserved_ca_name(self.name.as_str()),
+            domain,
+        )];
+        for node in self.nodes.values() {
+            names.extend([node.advertise.clone(), node.address.to_string()]);
+            names.extend(node.server_sans.clone());
+            if domain.is_none() {
+                names.extend([&node.host, "localhost", "127.0.0.1", "::1"].map(str::to_owned));
+            }
+        }
         names.sort();
         names.dedup();
         names

@@ -1,6 +1,10 @@
 //! Where a CA's key comes from and who certifies it: the CA itself, a parent CA, or an import.
 
-use crate::{pki::certificate::Certificate, problem::Problems, timestamp::rfc3339};
+use crate::{
+    pki::{certificate::Certificate, name_constraints::Subtree},
+    problem::Problems,
+    timestamp::rfc3339,
+};
 
 /// The attributes about the origin, not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -64,6 +68,23 @@ impl Origin {
         self.chain.first()
     }
 
+    /// The configured certificates above those that the CA signs, each with its attribute.
+    pub fn certificates(&self) -> impl Iterator<Item = (&'static str, &Certificate)> {
+        let imported = match &self.import {
+            Some(Import::Inline(certificate)) if self.chain.is_empty() => {
+                Some(("import_certificate", &**certificate))
+            }
+            _ => None,
+        };
+        let chain = self
+            .chain
+            .iter()
+            .map(|certificate| ("signed_chain", certificate));
+        chain
+            .chain(self.parent_root.iter().map(|root| ("parent_root", root)))
+            .chain(imported)
+    }
+
     /// What distinguishes a creation with this origin from others. Empty for the default.
     pub(super) fn identity(&self) -> String {
         match &self.import {
@@ -119,9 +140,12 @@ fn read_import(config: &OriginConfig, problems: &mut Problems) -> Option<Import>
 pub fn check_usable(attribute: &str, certificate: &Certificate, problems: &mut Problems) {
     let detail = if !certificate.is_ca {
         "It needs the basic constraint CA:TRUE and, if it has a key usage, keyCertSign."
-    } else if certificate.has_name_constraints {
-        "It has name constraints, which are not supported: member certificates contain host \
-         names, localhost, IP addresses and names below etcd.internal."
+    } else if certificate
+        .name_constraints
+        .permitted
+        .contains(&Subtree::Subject)
+    {
+        "Its name constraints require a distinguished name, but the subjects of members have only a common name."
     } else if !certificate.allows_mutual_tls {
         "Its extended key usage must include serverAuth and clientAuth, or be absent."
     } else {

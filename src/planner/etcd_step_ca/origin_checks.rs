@@ -13,6 +13,13 @@ pub struct Answers {
     pub now_ms: Option<i64>,
 }
 
+/// step-ca does not start if it may not certify its own names.
+pub(super) fn check_names(view: &View<Desired>, problems: &mut Problems) {
+    for (attribute, certificate) in view.desired.origin.certificates() {
+        certificate.check_names(attribute, &view.desired.dns_names(), problems);
+    }
+}
+
 /// Checks what a creation would import, and that it has no chain yet.
 pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
     let (desired, origin) = (&view.desired, &view.desired.origin);

@@ -1,5 +1,10 @@
 //! A CA certificate from the configuration, as the provider parsed it.
 
+use std::collections::BTreeSet;
+
+use super::name_constraints::NameConstraints;
+use crate::problem::Problems;
+
 /// The properties of a certificate that the checks need.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs, reason = "some names need no explanation")]
@@ -20,11 +25,28 @@ pub struct Certificate {
     pub is_ca: bool,
     /// How many CAs may follow it in a chain.
     pub path_length: Option<u32>,
-    pub has_name_constraints: bool,
+    pub name_constraints: NameConstraints,
     /// Whether its extended key usage, if any, covers both TLS servers and TLS clients.
     pub allows_mutual_tls: bool,
     pub not_before_ms: i64,
     pub not_after_ms: i64,
     /// Fingerprints of the configured certificates that verify its signature.
     pub signers: Vec<String>,
+}
+
+impl Certificate {
+    /// Refuses the names that this CA may not certify. step-ca would not sign them, and clients of this CA would reject them.
+    pub fn check_names(&self, attribute: &str, names: &[String], problems: &mut Problems) {
+        let refused: BTreeSet<&str> = names
+            .iter()
+            .map(String::as_str)
+            .filter(|name| !self.name_constraints.allows(name))
+            .collect();
+        if !refused.is_empty() {
+            problems.error(&[attribute], format!("The name constraints of {} do not permit all names", self.subject),
+                format!("Certificates would contain {}. Nothing was changed.\nHint: Have the constraints permit these names. In a new \
+                     CA or cluster, certificate_domain moves the generated names below your domain, and omits the loopback names.",
+                    Vec::from_iter(refused).join(", ")));
+        }
+    }
 }

@@ -102,3 +102,13 @@ pub(crate) fn reports() -> [Attribute; 3] {
         ),
     ]
 }
+
+pub(crate) fn certificate_domain() -> Attribute {
+    Attribute::optional(
+        "certificate_domain",
+        Type::String,
+        "For a CA with [name constraints](../guides/company-pki.md#name-constraints): the domain that is appended to the \
+         generated names in certificates. They then contain no other names than `address`, `advertise` and `server_sans`. It \
+         cannot be changed.",
+    )
+}

@@ -20,6 +20,7 @@ use crate::{
     download::{self, Project, Release},
     lifecycle::diagnostics,
     on_hosts::{Target, check_joining, observe::probe},
+    pki::authorities,
     remote::facts::{Facts, architectures, from_response},
 };
 
@@ -32,6 +33,9 @@ pub(super) async fn query(
     view: &mut View,
     diagnostics: &mut Diagnostics,
 ) {
+    if let Some(planned) = authorities::planned(target.hosts.context(), &target.desired.issuer) {
+        view.answers.authorities = planned;
+    }
     match stage {
         Stage::PlanCreation => {
             offered(target, &view.observed.hosts, diagnostics).await;
@@ -62,6 +66,15 @@ pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers
     // A CA that does not exist yet has no consumers.
     if stage == Stage::Creation || target.desired.issuer.fingerprint.is_some() {
         answers.registered = registered(target, &mut warnings).await;
+        let issuer = &target.desired.issuer;
+        if stage == Stage::PlanCreation
+            && warnings.iter().next().is_none()
+            && authorities::planned(target.hosts.context(), issuer).is_none()
+        {
+            answers.authorities = authorities::installed(&target.ca, issuer)
+                .await
+                .unwrap_or_default();
+        }
     }
     (answers, warnings)
 }

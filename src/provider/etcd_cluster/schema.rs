@@ -168,6 +168,7 @@ Attribute::optional("client_admission", Type::String,
              certificate from its CA, including those of other clusters; or `password`, \
              [anyone who logs in](../guides/password-only-clients.md). It replaces `verify_client_name` and \
              `password_only_clients`. Changing it triggers a rolling restart. Default: `cluster`."),
+attributes::certificate_domain(),
         Attribute::optional(
             "verify_client_name",
             Type::Bool,

@@ -20,7 +20,8 @@ use crate::{
 use super::{origin, schema};
 
 /// Attributes that must be known before anything can be planned.
-const REQUIRED_FOR_PLANNING: [&str; 17] = [
+const REQUIRED_FOR_PLANNING: [&str; 18] = [
+    "certificate_domain",
     "restore",
     "name",
     "active_node",
@@ -90,6 +91,7 @@ pub(super) fn read(
         default_lifetime: text(values, "default_lifetime"),
         max_lifetime: text(values, "max_lifetime"),
         origin: origin::read(values, &mut problems),
+        certificate_domain: text(values, "certificate_domain"),
         previous_unit: text(values, "take_over_unit"),
         restore: text(values.get("restore"), "from"),
         archives: archives.clone(),

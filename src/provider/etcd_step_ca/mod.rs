@@ -28,6 +28,7 @@ use crate::{
     context::Context,
     lifecycle::executor::Limits,
     on_hosts::{Job, Kind, Read, RunResult, Target, check_joining, resume_or_abandon},
+    pki::authorities,
 };
 
 pub(crate) struct EtcdStepCa;
@@ -82,6 +83,7 @@ impl Kind for EtcdStepCa {
         config: &Value,
         diagnostics: &mut Diagnostics,
     ) {
+        authorities::note(target.hosts.context(), &view.desired);
         view.answers.now_ms = Some(clock::now_ms());
         if stage == Stage::PlanCreation {
             diagnostics.extend(origin::check_import(view, config));

@@ -8,9 +8,12 @@ use planner::{
 };
 use tf_plugin::{Attribute, Diagnostics, Type, Value};
 
-use crate::{config::values::text, lifecycle::diagnostics, pki::ca_certificate};
+use crate::{
+    config::attributes::certificate_domain, config::values::text, lifecycle::diagnostics,
+    pki::ca_certificate,
+};
 
-pub(super) fn attributes() -> [Attribute; 7] {
+pub(super) fn attributes() -> [Attribute; 8] {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
     [
         text(
@@ -48,6 +51,7 @@ pub(super) fn attributes() -> [Attribute; 7] {
             "Like `import_key`, as a path on the active node. The file is copied, and stays in \
              place.",
         ),
+        certificate_domain(),
         Attribute::computed(
             "intermediate_csr",
             Type::String,
@@ -113,6 +117,11 @@ pub(super) fn check_import(view: &View, config: &Value) -> Diagnostics {
             });
             if let Some((found, now_ms)) = found {
                 check_usable("import_certificate_file", &found, &mut problems);
+                found.check_names(
+                    "import_certificate_file",
+                    &view.desired.dns_names(),
+                    &mut problems,
+                );
                 check_period("import_certificate_file", &found, now_ms, &mut problems);
             }
         }

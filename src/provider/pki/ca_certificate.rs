@@ -1,12 +1,20 @@
 //! Parses CA certificates and keys from the configuration.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use planner::{pki::certificate::Certificate, text::normalize_pem};
+use planner::{
+    pki::{
+        certificate::Certificate,
+        name_constraints::{NameConstraints, Subtree},
+    },
+    text::normalize_pem,
+};
 use rcgen::{KeyPair, PublicKeyData as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use sha2::{Digest as _, Sha256};
 use x509_parser::{
-    certificate::X509Certificate, extensions::ParsedExtension, prelude::FromDer as _,
+    certificate::X509Certificate,
+    extensions::{GeneralName, GeneralSubtree, ParsedExtension},
+    prelude::FromDer as _,
 };
 
 /// The certificates in `text`, each checked against the possible `issuers`. Returns `None` if there
@@ -48,6 +56,20 @@ fn fingerprint(der: &[u8]) -> String {
     hex::encode(Sha256::digest(der))
 }
 
+fn subtrees(found: Option<&[GeneralSubtree<'_>]>) -> Vec<Subtree> {
+    let convert = |subtree: &GeneralSubtree<'_>| match subtree.base {
+        GeneralName::DNSName(domain) => Some(Subtree::Dns(domain.to_owned())),
+        GeneralName::IPAddress(bytes) => Some(Subtree::Ip(bytes.to_vec())),
+        GeneralName::DirectoryName(_) => Some(Subtree::Subject),
+        _ => None,
+    };
+    found
+        .unwrap_or_default()
+        .iter()
+        .filter_map(convert)
+        .collect()
+}
+
 fn describe(der: &[u8], issuers: &[CertificateDer<'_>]) -> Option<Certificate> {
     let (_, parsed) = X509Certificate::from_der(der).ok()?;
     let is_signer = |issuer: &&CertificateDer<'_>| {
@@ -74,7 +96,13 @@ fn describe(der: &[u8], issuers: &[CertificateDer<'_>]) -> Option<Certificate> {
         key_id,
         is_ca: parsed.is_ca() && key_usage.is_none_or(|usage| usage.value.key_cert_sign()),
         path_length: constraints.and_then(|found| found.value.path_len_constraint),
-        has_name_constraints: parsed.name_constraints().ok()?.is_some(),
+        name_constraints: parsed.name_constraints().ok()?.map_or_else(
+            NameConstraints::default,
+            |found| NameConstraints {
+                permitted: subtrees(found.value.permitted_subtrees.as_deref()),
+                excluded: subtrees(found.value.excluded_subtrees.as_deref()),
+            },
+        ),
         allows_mutual_tls: purposes.is_none_or(|found| {
             found.value.any || (found.value.server_auth && found.value.client_auth)
         }),

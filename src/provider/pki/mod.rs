@@ -1,5 +1,6 @@
 //! Issues certificates and reads root certificates.
 
+pub(crate) mod authorities;
 pub(crate) mod ca_certificate;
 pub(crate) mod external;
 pub(crate) mod issuance;

@@ -12,6 +12,7 @@ resource "etcd_step_ca" "this" {
   nodes               = local.nodes
   active_node         = var.active_node
   standbys_renew      = var.standbys_renew
+  certificate_domain  = var.certificate_domain
   may_issue           = var.may_issue
   port                = var.port
   instance            = var.instance

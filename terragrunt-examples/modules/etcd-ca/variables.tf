@@ -17,6 +17,12 @@ variable "active_node" {
   default     = "1"
 }
 
+variable "certificate_domain" {
+  description = "For a CA with name constraints: the domain below which the generated names in certificates are. It cannot be changed."
+  type        = string
+  default     = null
+}
+
 variable "standbys_renew" {
   description = "Whether step-ca also runs on the standby nodes, so that certificates can be renewed while the active node is down."
   type        = bool

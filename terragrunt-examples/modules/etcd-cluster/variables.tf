@@ -91,6 +91,12 @@ variable "client_admission" {
   default     = null
 }
 
+variable "certificate_domain" {
+  description = "For a CA with name constraints: the domain below which the generated names in certificates are. It cannot be changed."
+  type        = string
+  default     = null
+}
+
 variable "verify_client_name" {
   description = "Whether a client certificate must contain the cluster's client name. If null, it must."
   type        = bool

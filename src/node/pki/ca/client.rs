@@ -16,6 +16,7 @@ use rustls::{
 use super::configuration::Configuration;
 use crate::{
     failure::{Failed, chain},
+    pki::x509,
     system::latency::SLOW_TIMEOUT,
 };
 
@@ -32,6 +33,20 @@ struct FixedName {
     chain: Arc<WebPkiServerVerifier>,
 }
 
+impl FixedName {
+    /// The name as the certificate has it. Consumers do not know the `certificate_domain` of their CA.
+    fn below_domain(&self, certificate: &[u8]) -> Option<ServerName<'static>> {
+        let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
+        let (names, ..) =
+            x509::names_of(&parsed.subject_alternative_name().ok()??.value.general_names);
+        names
+            .into_iter()
+            .find(|name| formats::domain::strip(name) == self.name.to_str())?
+            .try_into()
+            .ok()
+    }
+}
+
 impl ServerCertVerifier for FixedName {
     fn verify_server_cert(
         &self,
@@ -41,8 +56,14 @@ impl ServerCertVerifier for FixedName {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.chain
-            .verify_server_cert(end_entity, intermediates, &self.name, ocsp_response, now)
+        let name = self.below_domain(end_entity);
+        self.chain.verify_server_cert(
+            end_entity,
+            intermediates,
+            name.as_ref().unwrap_or(&self.name),
+            ocsp_response,
+            now,
+        )
     }
 
     fn verify_tls12_signature(

@@ -17,7 +17,7 @@ use crate::{
     proto::{InitialiseCaRequest, failure::Kind},
 };
 
-/// Every managed ca.json has this name, so that the local helper can reach the CA.
+/// A ca.json without a reserved name has this one, so that the local helper can reach the CA.
 pub(super) const LOCALHOST: &str = "localhost";
 
 /// The parts of ca.json that the helper reads.
@@ -125,7 +125,8 @@ pub(super) fn render(
     });
     let mut dns_names = request.dns_names.clone();
     let own = [LOCALHOST, "127.0.0.1"].map(str::to_owned);
-    for name in own.into_iter().chain(kept.dns_names) {
+    let lacks_name = !dns_names.iter().any(|name| is_reserved_ca_name(name));
+    for name in own.into_iter().filter(|_| lacks_name).chain(kept.dns_names) {
         if !dns_names.contains(&name) {
             dns_names.push(name);
         }

@@ -197,6 +197,8 @@ mod tests {
             "k8s.client.etcd.internal",
             "db.example",
             "localhost",
+            "k8s.peer.etcd.internal.corp.example",
+            "db.etcd.internal.corp.example",
         ] {
             assert!(may_have("k8s", name), "{name}");
         }
@@ -204,6 +206,9 @@ mod tests {
             "b.peer.etcd.internal",
             "B.Peer.Etcd.Internal",
             "b.peer.etcd.internal.",
+            "b.peer.etcd.internal.corp.example",
+            "*.k8s.client.etcd.internal.corp.example",
+            "k8s.ca.etcd.internal.corp.example",
             "*.peer.etcd.internal",
             "x.k8s.peer.etcd.internal",
             "k8s.*.etcd.internal",

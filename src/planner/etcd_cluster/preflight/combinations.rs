@@ -22,6 +22,11 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
             ),
         );
     }
+    if prior.certificate_domain != desired.certificate_domain {
+        problems.error(&["certificate_domain"], "certificate_domain cannot change",
+"It is part of the name that members require of each other and of every client. Nothing was changed.\nHint: Restore \
+             the previous value, or create a second cluster and migrate the data.");
+    }
     membership::check(prior, desired, problems);
     readdress::check(prior, desired, problems);
 

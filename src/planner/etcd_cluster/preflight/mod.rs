@@ -5,6 +5,7 @@ mod admin_user;
 pub(crate) mod admission;
 pub(crate) mod backup;
 pub(crate) mod ca_rotation;
+mod certificate_names;
 pub(crate) mod combinations;
 pub(crate) mod data_directories;
 pub(crate) mod leftovers;
@@ -87,6 +88,7 @@ const CHECKS: &[Check<View>] = &[
         access::announce(view.before.as_ref(), &view.desired, problems);
     }),
     row(PLANS, |view, problems| {
+        certificate_names::check(&view.desired, &view.answers.authorities, problems);
         check_token_files(&view.desired, &view.answers.access, problems);
     }),
     row(&[Stage::PlanChange], |view, problems| {

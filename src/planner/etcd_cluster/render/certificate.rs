@@ -2,7 +2,10 @@
 
 use std::net::IpAddr;
 
-use formats::role::{Role, common_name};
+use formats::{
+    domain,
+    role::{Role, common_name},
+};
 
 use crate::{
     etcd_cluster::{change::Desired, names},
@@ -30,10 +33,11 @@ pub struct Subject {
 /// stay the same.
 pub fn admitted(desired: &Desired, role: Role) -> String {
     let name = common_name(&desired.name, role);
-    match &desired.certificate_scope {
+    let name = match &desired.certificate_scope {
         Some(scope) => format!("{scope}.{name}"),
         None => name,
-    }
+    };
+    domain::below(name, desired.certificate_domain.as_deref())
 }
 
 /// The names for `role` of node `key`. `sources` are the source addresses of its host's peer connections.
@@ -42,21 +46,19 @@ pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String])
     let admin_user = desired.admin_user.clone().filter(|_| role == Role::Client);
     let common_name = admin_user.unwrap_or_else(|| common_name(&desired.name, role));
     let mut sans = vec![admitted(desired, role)];
+    // Name constraints rarely permit these.
+    let mut aliases = Vec::new();
     match role {
         // etcd compares a peer's remote address with its IP SANs (`listener_tls.go`). The host's routes choose that
         // address, so it can differ from the listen address.
         Role::Peer => {
             sans.extend(sources.iter().cloned());
-            sans.extend([
-                node.address.to_string(),
-                node.advertise.clone(),
-                names::member(&desired.name, key),
-            ]);
+            sans.extend([node.address.to_string(), node.advertise.clone()]);
+            aliases.push(names::member(&desired.name, key));
         }
         Role::Server => {
-            sans.extend([
-                node.address.to_string(),
-                node.advertise.clone(),
+            sans.extend([node.address.to_string(), node.advertise.clone()]);
+            aliases.extend([
                 node.host.clone(),
                 names::member(&desired.name, key),
                 "localhost".to_owned(),
@@ -67,6 +69,9 @@ pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String])
             sans.extend(node.server_sans.iter().cloned());
         }
         Role::Client => {}
+    }
+    if desired.certificate_domain.is_none() {
+        sans.extend(aliases);
     }
     if let Some(former) = desired
         .change

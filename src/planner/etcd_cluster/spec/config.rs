@@ -25,7 +25,7 @@ use crate::{
     },
     name::Name,
     options::{Options, found::GATEWAY},
-    pki::{issuer::Issuer, renewal, trusted_roots::Roots},
+    pki::{issuer::Issuer, name_constraints::check_domain, renewal, trusted_roots::Roots},
     problem::Problems,
     release::{checksums::Archives, version},
     system_user,
@@ -83,6 +83,8 @@ pub struct Config {
     /// The cluster's unique part of certificate names. `None` before creation, or if an older
     /// release created it.
     pub certificate_scope: Option<String>,
+    /// Follows the generated names in certificates, which then have no loopback names.
+    pub certificate_domain: Option<String>,
     /// The etcd user of the provider, backups and timers.
     pub admin_user: Option<String>,
     /// The members' system user. `None` if an older release created the cluster.
@@ -152,6 +154,7 @@ impl Spec {
         let lifetime = renewal::read_lifetime(config.certificate_lifetime.as_deref(), problems);
         let disks = read_disks(config, problems);
         check_scope(config, problems);
+        check_domain(config.certificate_domain.as_deref(), problems);
         check_admin_user(config.admin_user.as_deref(), problems);
         let adoption = read_adoption(config, problems);
         let (is_password_only, client_names) = read_admission(config, problems);
@@ -187,6 +190,7 @@ impl Spec {
             restart_trigger: config.restart_trigger.clone(),
             trusted_roots: config.trusted_roots.clone(),
             certificate_scope: config.certificate_scope.clone(),
+            certificate_domain: config.certificate_domain.clone(),
             admin_user: config.admin_user.clone(),
             user,
             archives: config.archives.clone(),
@@ -518,7 +522,7 @@ fn is_access_valid(config: &Config, spec: &Spec, problems: &mut Problems) -> boo
         problems.error(&[flaw.attribute], flaw.summary, flaw.detail);
         return false;
     }
-    super::password_only::is_valid(spec, problems)
+    password_only::is_valid(spec, problems)
 }
 
 fn read_adoption(config: &Config, problems: &mut Problems) -> Adoption {

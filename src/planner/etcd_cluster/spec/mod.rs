@@ -93,6 +93,8 @@ pub struct Spec {
     /// The part of certificate names that is unique to this cluster. `None` if an older release
     /// created it.
     pub certificate_scope: Option<String>,
+    /// Follows the generated names in certificates, which then have no loopback names.
+    pub certificate_domain: Option<String>,
     /// The common name of the members' client certificates, if it is not the one that clients have by default.
     pub admin_user: Option<String>,
     /// The system user that the members run as.
@@ -217,7 +219,7 @@ impl Spec {
             data.unwrap_or_default(),
             disks.unwrap_or_default()
         );
-        sha256(text.as_bytes())
+        sha256(formats::domain::below(text, self.certificate_domain.as_deref()).as_bytes())
     }
 
     /// The ports that the cluster uses on each host.

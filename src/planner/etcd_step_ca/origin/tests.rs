@@ -97,7 +97,12 @@ fn rejects_a_chain_that_clients_would_reject() {
     );
     let faults: [fn(&mut Certificate); 3] = [
         |certificate| certificate.is_ca = false,
-        |certificate| certificate.has_name_constraints = true,
+        |certificate| {
+            certificate
+                .name_constraints
+                .permitted
+                .push(Subtree::Subject);
+        },
         |certificate| certificate.allows_mutual_tls = false,
     ];
     for fault in faults {

@@ -87,6 +87,7 @@ module "cluster" {
   password_only_clients     = lookup(each.value, "password_only_clients", null)
   certificate_revocation    = lookup(each.value, "certificate_revocation", null)
   verify_client_name        = lookup(each.value, "verify_client_name", null)
+  certificate_domain        = lookup(each.value, "certificate_domain", null)
   client_admission          = lookup(each.value, "client_admission", null)
   defragmentation_hour      = lookup(each.value, "defragmentation_hour", null)
   data_dir                  = lookup(each.value, "data_dir", null)
