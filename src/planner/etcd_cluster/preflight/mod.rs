@@ -8,6 +8,7 @@ pub(crate) mod ca_rotation;
 mod certificate_names;
 pub(crate) mod combinations;
 pub(crate) mod data_directories;
+mod former_members;
 pub(crate) mod leftovers;
 pub(crate) mod loopback;
 pub(crate) mod lost_ledger;
@@ -98,6 +99,7 @@ const CHECKS: &[Check<View>] = &[
             readdress::refuse_other_members(before, &view.desired, &view.known, problems);
             migration::check_change(before, &view.desired, problems);
             migration::check_confirmation(&view.desired, &view.observed, problems);
+            former_members::warn(before, &view.desired, &view.known, problems);
             admin_user::check(before, &view.desired, &view.observed, problems);
             // Adopted members get their directories when they converge.
             if before
