@@ -1,6 +1,7 @@
 //! The certificate of a client host is renewed, repaired, taken over, and removed with its
 //! resource.
 
+mod callers;
 pub(crate) mod gateway;
 pub(crate) mod password_only;
 
