@@ -50,6 +50,7 @@ pub mod proto {
 
 pub use backup::{rehearse, run as backup, save_delta};
 pub use etcd::defragment::run as defragment;
+pub use etcd::stop::run as stop;
 pub use files::record::VERSION_LINE;
 pub use pki::ca::issue;
 pub use pki::renew::run as renew;

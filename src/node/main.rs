@@ -19,6 +19,8 @@ etcd-node, the helper of terraform-provider-etcd on this host
                            save the changes since a schedule's last delta; with --now, without waiting for other hosts
   etcd-node defragment CONFIGURATION
                            defragment a member's database, if it is needed and all members are healthy
+  etcd-node stop CONFIGURATION
+                           for systemd: transfer leadership, and stop the member within seconds
   etcd-node rehearse NAME  test the schedule's newest backup by restoring it into a temporary member
   etcd-node leave OWNER ID remove a resource that `status` lists from this host, and move its data aside
   etcd-node proxy ADDRESS FROM=TO...
@@ -47,6 +49,7 @@ enum Command<'a> {
     Proxy(&'a str, Vec<&'a str>),
     Rehearse(&'a str),
     Defragment(&'a str),
+    Stop(&'a str),
     Leave {
         owner: &'a str,
         id: &'a str,
@@ -82,6 +85,7 @@ fn parse<'a>(args: &[&'a str]) -> Result<Command<'a>, String> {
         ["proxy", address, routes @ ..] => Ok(Command::Proxy(address, routes.to_vec())),
         ["rehearse", name] => Ok(Command::Rehearse(name)),
         ["defragment", configuration] => Ok(Command::Defragment(configuration)),
+        ["stop", configuration] => Ok(Command::Stop(configuration)),
         ["serve", nonce] => Ok(Command::Serve(nonce)),
         ["renew", options @ ..] => parse_renewal(options),
         ["--version" | "-V"] => Ok(Command::Version),
@@ -160,6 +164,7 @@ async fn run(command: Command<'_>) -> Result<String, String> {
         Command::Issue { cluster, ca } => node::issue(cluster, ca),
         Command::Proxy(address, routes) => node::proxy(address, &routes).await,
         Command::Rehearse(name) => Box::pin(node::rehearse(name)).await,
+        Command::Stop(configuration) => Box::pin(node::stop(configuration)).await,
         Command::Defragment(configuration) => Box::pin(node::defragment(configuration)).await,
         Command::Renew {
             certificate,

@@ -1447,6 +1447,9 @@ pub struct ControlUnitRequest {
     /// Timeout of the job. 0 means 120000.
     #[prost(uint32, tag = "5")]
     pub timeout_ms: u32,
+    /// The unit runs a member that is not the leader. End it if it has not drained its connections within 2 s.
+    #[prost(bool, tag = "6")]
+    pub limits_drain: bool,
 }
 /// Nested message and enum types in `ControlUnitRequest`.
 pub mod control_unit_request {
@@ -2204,6 +2207,9 @@ pub struct TakeOverRequest {
     /// If false, only the copies are made and the remaining steps are validated.
     #[prost(bool, tag = "8")]
     pub stops: bool,
+    /// The unit runs a member that is not the leader. End it if it has not drained its connections within 2 s.
+    #[prost(bool, tag = "40")]
+    pub limits_drain: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

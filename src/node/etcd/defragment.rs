@@ -4,15 +4,18 @@
 use std::time::Duration;
 
 use formats::{
-    member::{self, Placed, placed},
+    member::{self, Placed},
     quorum::Quorum,
 };
 use tokio::task::spawn_blocking;
 
-use super::membership::{connect, move_leader};
+use super::{
+    local,
+    membership::{connect, move_leader},
+};
 use crate::{
     failure::Failed,
-    files::{bounded, root::Root},
+    files::root::Root,
     observe,
     proto::{EtcdFact, EtcdQuery, MemberRequest, failure::Kind},
     state::{audit_log, lock},
@@ -29,13 +32,7 @@ const TIMEOUT_MS: u32 = 10 * 60 * 1000;
 /// not an error.
 pub async fn run(configuration: &str) -> Result<String, String> {
     let root = Root::host();
-    let text = root
-        .checked_path(configuration)
-        .and_then(|path| bounded::read(&path).map_err(|error| Failed::io("reading", &path, &error)))
-        .map_err(|failed| failed.0.message)?;
-    let text = String::from_utf8_lossy(&text.bytes);
-    let placed = placed(&text)
-        .ok_or_else(|| format!("{configuration} is not the configuration of a managed member"))?;
+    let placed = local::read(&root, configuration)?;
     let result = attempt(&root, &placed).await;
     let (Ok(summary) | Err(summary)) = &result;
     audit_log::add(
@@ -52,14 +49,7 @@ pub async fn run(configuration: &str) -> Result<String, String> {
 }
 
 async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
-    let own = EtcdQuery {
-        endpoint: placed.endpoint.clone(),
-        ca_path: placed.ca_path.clone(),
-        certificate_path: format!("{}.crt", placed.client_stem),
-        key_path: format!("{}.key", placed.client_stem),
-        server_name: placed.server_name.clone(),
-        ..EtcdQuery::default()
-    };
+    let own = local::query(placed);
     let fact = observe::member(root, &own).await;
     if let Some(why) = skip_reason(&fact) {
         return Ok(why);

@@ -2,10 +2,12 @@
 
 pub(crate) mod defragment;
 pub(crate) mod download;
+mod local;
 pub(crate) mod maintenance;
 pub(crate) mod membership;
 pub(crate) mod rbac;
 pub(crate) mod replay;
 pub(crate) mod restore;
 pub(crate) mod restore_data;
+pub(crate) mod stop;
 pub(crate) mod v2_store;

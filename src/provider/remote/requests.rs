@@ -172,7 +172,16 @@ pub(crate) async fn control_within(
         timeout_ms: limit.map_or(0, |limit| {
             u32::try_from(limit.as_millis()).unwrap_or(u32::MAX)
         }),
+        limits_drain: false,
     };
+    control_unit(hosts, key, request).await
+}
+
+pub(crate) async fn control_unit(
+    hosts: &Hosts,
+    key: &NodeKey,
+    request: ControlUnitRequest,
+) -> Result<Ensure, HostError> {
     let response = hosts
         .call(key, "ControlUnit", |mut client| async move {
             client.control_unit(request).await

@@ -8,6 +8,23 @@ const MAX_LINES: usize = 15;
 /// The number of errors shown from a structured log.
 const MAX_ERRORS: usize = 4;
 
+/// The messages of `journalctl --output=short-unix` from a time on. With `--since`, `--lines` would select the first lines
+/// instead of the last in some versions of systemd.
+pub(super) fn messages_since(log: &str, since_ms: i64) -> String {
+    let messages = log.lines().filter_map(|line| {
+        let (time, rest) = line.split_once(' ')?;
+        let at_us: i64 = time.replace('.', "").parse().ok()?;
+        (at_us / 1000 >= since_ms).then_some(rest.split_once(": ")?.1)
+    });
+    messages.collect::<Vec<_>>().join("\n")
+}
+
+/// The log from the last requested start on, which systemd has repeated `restarts` times.
+pub(super) fn current_attempts(log: &str, restarts: u32) -> &str {
+    let start = log.rmatch_indices("\nStarting ").nth(restarts as usize);
+    start.map_or(log, |(index, _)| &log[index + 1..])
+}
+
 /// The relevant lines of a log, without duplicates from repeated starts. For etcd's verbose JSON
 /// log, these are the errors, or else the warnings that have a cause. For other logs, they are the
 /// last lines.
@@ -156,5 +173,17 @@ etcd-k8s-3.service: Main process exited, code=exited, status=1/FAILURE
         let after =
             |starts| shows_stale_data(&(crash.to_owned() + &"\nStarting etcd...".repeat(starts)));
         assert_eq!([0, 1, 2].map(after), [true, true, false]);
+    }
+
+    #[test]
+    fn earlier_operations_are_left_out() {
+        let journal = "-- Boot 1 --\n10.000000 etcd[7]: panic: old\n20.500000 systemd[1]: Starting a\n21.000000 etcd[8]: bind: in use";
+        let current = "Starting a\nbind: in use";
+        assert_eq!(messages_since(journal, 20_500), current);
+        let all = messages_since(journal, 0);
+        assert_eq!(
+            [current_attempts(&all, 0), current_attempts(&all, 1)],
+            [current, &all]
+        );
     }
 }

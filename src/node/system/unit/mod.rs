@@ -9,6 +9,7 @@ mod log_excerpt;
 #[cfg(test)]
 mod properties;
 mod start_failure;
+mod stop;
 mod syntax;
 pub(crate) mod unit_file;
 
@@ -16,6 +17,7 @@ use std::{fs, io, path::Path, time::Duration};
 
 use super::command;
 use crate::{
+    clock,
     failure::Failed,
     files::{atomic, root::Root},
     proto::{
@@ -28,6 +30,7 @@ use crate::{
 use batch::Batch;
 pub(crate) use dependents::dependents;
 pub(crate) use facts::{facts, properties};
+pub(crate) use stop::end_member;
 
 /// The default timeout of a job. Members have 90 s to stop.
 const DEFAULT_TIMEOUT: Duration = Duration::from_mins(2);
@@ -43,10 +46,41 @@ pub(crate) fn control(
         0 => DEFAULT_TIMEOUT,
         milliseconds => Duration::from_millis(milliseconds.into()),
     };
-    let outcome = apply_verb(&request.unit, request.verb(), request.no_block, limit)?;
+    let outcome = match request.verb() {
+        Verb::Restart | Verb::Stop if !request.no_block => {
+            interrupt(&request.unit, request.verb(), request.limits_drain, limit)?
+        }
+        verb => apply_verb(&request.unit, verb, request.no_block, limit)?,
+    };
     Ok(ControlUnitResponse {
         outcome: outcome.into(),
     })
+}
+
+/// Stops or restarts a unit. The time that a service takes to stop does not count towards `limit`. A restart stays one job
+/// of systemd, so that an interrupted apply leaves no service stopped.
+pub(crate) fn interrupt(
+    unit: &str,
+    verb: Verb,
+    limits_drain: bool,
+    limit: Duration,
+) -> Result<Outcome, Failed> {
+    check_name(unit)?;
+    let (pid, since_ms) = (one(unit)?.main_pid, clock::now_ms());
+    if pid == 0 {
+        return apply_verb(unit, verb, false, limit);
+    }
+    apply_verb(unit, verb, true, limit)?;
+    if limits_drain {
+        end_member(pid);
+    }
+    stop::wait(unit, pid)?;
+    let last = if verb == Verb::Restart {
+        Verb::Start
+    } else {
+        verb
+    };
+    apply_verb_since(unit, last, false, limit, since_ms).map(|_| Outcome::Updated)
 }
 
 /// Fails unless `owner` owns the unit.
@@ -152,8 +186,23 @@ pub(crate) fn apply_verb(
     no_block: bool,
     limit: Duration,
 ) -> Result<Outcome, Failed> {
+    apply_verb_since(unit, verb, no_block, limit, clock::now_ms())
+}
+
+/// An error quotes the journal from `since_ms` on.
+fn apply_verb_since(
+    unit: &str,
+    verb: Verb,
+    no_block: bool,
+    limit: Duration,
+    since_ms: i64,
+) -> Result<Outcome, Failed> {
     check_name(unit)?;
-    let before = one(unit)?;
+    let mut before = one(unit)?;
+    if verb == Verb::Start && before.active_state == "deactivating" {
+        stop::wait(unit, before.main_pid)?;
+        before = one(unit)?;
+    }
     if !is_needed(verb, no_block, &before) {
         return Ok(Outcome::NotNeeded);
     }
@@ -185,7 +234,7 @@ pub(crate) fn apply_verb(
     command::run_with("systemctl", &arguments, &[], limit).map_err(|failed| {
         if let Some(message) = starts.then(|| start_failure::setup_error(unit)).flatten() {
             return Failed::new(Kind::UnitSetupFailed, unit, message)
-                .output(&log_excerpt::setup_failure(&journal(unit)))
+                .output(&log_excerpt::setup_failure(&journal(unit, since_ms)))
                 .hint(format!(
                     "Correct the setting that `systemctl cat {unit}` shows on the host, and apply \
                  again. The service's binary never ran, so its data is not the cause."
@@ -202,7 +251,7 @@ pub(crate) fn apply_verb(
         // For a failed service, systemctl's own output only points to the journal.
         let is_reason = |line: &&String| !line.starts_with("Job for ") && !line.starts_with("See ");
         let mut output: Vec<String> = failed.0.output.iter().filter(is_reason).cloned().collect();
-        output.push(tail(unit));
+        output.push(log_excerpt::relevant_lines(&journal(unit, since_ms)));
         Failed::new(kind, unit, message)
             .hint(format!("Check `journalctl -u {unit}` on the host."))
             .output(&output.join("\n"))
@@ -256,25 +305,31 @@ pub(crate) fn explain(facts: &mut [UnitFact], names: &[String]) {
         let is_down = matches!(fact.active_state.as_str(), "activating" | "failed");
         if is_down && names.contains(&fact.name) {
             let setup_error = start_failure::setup_error(&fact.name);
-            let log = journal(&fact.name);
+            let log = journal(&fact.name, 0);
             fact.has_stale_data = (fact.restarts > 0 || fact.result != "success")
                 && log_excerpt::shows_stale_data(&log);
-            fact.reason = setup_error
-                .clone()
-                .unwrap_or_else(|| log_excerpt::relevant_lines(&log));
+            fact.reason = setup_error.clone().unwrap_or_else(|| {
+                log_excerpt::relevant_lines(log_excerpt::current_attempts(&log, fact.restarts))
+            });
             fact.setup_error = setup_error.unwrap_or_default();
         }
     }
 }
 
-/// The relevant end of a unit's journal; empty if there is no journal.
-fn tail(unit: &str) -> String {
-    log_excerpt::relevant_lines(&journal(unit))
-}
-
-fn journal(unit: &str) -> String {
-    let arguments = ["--unit", unit, "--no-pager", "--lines=200", "--output=cat"];
-    command::run("journalctl", &arguments).unwrap_or_default()
+/// The end of a unit's journal; empty if there is no journal.
+fn journal(unit: &str, since_ms: i64) -> String {
+    let arguments = [
+        "--unit",
+        unit,
+        "--no-pager",
+        "--lines=200",
+        "--output=short-unix",
+        "--no-hostname",
+    ];
+    log_excerpt::messages_since(
+        &command::run("journalctl", &arguments).unwrap_or_default(),
+        since_ms,
+    )
 }
 
 /// Runs `systemctl daemon-reload`.

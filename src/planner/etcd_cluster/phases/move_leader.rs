@@ -6,6 +6,7 @@ use crate::{
         step::Step,
     },
     name::NodeKey,
+    observation::observed::Observed,
 };
 
 /// Moves leadership to a healthy member before the leader is disrupted. If that is not permitted, the stopping leader
@@ -20,4 +21,14 @@ pub(crate) fn move_leader_first(state: &ClusterState<'_>, key: &NodeKey) -> Opti
         node: key.clone(),
         to: to.clone(),
     })
+}
+
+/// Whether a member's shutdown may be cut short (ADR 38). A leader transfers leadership only at the end of its shutdown.
+pub fn limits_drain(observed: &Observed, key: &NodeKey) -> bool {
+    let is_alone = observed.members().is_some_and(|members| members.len() == 1);
+    // These releases can lose an applied entry if they crash under load. A takeover may find them.
+    let is_fragile = observed
+        .member(key)
+        .is_some_and(|etcd| ["3.5.0", "3.5.1", "3.5.2"].contains(&etcd.version.as_str()));
+    observed.is_healthy(key) && !is_fragile && (is_alone || !observed.leads(key))
 }

@@ -23,7 +23,7 @@ use crate::{
     name::NodeKey,
     observation::observed::Observed,
     options::{found::GATEWAY, quote},
-    pki::renewal::Renewal,
+    pki::renewal::{Renewal, TIMER_HELPER},
 };
 
 pub(super) const NO_PROXY: &str = "UnsetEnvironment=HTTP_PROXY HTTPS_PROXY http_proxy https_proxy";
@@ -335,6 +335,7 @@ fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {
          Group={group}\n\
          {needs_database}\
          ExecStart=/opt/bin/etcd-{version} --config-file={configuration}\n\
+         ExecStop=-+{TIMER_HELPER} stop {configuration}\n\
          {NO_PROXY}\n\
          Restart=always\n\
          RestartSec=2s\n\

@@ -67,8 +67,7 @@ impl ClusterWork<'_> {
     pub(super) async fn change_user(&self, key: &NodeKey) -> Result<(), HostError> {
         // Do this while the member still runs, so that a failure causes no outage.
         self.ensure(key, vec![cluster::user(self.desired)]).await?;
-        let unit = names::unit(&self.desired.name, key);
-        control(self.hosts, key, &self.owner(), &unit, Verb::Stop, true).await?;
+        self.control_member(key, Verb::Stop).await?;
         let located = held(&self.last).located(self.desired, key);
         self.ensure(key, cluster::ownership_transfer(&located, key))
             .await?;

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use host::proto::{
-    AddLearnerRequest, EtcdQuery, MemberRequest, ObserveRequest, SetDataAsideRequest, UnitFact,
-    control_unit_request::Verb, failure::Kind, maintain_request::Work,
+    AddLearnerRequest, ControlUnitRequest, EtcdQuery, MemberRequest, ObserveRequest,
+    SetDataAsideRequest, UnitFact, control_unit_request::Verb, failure::Kind,
+    maintain_request::Work,
 };
 use planner::{
     etcd_cluster::{self as cluster, Note, Observed, names},
@@ -21,7 +22,7 @@ use crate::{
         diagnostics::{HostError, sentence},
         executor::{Ensure, Retry},
     },
-    remote::requests::{self, control, control_within, ensured},
+    remote::requests::{self, control, ensured},
 };
 
 /// How long members may take to become voters with a quorum. Elections take seconds, and replaying a large database
@@ -35,7 +36,7 @@ const DIAGNOSE_AFTER: Duration = Duration::from_secs(10);
 const PROMOTION_PROBE_INTERVAL: Duration = Duration::from_mins(1);
 /// How long to wait for systemd when a member starts. An immediate crash shows by then, and a slow start is polled
 /// instead.
-const START_TIMEOUT: Duration = Duration::from_secs(20);
+const START_TIMEOUT_MS: u32 = 20_000;
 
 /// Timeout of one health query while waiting for a member, in milliseconds.
 const QUERY_TIMEOUT_MS: u32 = 400;
@@ -126,19 +127,26 @@ impl ClusterWork<'_> {
         Err(self.not_healthy_error(&first, why).await)
     }
 
+    /// Starts, stops or restarts one member while clients use the others.
+    pub(super) async fn control_member(
+        &self,
+        key: &NodeKey,
+        verb: Verb,
+    ) -> Result<Ensure, HostError> {
+        let request = ControlUnitRequest {
+            owner: self.owner(),
+            unit: names::unit(&self.desired.name, key),
+            verb: verb.into(),
+            no_block: false,
+            timeout_ms: START_TIMEOUT_MS,
+            limits_drain: cluster::limits_drain(&held(&self.last), key),
+        };
+        requests::control_unit(self.hosts, key, request).await
+    }
+
     /// Starts a member through systemd, and detects an immediate exit.
     async fn start_and_check(&self, key: &NodeKey, verb: Verb) -> Result<(), HostError> {
-        let unit = names::unit(&self.desired.name, key);
-        match control_within(
-            self.hosts,
-            key,
-            &self.owner(),
-            &unit,
-            verb,
-            Some(START_TIMEOUT),
-        )
-        .await
-        {
+        match self.control_member(key, verb).await {
             Err(error) if error.failed_with(Kind::Deadline) => Ok(()),
             other => other.map(|_| ()),
         }

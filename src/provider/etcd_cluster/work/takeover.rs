@@ -199,6 +199,7 @@ impl ClusterWork<'_> {
             copies: copies.collect(),
             replaced: files.into_iter().map(|file| file.path).collect(),
             stops,
+            limits_drain: cluster::limits_drain(&held(&self.last), key),
         };
         let response = self
             .hosts

@@ -165,22 +165,34 @@ pub(super) async fn control_unit(
     helper: &Helper,
     request: wire::ControlUnitRequest,
 ) -> Answer<wire::ControlUnitResponse> {
-    let until = Instant::now() + Duration::from_millis(request.timeout_ms.into());
+    let limit = Duration::from_millis(request.timeout_ms.into());
+    let mut until = Instant::now() + limit;
     let (waits, verb) = (!request.no_block, request.verb());
     let changed = helper.on_host(move |world, key| {
         let is_member = request.unit == world.unit_name(key);
         world.control(key, &request).map(|done| (done, is_member))
     });
     let (is_changed, is_member) = changed.await?.into_inner();
-    // A start is done when the member serves, and a stop when it has exited.
+    // A start is done when the member serves. Any stop is waited for, and does not count towards the limit.
     loop {
-        let done = helper.on_host(move |world, key| match verb {
-            Verb::Start | Verb::Restart if waits && is_member => world.has_started(key),
-            Verb::Stop if waits && is_member => Ok(world.now_ms >= world.unit(key).stops_at_ms),
-            _ => Ok(true),
+        let progress = helper.on_host(move |world, key| match verb {
+            Verb::Start | Verb::Restart | Verb::Stop
+                if is_member
+                    && world.now_ms < world.unit(key).stops_at_ms
+                    && (waits || verb == Verb::Start) =>
+            {
+                Ok(None)
+            }
+            Verb::Start | Verb::Restart if waits && is_member => world.has_started(key).map(Some),
+            _ => Ok(Some(true)),
         });
-        if done.await?.into_inner() {
-            break;
+        match progress.await?.into_inner() {
+            Some(true) => break,
+            Some(false) => {}
+            None => {
+                until = Instant::now() + limit;
+                continue;
+            }
         }
         if Instant::now() >= until {
             let error = CallError::Failed(Kind::Deadline, "the job is not done yet".to_owned());
