@@ -218,9 +218,7 @@ fn a_change_of_tuning_rolls_through_one_member_at_a_time() -> Outcome {
     site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    for key in ["1", "2", "3"] {
-        plan.expect_output(&format!("restart node {key}; "));
-    }
+    plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last); ");
     // The README shows this plan for a cluster named k8s.
     let readme = code("README.md", "## Example", "text")?;
     let printed: Vec<&str> = plan.text.lines().map(unframed).collect();

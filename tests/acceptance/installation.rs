@@ -86,9 +86,7 @@ mod soak {
         ))?;
         let change = newcomer.follow("tofu plan")?;
         change.expect_ok();
-        for key in ["1", "2", "3"] {
-            change.expect_output(&format!("restart node {key} "));
-        }
+        change.expect_output("restart nodes 1, 2, 3 one at a time (the leader last) ");
         write(&expected.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;
         newcomer
             .follow(&code(GUIDE, "## 8.", "shell")?[0])?

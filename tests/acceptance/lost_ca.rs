@@ -379,7 +379,9 @@ mod soak {
         })?;
         let plan = site.plan()?;
         plan.expect_output("which is unreachable: it gets certificates from next when it is back");
-        plan.expect_output("restart node 2; the cluster is unavailable meanwhile");
+        plan.expect_output(
+            "2 one at a time (the leader last); the cluster is unavailable meanwhile",
+        );
         site.apply()?.expect_ok();
         assert!(ask(&site, 1, &["get", "key"])?.contains("kept"));
         site.expect_no_change()?;

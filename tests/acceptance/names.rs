@@ -219,7 +219,7 @@ resource "etcd_cluster" "demo" {{
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_output("issue the server certificate of node 1");
     plan.expect_output("issue the server certificate of node 3");
-    assert!(!plan.text.contains("restart node 1"), "{plan}");
+    assert!(!plan.text.contains("restart node"), "{plan}");
     site.apply()?.expect_ok();
     until("the new name is served", || shows("other.example"))?;
     site.expect_no_change()?;

@@ -38,7 +38,7 @@ mod soak {
         assert_eq!(plan.code, 2, "{plan}");
         plan.expect_output("The client endpoints of cluster demo will change");
         plan.expect_output(":2480 as the peer URL of node 2");
-        plan.expect_output("restart node 2; 0 further failures tolerated meanwhile");
+        plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile");
         let members = [1, 2, 3].map(|number| Member {
             port: 2479,
             other_port: Some(2379),

@@ -53,9 +53,9 @@ fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_output("take a snapshot before changing to etcd 3.5.35, and store it on node 1");
-    plan.expect_output("restart node 2 as etcd 3.5.35; 0 further failures tolerated meanwhile");
+    plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.5.35; 0 further failures tolerated meanwhile");
     plan.expect_output("continue to etcd 3.6.16 in the same way");
-    plan.expect_output("restart node 2 as etcd 3.7.3");
+    plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.7.3");
     let members = [1, 2, 3].map(|number| site.member(number));
     while_writing(&members, || {
         site.apply()?.expect_ok();

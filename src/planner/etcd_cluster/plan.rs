@@ -2,7 +2,10 @@
 
 use crate::{
     consent::Consent,
-    etcd_cluster::{blocker::Blocker, step::Step},
+    etcd_cluster::{
+        blocker::Blocker,
+        step::{Step, summary},
+    },
 };
 
 /// What to do, in order, and what cannot be done now.
@@ -36,21 +39,8 @@ impl Plan {
         self.steps.iter().filter_map(Step::grant).collect()
     }
 
-    /// The lines of `change_plan`. The leader may change before the apply, so a rolling restart begins with a line that
-    /// states the rule for the order.
+    /// The lines of `change_plan`.
     pub fn sentences(&self) -> Vec<String> {
-        let restarted = self.steps.iter().filter_map(|step| match step {
-            Step::RestartMember { node, .. } => Some(node.as_str()),
-            _ => None,
-        });
-        let restarted: Vec<&str> = restarted.collect();
-        let rule = (restarted.len() > 1).then(|| {
-            format!(
-                "restart nodes {} one at a time, the leader last",
-                restarted.join(", ")
-            )
-        });
-        let steps = self.steps.iter().map(Step::to_string);
-        rule.into_iter().chain(steps).collect()
+        summary::lines(&self.steps)
     }
 }

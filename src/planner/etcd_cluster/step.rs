@@ -1,5 +1,6 @@
 //! The steps of a plan, as data.
 
+pub(crate) mod summary;
 mod text;
 
 use formats::role::Role;

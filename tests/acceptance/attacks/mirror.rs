@@ -81,11 +81,7 @@ mod soak {
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
         plan.expect_output("/opt/etcd/3.5.35 was extracted from an archive with SHA-256");
-        for node in ["1", "2", "3"] {
-            plan.expect_output(&format!(
-                "restart node {node}; 0 further failures tolerated meanwhile"
-            ));
-        }
+        plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile");
         site.apply()?.expect_ok();
         site.expect_no_change()?;
         for (number, host) in (1..).zip(site.hosts()) {

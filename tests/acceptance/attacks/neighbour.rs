@@ -70,7 +70,7 @@ resource "etcd_cluster" "neighbour" {
         assert_eq!(plan.code, 2, "{plan}");
         plan.expect_output("restart nodes 1, 2, 3 one at a time");
         plan.expect_output(
-        "restart node 3 as user etcd-demo, which takes ownership of its data and keys; 0 further failures",
+        "restart nodes 1, 2, 3 one at a time (the leader last) as user etcd-demo, which takes ownership of its data and keys; 0 further failures",
     );
         site.apply()?.expect_ok();
         site.expect_no_change()?;

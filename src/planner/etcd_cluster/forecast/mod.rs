@@ -17,10 +17,9 @@ use crate::{
                 stage::{Halt, Next, Progress, Task},
             },
         },
-        plan::Plan,
         refusal::Refusal,
         state::membership::{Standing, standing},
-        step::Step,
+        step::{Step, summary},
     },
     lifecycle::on_hosts::View,
     name::NodeKey,
@@ -155,23 +154,20 @@ impl Forecast {
     }
 
     fn add(&mut self, steps: Vec<Step>) {
-        let plan = Plan {
-            steps,
-            blocked: Vec::new(),
-        };
-        self.lines.extend(plan.sentences());
-        if let Some((summary, new)) = &self.scale_up
-            && let Some(first_join) = plan
-                .steps
+        let first_join = self.scale_up.as_ref().and_then(|(_, new)| {
+            steps
                 .iter()
                 .position(|step| matches!(step, Step::AddLearner { node } if new.contains(node)))
-        {
-            // The lines end with one for each step.
-            let position = self.lines.len() - (plan.steps.len() - first_join);
-            self.lines.insert(position, summary.clone());
-            self.scale_up = None;
-        }
-        self.steps.extend(plan.steps);
+        });
+        let (before, after) = steps.split_at(first_join.unwrap_or(0));
+        self.lines.extend(summary::lines(before));
+        self.lines.extend(
+            self.scale_up
+                .take_if(|_| first_join.is_some())
+                .map(|(line, _)| line),
+        );
+        self.lines.extend(summary::lines(after));
+        self.steps.extend(steps);
     }
 }
 

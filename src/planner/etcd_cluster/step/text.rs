@@ -58,7 +58,9 @@ fn sentence(step: &Step) -> String {
             checks_v2,
         } => snapshot(node, version, *checks_v2),
         Step::ChangeFormat { line, is_older, .. } => data_format(line, *is_older),
-        Step::Defragment { node, tolerance } => defragmentation(node, *tolerance),
+        Step::Defragment { node, tolerance } => {
+            defragmentation(&format!("node {node}"), *tolerance)
+        }
         Step::Compact { .. } => COMPACTION.to_owned(),
         Step::Disarm { .. } => "disarm the NOSPACE alarm".to_owned(),
         Step::DisarmCorrupt { .. } => {
@@ -88,7 +90,12 @@ fn sentence(step: &Step) -> String {
             tolerance,
             user,
             version,
-        } => restart(node, *tolerance, user.as_deref(), version.as_deref()),
+        } => restart(
+            &format!("node {node}"),
+            *tolerance,
+            user.as_deref(),
+            version.as_deref(),
+        ),
         Step::Reconnect { nodes } => reconnection(nodes),
         Step::RestartTogether { .. } => FULL_RESTART.to_owned(),
         Step::StopMember { node } => format!("stop node {node}, which is not in the member list"),
@@ -126,9 +133,9 @@ fn sentence(step: &Step) -> String {
     }
 }
 
-fn defragmentation(node: &NodeKey, tolerance: Option<usize>) -> String {
+pub(super) fn defragmentation(nodes: &str, tolerance: Option<usize>) -> String {
     format!(
-        "defragment the database of node {node}; {}",
+        "defragment the database of {nodes}; {}",
         meanwhile(tolerance)
     )
 }
@@ -199,14 +206,14 @@ fn retirement(member: &str, members: usize, tolerance: usize) -> String {
     format!("remove {member} from the cluster, which then has {members} and tolerates {tolerates}")
 }
 
-fn list(nodes: &[NodeKey]) -> String {
+pub(super) fn list(nodes: &[NodeKey]) -> String {
     let names: Vec<&str> = nodes.iter().map(NodeKey::as_str).collect();
     let noun = if names.len() == 1 { "node" } else { "nodes" };
     format!("{noun} {}", names.join(", "))
 }
 
-fn restart(
-    node: &NodeKey,
+pub(super) fn restart(
+    nodes: &str,
     tolerance: Option<usize>,
     user: Option<&str>,
     version: Option<&str>,
@@ -215,7 +222,7 @@ fn restart(
     let user =
         user.map(|user| format!(" as user {user}, which takes ownership of its data and keys"));
     format!(
-        "restart node {node}{}{}; {}",
+        "restart {nodes}{}{}; {}",
         version.unwrap_or_default(),
         user.unwrap_or_default(),
         meanwhile(tolerance)

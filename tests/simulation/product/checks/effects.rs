@@ -32,7 +32,15 @@ impl Run {
                 Effect::Disruption(key) => {
                     disrupted.push(key.to_string());
                     let mut own = steps.iter().filter(|step| {
-                        step.contains(&format!("node {key}")) || step.contains("all members")
+                        let lists = step
+                            .split("nodes ")
+                            .skip(1)
+                            .filter_map(|rest| rest.split_once(" one at a time"));
+                        lists
+                            .flat_map(|(keys, _)| keys.split(", "))
+                            .any(|listed| listed == key.as_str())
+                            || step.contains(&format!("node {key}"))
+                            || step.contains("all members")
                     });
                     own.any(|step| DISRUPTIONS.iter().any(|word| step.contains(word)))
                 }

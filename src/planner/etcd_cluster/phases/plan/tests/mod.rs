@@ -132,7 +132,7 @@ fn the_preview_does_not_depend_on_the_leader() {
         // The plan announced every step of the apply, except those that are part of another step.
         let sentences = plan.sentences();
         for step in super::plan(&desired, &facts).steps {
-            let is_announced = sentences.contains(&step.to_string());
+            let is_announced = plan.steps.contains(&step);
             assert!(
                 is_announced || matches!(step, Step::MoveLeader { .. }),
                 "{step}"
