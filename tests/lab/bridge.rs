@@ -17,6 +17,9 @@ use crate::command::{self, run};
 /// The offset of the last byte of a host's address. The machine that runs the lab has 1.
 const FIRST_HOST: u8 = 10;
 
+/// Networks from this number on are in 192.168.0.0/16.
+const FIRST_AFTER_LOOPBACK: u8 = 211;
+
 /// A bridge could not be created, found or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -65,8 +68,13 @@ pub struct Network(u8);
 
 impl Network {
     /// Claims a free number by creating its bridge, marked with `owner`.
-    pub(crate) fn claim(owner: &str) -> Result<Self, Error> {
-        for network in (1..=250).map(Self) {
+    pub(crate) fn claim(owner: &str, sorts_after_loopback: bool) -> Result<Self, Error> {
+        let numbers = if sorts_after_loopback {
+            FIRST_AFTER_LOOPBACK..251
+        } else {
+            1..FIRST_AFTER_LOOPBACK
+        };
+        for network in numbers.map(Self) {
             if network.exists() || network.is_routed() {
                 continue;
             }
@@ -157,6 +165,9 @@ impl Network {
 
     fn address(self, family: Family, last: u8) -> IpAddr {
         match family {
+            Family::V4 if self.0 >= FIRST_AFTER_LOOPBACK => {
+                Ipv4Addr::new(192, 168, self.0, last).into()
+            }
             Family::V4 => Ipv4Addr::new(10, 213, self.0, last).into(),
             // A unique local prefix (RFC 4193) of the lab's own.
             Family::V6 => {

@@ -227,7 +227,10 @@ impl Lab {
         for spec in specs {
             base::ensure(&self.home, spec.release)?;
         }
-        self.record.network = Some(Network::claim(&self.owner())?);
+        self.record.network = Some(Network::claim(
+            &self.owner(),
+            specs.iter().any(|spec| spec.sorts_after_loopback),
+        )?);
         self.save()?;
         credentials::generate_key(&self.directory, &self.name)?;
         self.create_hosts(specs)?;

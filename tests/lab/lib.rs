@@ -21,6 +21,7 @@ pub mod bucket;
 pub mod build_host;
 pub mod cgroup;
 pub mod cli;
+pub mod clients;
 pub mod command;
 pub mod credentials;
 pub mod demo;

@@ -73,6 +73,9 @@ pub struct HostSpec {
     /// Additional packages, by Debian name.
     #[serde(default)]
     pub with_packages: Vec<String>,
+    /// The lab's addresses sort after 127.0.0.1, which changes the order of etcd's listeners.
+    #[serde(default)]
+    pub sorts_after_loopback: bool,
 }
 
 impl HostSpec {
@@ -87,6 +90,7 @@ impl HostSpec {
             has_read_only_usr: false,
             without_packages: Vec::new(),
             with_packages: Vec::new(),
+            sorts_after_loopback: false,
         }
     }
 

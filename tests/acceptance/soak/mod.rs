@@ -20,4 +20,5 @@ mod releases;
 mod slow_hosts;
 mod surroundings;
 mod total_loss;
+mod unnoticed;
 mod vms;

@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use tests::{Outcome, Site, cluster::until, page::code};
 
 const GUIDE: &str = "docs/guides/patroni.md";
-const PACKAGES: [&str; 3] = ["patroni", "python3-etcd", "postgresql"];
+pub(super) const PACKAGES: [&str; 3] = ["patroni", "python3-etcd", "postgresql"];
 
 /// The guide's addresses, replaced by those of the lab. `databases` stand for its first and second database host.
 fn localize(text: &str, site: &Site, databases: &[Host]) -> String {
@@ -21,7 +21,7 @@ fn localize(text: &str, site: &Site, databases: &[Host]) -> String {
     })
 }
 
-fn sql(host: &Host, statement: &str) -> Result<String, Box<dyn Error>> {
+pub(super) fn sql(host: &Host, statement: &str) -> Result<String, Box<dyn Error>> {
     Ok(host.root_text(&["runuser", "-u", "postgres", "--", "psql", "-Atc", statement])?)
 }
 
@@ -62,6 +62,25 @@ fn expect_progress(site: &Site, primary: &Host, replica: &Host, change: &str) ->
     })
 }
 
+/// Starts Patroni on the first two hosts, as the guide says.
+pub(super) fn start(site: &Site) -> Outcome {
+    let (primary, replica) = (&site.hosts()[0], &site.hosts()[1]);
+    let configuration = code(GUIDE, "## Configure Patroni", "yaml")?.concat();
+    let start = code(GUIDE, "## Configure Patroni", "shell")?.concat();
+    for (host, is_in_recovery) in [(primary, "f"), (replica, "t")] {
+        let text = localize(&configuration, site, std::slice::from_ref(host));
+        fs::write(host.root_directory().join("etc/patroni/config.yml"), text)?;
+        host.root_text(&["sh", "-ec", &start])?;
+        wait(host, "PostgreSQL runs in its role", || {
+            sql(host, "select pg_is_in_recovery()").is_ok_and(|text| text == is_in_recovery)
+        })?;
+        wait(host, "Patroni has a leader", || {
+            leadership(site, primary).is_ok_and(|(key, _)| key[0].is_string())
+        })?;
+    }
+    Ok(())
+}
+
 #[test]
 fn patroni_keeps_its_leader_through_a_renewal_a_restart_and_an_upgrade() -> Outcome {
     let plain = HostSpec::new(Release::Bookworm);
@@ -84,19 +103,7 @@ fn patroni_keeps_its_leader_through_a_renewal_a_restart_and_an_upgrade() -> Outc
     };
     apply(1, 1, "3.5.35")?;
 
-    let configuration = code(GUIDE, "## Configure Patroni", "yaml")?.concat();
-    let start = code(GUIDE, "## Configure Patroni", "shell")?.concat();
-    for (host, is_in_recovery) in [(primary, "f"), (replica, "t")] {
-        let text = localize(&configuration, &site, std::slice::from_ref(host));
-        fs::write(host.root_directory().join("etc/patroni/config.yml"), text)?;
-        host.root_text(&["sh", "-ec", &start])?;
-        wait(host, "PostgreSQL runs in its role", || {
-            sql(host, "select pg_is_in_recovery()").is_ok_and(|text| text == is_in_recovery)
-        })?;
-        wait(host, "Patroni has a leader", || {
-            leadership(&site, primary).is_ok_and(|(key, _)| key[0].is_string())
-        })?;
-    }
+    start(&site)?;
     let elected = leadership(&site, primary)?;
 
     let issued = || primary.root_text(&["cat", "/etc/etcd-client/ssl/etcd-demo-client.crt"]);

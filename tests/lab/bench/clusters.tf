@@ -31,6 +31,7 @@ variable "desired" {
     spread_over    = optional(number, 3)
     version        = optional(string)
     snapshot_count = optional(number)
+    http_gateway   = optional(bool)
     renew_trigger  = optional(string)
     ca_nodes       = optional(list(string), ["1"])
     active_node    = optional(string, "1")
@@ -93,6 +94,7 @@ resource "etcd_cluster" "first" {
   quota_backend_bytes = var.desired.quota_backend_bytes
   version             = var.desired.version
   snapshot_count      = var.desired.snapshot_count
+  http_gateway        = var.desired.http_gateway
   renew_trigger       = var.desired.renew_trigger
 
   dynamic "restore" {

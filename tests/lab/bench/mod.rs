@@ -15,6 +15,7 @@ mod fleet;
 mod image;
 mod memory;
 mod place;
+mod restarts;
 mod restore;
 mod sizes;
 
@@ -41,6 +42,8 @@ use crate::workspace;
 /// A figure could not be measured.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    #[error("the clients failed")]
+    Clients(#[source] Box<dyn std::error::Error + Send + Sync>),
     #[error(transparent)]
     Home(#[from] home::Error),
     #[error(transparent)]
@@ -100,6 +103,8 @@ pub enum Part {
     Far,
     /// Upgrades and other changes, and many clusters on the same hosts.
     Changes,
+    /// What clients notice of rolling restarts.
+    Restarts,
     /// Plans of 4, 10, 20 and 40 clusters on eight hosts.
     Fleet,
     /// Backups and restores, on dedicated clusters. Needs 31 GB of disk.
@@ -145,6 +150,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
         if parts.contains(&Part::Changes) {
             change::measure(home, &provider, &archives, &mut figures)?;
             ca::measure(home, &provider, &archives, &mut figures)?;
+        }
+        if parts.contains(&Part::Restarts) {
+            restarts::measure(home, &provider, &archives, &mut figures)?;
         }
         if parts.contains(&Part::Fleet) {
             fleet::measure(home, &provider, &archives, &mut figures)?;
