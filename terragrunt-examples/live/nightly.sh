@@ -17,19 +17,19 @@ terragrunt run --all --non-interactive --queue-ignore-errors --json-out-dir "$pl
 code=$?
 [ -s "$plans/report.json" ] || exit 1
 
-# For a unit whose plan failed, report the first error, or the whole output if there is none.
+# For a unit whose plan failed, report each error, or the whole output if there is none.
 failed='
   .[] | select(.Result == "failed")
   | [.Cause | splits("\n *") | select(test("^(exit status.*|[*].*|error occurred:|)$") | not)] as $said
-  | "\(.Name): \([$said[] | select(startswith("Error: "))][0] // ($said | join(" ")) | rtrimstr(".")). See: (cd \(.Name) && terragrunt plan)"'
+  | "\(.Name): \(($said[] | select(startswith("Error: "))) // ($said | join(" ")) | rtrimstr(".")). See: (cd \(.Name) && terragrunt plan)"'
 
-# For other units, report drift first, then a status other than ready, then unapplied changes.
+# For other units, report each status other than ready, then each drift. Otherwise report unapplied changes.
 unwell='
   [.prior_state.values.root_module // {} | recurse(.child_modules[]?) | .resources[]?.values] as $objects
   | any(.resource_changes[]?; .change.actions - ["no-op", "read"] != []) as $changes
-  | [$objects[] | .drift[]?, (.status? | strings | select(. != "ready"))] as $wrong
+  | [([$objects[].status? | strings | select(. != "ready")] | unique | sort_by(test("quorum") | not)[]), $objects[].drift[]?] as $wrong
   | select($changes or $wrong != [])
-  | "\($unit): \($wrong[0] // "its configuration was not applied"). \(if $changes then "Run" else "See" end): (cd \($unit) && terragrunt \(if $changes then "apply" else "plan" end))"'
+  | "\($unit): \($wrong[] // "its configuration was not applied"). \(if $changes then "Run" else "See" end): (cd \($unit) && terragrunt \(if $changes then "apply" else "plan" end))"'
 
 wrong=$(
   jq -r "$failed" "$plans/report.json"

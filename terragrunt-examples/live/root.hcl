@@ -1,5 +1,7 @@
 # Settings that all units share: the state backend, and the credentials that providers read from the environment.
 
+terragrunt_version_constraint = ">= 1.0.0"
+
 locals {
   live = dirname(find_in_parent_folders("root.hcl"))
 

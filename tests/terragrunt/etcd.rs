@@ -238,7 +238,7 @@ mod soak {
         first.kill()?;
         let night = tree.shell("etcd", "../nightly.sh 2>&1")?;
         assert_eq!(night.code, 2, "{night}");
-        let lines: Vec<_> = night.text.lines().rev().take(10).collect();
+        let lines: Vec<_> = night.text.lines().rev().take(20).collect();
         let says = |words: &[&str]| {
             let reported = |line: &&str| words.iter().all(|word| line.contains(word));
             assert!(lines.iter().any(reported), "{words:?}: {lines:#?}");

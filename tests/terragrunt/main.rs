@@ -11,6 +11,7 @@ mod delivery;
 mod etcd;
 mod extension;
 mod layout;
+mod shared_settings;
 mod soak;
 mod tree;
 mod values;

@@ -13,7 +13,7 @@ use crate::{
 const NODES: [&str; 3] = ["pve01", "pve02", "pve03"];
 
 /// The inputs of a unit as its module gets them.
-fn inputs(tree: &Tree, unit: &str) -> Result<Json, Box<dyn Error>> {
+pub(crate) fn inputs(tree: &Tree, unit: &str) -> Result<Json, Box<dyn Error>> {
     Ok(tree.json(unit, &["render", "--format", "json"])?["inputs"].clone())
 }
 

@@ -1,14 +1,10 @@
 #!/bin/sh
-# Rejects inputs that the current unit's module does not declare, because OpenTofu silently ignores them.
-told=$(TG_LOG_LEVEL=info TG_LOG_DISABLE=false terragrunt hcl validate --inputs --log-custom-format '%msg' 2>&1)
-case "$told" in
-*'required inputs'*) ;;
-*)
-  printf '%s\n' "$told" >&2
-  exit 1
-  ;;
-esac
-unknown=$(printf '%s\n' "$told" | sed -n '/are unused:/,/required inputs/s/^[[:space:]]*- //p' | xargs)
-[ -z "$unknown" ] && exit
-echo "The module has no input named ${unknown}." >&2
-exit 1
+# Rejects inputs that the module in the current directory does not declare, because OpenTofu silently ignores them.
+# Terragrunt passes inputs as TF_VAR_ variables. The argument lists those that were set before, as `--list` prints them.
+list() { awk 'BEGIN { for (name in ENVIRON) if (sub(/^TF_VAR_/, "", name)) print name }'; }
+if [ "$1" = --list ]; then
+  list
+  exit
+fi
+declared=$(sed -n 's/^variable "\([^"]*\)".*/\1/p' ./*.tf)
+list | grep -vxF "$1" | xargs sh "$(dirname "$0")/check-names.sh" all "The module has no input named" "$declared"

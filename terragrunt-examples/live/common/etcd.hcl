@@ -1,4 +1,4 @@
-# Defaults for all etcd clusters. Each cluster.hcl can override them.
+# Defaults for all etcd clusters. Any setting of a cluster.hcl can be set here, and each cluster.hcl can override it.
 locals {
   # Node keys are a permanent part of unit names and paths. Append new hosts, and never renumber existing ones.
   addresses = split(",", get_env("ETCD_HOSTS", "10.0.1.10,10.0.1.11,10.0.1.12"))
@@ -78,16 +78,7 @@ locals {
     secrets_version = local.key_ids.s3 == null ? null : local.secrets_version
   }
 
-  # The listen addresses of each unit. Hosts cannot detect a port conflict between two clusters that do not exist yet, so the
-  # layout checks for it. An invalid cluster.hcl fails only its own unit.
+  # An invalid cluster.hcl fails only its own unit.
   directory = "${get_terragrunt_dir()}/../etcd"
   clusters  = { for file in fileset(local.directory, "*/cluster.hcl") : dirname(file) => try(merge({}, read_terragrunt_config("${local.directory}/${file}").locals), {}) }
-  listens = merge({ ca = [for node in local.ca_nodes : "${node.host}:9000"] }, {
-    for name, cluster in local.clusters : name => [
-      for pair in setproduct(
-        [for node in lookup(cluster, "nodes", local.nodes) : node.host],
-        compact([lookup(cluster, "client_port", 2379), lookup(cluster, "peer_port", 2380), lookup(cluster, "metrics_port", "")]),
-      ) : join(":", pair)
-    ]
-  })
 }

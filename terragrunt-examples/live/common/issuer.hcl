@@ -18,5 +18,5 @@ dependency "ca" {
       urls             = [for node in local.etcd.ca_nodes : "https://${node.host}:9000"]
     }
   }
-  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "destroy"]
+  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "destroy"]
 }

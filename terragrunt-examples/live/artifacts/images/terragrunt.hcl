@@ -39,7 +39,7 @@ dependency "extension" {
   mock_outputs = {
     extension_image = "mock-registry.invalid/talos-frr-extension:${local.schematic.extension_version}"
   }
-  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "destroy"]
+  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "destroy"]
 }
 
 inputs = {

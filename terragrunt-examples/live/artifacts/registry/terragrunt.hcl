@@ -43,7 +43,7 @@ dependency "images" {
       url                = "https://mock-factory.invalid/mock-talos-image.iso"
     }
   }
-  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "destroy"]
+  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "destroy"]
 }
 
 inputs = {

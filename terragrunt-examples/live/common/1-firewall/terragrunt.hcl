@@ -6,7 +6,7 @@ include "root" {
 locals {
   live     = dirname(find_in_parent_folders("root.hcl"))
   proxmox  = read_terragrunt_config("${local.live}/common/proxmox.hcl").locals
-  clusters = read_terragrunt_config("${local.live}/common/clusters.hcl").locals
+  clusters = read_terragrunt_config("${local.live}/common/cluster-index.hcl").locals
 }
 
 terraform {

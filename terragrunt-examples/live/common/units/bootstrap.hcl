@@ -3,9 +3,13 @@
 locals {
   live     = dirname(find_in_parent_folders("root.hcl"))
   versions = read_terragrunt_config("${local.live}/common/versions.hcl").locals
-  clusters = read_terragrunt_config("${local.live}/common/clusters.hcl").locals
-  cluster  = merge(local.clusters.defaults, read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals)
-  refusal  = lookup(local.clusters.refusal_of, basename(dirname(find_in_parent_folders("cluster.hcl"))), "")
+  clusters = read_terragrunt_config("${local.live}/common/cluster-index.hcl").locals
+
+  # The index tolerates a file that cannot be read, so read it here to show the error.
+  own     = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
+  name    = basename(dirname(find_in_parent_folders("cluster.hcl")))
+  cluster = merge(local.clusters.defaults, try(local.clusters.clusters[local.name], local.own))
+  refusal = lookup(local.clusters.refusal_of, local.name, "")
 
   # The mocks use the real node names, so that a plan is accurate before the VMs exist.
   mock_nodes = merge(
@@ -16,6 +20,11 @@ locals {
 
 terraform {
   source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-bootstrap")
+
+  before_hook "shared_names" {
+    commands = ["plan", "apply"]
+    execute  = local.clusters.check_shared_names
+  }
 
   before_hook "refusal" {
     commands = ["plan", "apply"]
@@ -32,7 +41,7 @@ dependency "config" {
     machine_configurations = { for name, node in local.mock_nodes : name => "version: v1alpha1\nmachine:\n  type: ${node.role}\ncluster: {}\n" }
     client_configuration   = { ca_certificate = "mock-ca", client_certificate = "mock-certificate", client_key = "mock-key" }
   }
-  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "destroy"]
+  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "destroy"]
 }
 
 inputs = {

@@ -5,9 +5,13 @@ locals {
   versions = read_terragrunt_config("${local.live}/common/versions.hcl").locals
   prefixes = read_terragrunt_config("${local.live}/common/ipv6-prefixes.hcl").locals.prefixes
   proxmox  = read_terragrunt_config("${local.live}/common/proxmox.hcl").locals
-  clusters = read_terragrunt_config("${local.live}/common/clusters.hcl").locals
-  cluster  = merge(local.clusters.defaults, read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals)
-  refusal  = lookup(local.clusters.refusal_of, basename(dirname(find_in_parent_folders("cluster.hcl"))), "")
+  clusters = read_terragrunt_config("${local.live}/common/cluster-index.hcl").locals
+
+  # The index tolerates a file that cannot be read, so read it here to show the error.
+  own     = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
+  name    = basename(dirname(find_in_parent_folders("cluster.hcl")))
+  cluster = merge(local.clusters.defaults, try(local.clusters.clusters[local.name], local.own))
+  refusal = lookup(local.clusters.refusal_of, local.name, "")
 
   # Unset, empty and null all select the shared artifact.
   given     = { for key, value in try(merge({}, local.cluster.artifact_overrides), {}) : key => value if value != null }
@@ -18,6 +22,11 @@ locals {
 
 terraform {
   source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-compute")
+
+  before_hook "shared_names" {
+    commands = ["plan", "apply"]
+    execute  = local.clusters.check_shared_names
+  }
 
   before_hook "refusal" {
     commands = ["plan", "apply"]
@@ -68,7 +77,7 @@ dependency "registry" {
     talos_version         = local.versions.talos_version
     kubernetes_version    = local.versions.kubernetes_version
   }
-  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "destroy"]
+  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "destroy"]
 }
 
 inputs = {

@@ -6,9 +6,13 @@ locals {
   schematic = read_terragrunt_config("${local.live}/common/install-schematic.hcl").locals
   prefixes  = read_terragrunt_config("${local.live}/common/ipv6-prefixes.hcl").locals.prefixes
   proxmox   = read_terragrunt_config("${local.live}/common/proxmox.hcl").locals
-  clusters  = read_terragrunt_config("${local.live}/common/clusters.hcl").locals
-  cluster   = merge(local.clusters.defaults, read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals)
-  refusal   = lookup(local.clusters.refusal_of, basename(dirname(find_in_parent_folders("cluster.hcl"))), "")
+  clusters  = read_terragrunt_config("${local.live}/common/cluster-index.hcl").locals
+
+  # The index tolerates a file that cannot be read, so read it here to show the error.
+  own     = read_terragrunt_config(find_in_parent_folders("cluster.hcl")).locals
+  name    = basename(dirname(find_in_parent_folders("cluster.hcl")))
+  cluster = merge(local.clusters.defaults, try(local.clusters.clusters[local.name], local.own))
+  refusal = lookup(local.clusters.refusal_of, local.name, "")
 
   # Unset, empty and null all select the shared artifact.
   given     = { for key, value in try(merge({}, local.cluster.artifact_overrides), {}) : key => value if value != null }
@@ -20,6 +24,11 @@ locals {
 
 terraform {
   source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-config")
+
+  before_hook "shared_names" {
+    commands = ["plan", "apply"]
+    execute  = local.clusters.check_shared_names
+  }
 
   before_hook "refusal" {
     commands = ["plan", "apply"]
@@ -44,7 +53,7 @@ dependency "registry" {
     talos_version         = local.versions.talos_version
     kubernetes_version    = local.versions.kubernetes_version
   }
-  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "destroy"]
+  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "destroy"]
 }
 
 dependency "images" {
@@ -56,10 +65,10 @@ dependency "images" {
     talos_image_id  = "mock-schematic-id"
     talos_version   = local.versions.talos_version
   }
-  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "destroy"]
+  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "destroy"]
 }
 
-inputs = {
+inputs = merge({ for key in ["mesh_interface", "install_disk"] : key => local.cluster[key] if local.cluster[key] != null }, {
   cluster_id    = local.cluster.cluster_id
   cluster_name  = local.cluster.cluster_name
   controlplanes = local.cluster.controlplanes
@@ -83,4 +92,4 @@ inputs = {
 
   # BGP runs on the mesh network, over IPv6.
   frr = local.schematic.has_frr && local.cluster.network.use_sdn && coalesce(try(local.cluster.network.ipv6, null), true)
-}
+})

@@ -9,16 +9,24 @@ locals {
   file = read_terragrunt_config("${get_terragrunt_dir()}/cluster.hcl")
   own  = merge({}, local.file.locals)
 
-  # The cluster's backup is merged into the shared one, and so is each of its blocks. null removes a setting or a block. Other
-  # settings replace the shared ones as a whole.
-  own_backup = lookup(local.own, "backup", {})
-  merged_backup = try(merge(
-    local.etcd.backup,
-    local.own_backup,
-    { for name, block in local.own_backup : name => merge(local.etcd.backup[name], block) if can(keys(block)) && can(keys(local.etcd.backup[name])) },
-  ), local.own_backup)
-  is_encrypted = contains(keys(local.own), "backup_key") || anytrue([for name in ["recipients", "kms_key_id", "passphrase"] : can(local.merged_backup[name])])
-  lacks_key    = can(keys(local.merged_backup)) && !local.is_encrypted
+  # README.md, "Shared settings", has the rule for merging.
+  schema   = read_terragrunt_config("${local.live}/common/units/etcd-settings.hcl").locals
+  defaults = { for key, value in local.etcd : key => value if contains(local.schema.names, key) }
+  merged = merge(local.defaults, local.own, {
+    for key, value in local.own : key => merge(local.defaults[key], value, {
+      for name, block in value : name => merge(local.defaults[key][name], block) if name != "nodes" && can(keys(block)) && can(keys(local.defaults[key][name]))
+    }) if !contains(local.schema.replaced, key) && can(keys(value)) && can(keys(local.defaults[key]))
+  })
+  settings = merge(local.merged, {
+    for key in ["extra_options", "timeouts"] : key => { for name, value in local.merged[key] : name => value if value != null } if can(keys(local.merged[key]))
+  })
+  dropped = flatten([
+    for key in setsubtract(local.schema.replaced, ["nodes"]) : try([for name in setsubtract(keys(local.defaults[key]), keys(local.own[key])) : "${key}.${name}"], [])
+  ])
+
+  merged_backup = [lookup(local.settings, "backup", null), {}][lookup(local.defaults, "backup", null) == null && !contains(keys(local.own), "backup") ? 1 : 0]
+  is_encrypted  = lookup(local.settings, "backup_key", null) != null || anytrue([for name in ["recipients", "kms_key_id", "passphrase"] : can(local.merged_backup[name])])
+  lacks_key     = can(keys(local.merged_backup)) && !local.is_encrypted
   has_secrets = anytrue([
     for name, block in try(merge(local.merged_backup, {}), {}) :
     block != null && (contains(["passphrase", "ping", "proxy", "rehearsal"], name) || try(block.access_key_id != null, false))
@@ -33,22 +41,35 @@ locals {
   # A restore reads the cluster's bucket with the controller's AWS credentials. ETCD_RESTORE_LOST affects only clusters that
   # are not in the state or have only new hosts, because that restore has no trigger.
   restore_s3 = try({ for name, value in local.backup.s3 : name => value if !contains(["access_key_id", "server_side_encryption", "sse_kms_key_id"], name) }, null)
-  lost       = get_env("ETCD_RESTORE_LOST", "false") == "true" ? { from = "latest", gone_nodes = keys(lookup(local.own, "nodes", local.etcd.nodes)) } : null
-  requested  = lookup(local.own, "restore", local.lost)
+  lost       = get_env("ETCD_RESTORE_LOST", "false") == "true" ? { from = "latest", gone_nodes = keys(local.settings.nodes) } : null
+  requested  = lookup(local.settings, "restore", local.lost)
 
   # Matches a backup's path relative to the cluster's folder, its key and its URL, but not a path that starts with /, . or ~.
   is_in_bucket = can(regex("^(latest$|s3://|([^/.~][^/]*/)*[0-9]{4}/)", local.requested["from"]))
   restore      = try(merge({ s3 = local.is_in_bucket ? local.restore_s3 : null, from = local.requested["from"] }, local.requested), local.requested)
 
-  # Ports that other units use on the same hosts.
-  shared     = { for other, places in local.etcd.listens : other => setintersection(places, local.etcd.listens[local.name]) if other != local.name }
+  # Ports that other units use on the same hosts. Hosts cannot detect a conflict between two clusters that do not exist yet.
+  listens = merge({ ca = [for node in local.etcd.ca_nodes : "${node.host}:9000"] }, {
+    for name, cluster in { for name, own in local.etcd.clusters : name => merge(local.defaults, own) } : name => [
+      for pair in setproduct(
+        try([for node in cluster.nodes : node.host], []),
+        compact([for key, port in { client_port = "2379", peer_port = "2380", metrics_port = "" } : try(coalesce(tostring(cluster[key])), port)]),
+      ) : join(":", pair)
+    ]
+  })
+  shared     = { for other, places in local.listens : other => setintersection(places, local.listens[local.name]) if other != local.name }
   ports      = { for other, places in local.shared : other => distinct([for place in places : reverse(split(":", place))[0]]) }
   collisions = [for other, ports in local.ports : "etcd/${other} also uses port ${join(" and ", ports)} on the same hosts" if length(ports) > 0]
 
   # An apply waits for the CA's unit only if the CA does not exist yet or may be restored, so that a failing CA never blocks
-  # the repair of a cluster.
-  find_ca = ["sh", "-c", "terragrunt output -json issuer --working-dir \"$0\" 2>/dev/null || true", "${local.live}/etcd/ca"]
-  has_ca  = local.command == "apply" && local.lost == null && run_cmd(concat(["--terragrunt-quiet", "--terragrunt-global-cache"], local.find_ca)...) != ""
+  # the repair of a cluster. Reading the output as a dependency would make Terragrunt cache its absence for the whole run.
+  ca_states = [for _ in range(local.command == "apply" && local.lost == null ? 1 : 0) : read_terragrunt_config("${local.live}/etcd/ca/terragrunt.hcl").remote_state]
+  has_ca = anytrue([
+    for state in local.ca_states : "" != run_cmd(
+      "--terragrunt-quiet", "--terragrunt-global-cache", "sh", "${local.live}/common/units/has-output.sh",
+      jsonencode({ terraform = { backend = { (state.backend) = { for key, value in state.config : key => value if !startswith(key, "skip_bucket_") } } } }), "issuer",
+    )
+  ])
   follows = local.command == "apply" && local.name != local.etcd.first
 }
 
@@ -71,6 +92,28 @@ terraform {
     if       = can(keys(local.file.inputs))
   }
 
+  before_hook "own_names" {
+    commands = ["plan", "apply"]
+    execute  = concat(["sh", "${local.live}/common/check-names.sh", "all", "The module has no input named", join(" ", local.schema.names)], keys(local.own))
+  }
+
+  before_hook "shared_names" {
+    commands = ["plan", "apply"]
+    execute  = concat(["sh", "${local.live}/common/check-names.sh", "near", "No cluster reads common/etcd.hcl's", join(" ", local.schema.names)], keys(local.etcd))
+  }
+
+  before_hook "shared_name" {
+    commands = ["plan", "apply"]
+    execute  = ["sh", "-c", "echo \"$0\" >&2; exit 1", "common/etcd.hcl sets name, but clusters cannot share one. Rename that local."]
+    if       = contains(keys(local.defaults), "name")
+  }
+
+  before_hook "dropped" {
+    commands = ["plan", "apply"]
+    execute  = ["sh", "-c", "echo \"$0\" >&2", "Note: etcd/${local.name} replaces a shared setting whole, and so does not get ${join(", ", local.dropped)}."]
+    if       = length(local.dropped) > 0
+  }
+
   before_hook "no_backups" {
     commands = ["plan", "apply"]
     execute  = ["sh", "-c", "echo \"$0\" >&2", "Warning: etcd/${local.name} has no backups, and its backup settings are unused. Set ETCD_BACKUP_RECIPIENTS."]
@@ -89,9 +132,7 @@ dependencies {
 inputs = merge(
   local.etcd.deletion,
   {
-    name           = local.name
-    nodes          = local.etcd.nodes
-    final_snapshot = local.etcd.final_snapshot
+    name = local.name
 
     # The second read is a retry. The CA's unit may start at the same time, and its outputs cannot be read while Terragrunt
     # regenerates its backend.tf.
@@ -100,6 +141,6 @@ inputs = merge(
       read_terragrunt_config("${local.live}/common/issuer.hcl"),
     ).dependency.ca.outputs.issuer
   },
-  local.own,
+  local.settings,
   { backup = local.backup, restore = local.restore },
 )

@@ -8,6 +8,8 @@ locals {
   # Only the paths of these files are passed on. restore.tfvars applies to all clusters.
   unit         = basename(get_terragrunt_dir())
   secret_files = [for name in [local.unit == "ca" ? "ca-restore" : "restore", local.unit] : "${local.etcd.secrets_directory}/${name}.tfvars"]
+
+  ambient_variables = run_cmd("--terragrunt-quiet", "--terragrunt-global-cache", "${local.live}/common/check-inputs.sh", "--list")
 }
 
 terraform {
@@ -22,9 +24,8 @@ terraform {
   }
 
   before_hook "inputs" {
-    commands    = ["plan", "apply"]
-    execute     = ["${local.live}/common/check-inputs.sh"]
-    working_dir = get_terragrunt_dir()
+    commands = ["plan", "apply"]
+    execute  = ["${local.live}/common/check-inputs.sh", local.ambient_variables]
   }
 }
 

@@ -1,0 +1,127 @@
+//! Settings are shared by default, and overridden per cluster.
+
+use std::{fmt::Write as _, fs};
+
+use serde_json::json;
+use tests::Outcome;
+
+use crate::{tree::Tree, values::inputs};
+
+fn add(tree: &Tree, file: &str, lines: &str) -> Outcome {
+    tree.edit(file, "locals {\n", &format!("locals {{\n{lines}\n"))
+}
+
+#[test]
+fn every_variable_of_the_etcd_module_can_be_shared_and_overridden() -> Outcome {
+    let tree = Tree::new()?;
+    tree.pretend("etcd/ca", &json!({"issuer": {}}))?;
+    let mut names = Vec::new();
+    for entry in fs::read_dir(tree.module("etcd-cluster"))? {
+        let text = fs::read_to_string(entry?.path()).unwrap_or_default();
+        names.extend(text.lines().filter_map(|line| {
+            Some(
+                line.strip_prefix("variable \"")?
+                    .split_once('"')?
+                    .0
+                    .to_owned(),
+            )
+        }));
+    }
+    assert!(names.len() > 60, "{names:?}");
+    // The shared file sets these already, and a name cannot be shared.
+    names.retain(|name| !["backup", "final_snapshot", "name", "nodes"].contains(&name.as_str()));
+    fs::write(tree.live("etcd/k8s/cluster.hcl"), "locals {\n}\n")?;
+    for file in ["common/etcd.hcl", "etcd/k8s/cluster.hcl"] {
+        let mut lines = String::new();
+        for name in &names {
+            writeln!(lines, "{name} = \"{file}\"")?;
+        }
+        add(&tree, file, &lines)?;
+        let found = inputs(&tree, "etcd/k8s")?;
+        for name in &names {
+            assert_eq!(found[name], file, "{name}");
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn maps_merge_and_lists_replace_in_both_halves() -> Outcome {
+    let tree = Tree::new()?;
+    tree.pretend_artifacts()?;
+    tree.pretend("etcd/ca", &json!({"issuer": {}}))?;
+    add(
+        &tree,
+        "common/etcd.hcl",
+        "extra_options = { a = 1, b = 1, c = 1 }\nserver_sans = [1]\nrbac = { user = { a = {} } }",
+    )?;
+    add(
+        &tree,
+        "etcd/k8s/cluster.hcl",
+        "extra_options = { b = 2, c = null }\nserver_sans = [2]\nrbac = { user = { b = {} } }",
+    )?;
+    let etcd = inputs(&tree, "etcd/k8s")?;
+    assert_eq!(
+        json!([etcd["extra_options"], etcd["server_sans"], etcd["rbac"]]),
+        json!([{"a": 1, "b": 2}, [2], {"user": {"b": {}}}])
+    );
+
+    add(
+        &tree,
+        "common/clusters.hcl",
+        "network = { ipv6 = false, public_mtu = 1 }\nmesh_interface = \"eth1\"\nnameservers = [1]\nconfig_patches = [1]",
+    )?;
+    add(
+        &tree,
+        "clusters/cluster-103/cluster.hcl",
+        "nameservers = [2]\nconfig_patches = null",
+    )?;
+    let talos = inputs(&tree, "clusters/cluster-103/config")?;
+    assert_eq!(
+        json!([
+            talos["network"]["ipv6"],
+            talos["network"]["public_mtu"],
+            talos["mesh_interface"],
+            talos["nameservers"],
+            talos["config_patches"]
+        ]),
+        json!([false, 1500, "eth1", [2], []])
+    );
+    Ok(())
+}
+
+#[test]
+fn a_shared_file_may_have_helpers_but_no_misspelt_setting() -> Outcome {
+    let mut tree = Tree::new()?;
+    tree.set("ETCD_HOSTS", "127.0.0.1");
+    tree.set("TF_VAR_of_another_tool", "1");
+    add(&tree, "common/etcd.hcl", "datacenter = 1")?;
+    add(
+        &tree,
+        "etcd/k8s/cluster.hcl",
+        "nodes = { 1 = { host = \"127.0.0.1\", port = 1, address = \"192.0.2.1\" } }",
+    )?;
+    for command in [["plan", "-out=saved"], ["show", "saved"]] {
+        tree.terragrunt("etcd/k8s", &command)?.expect_ok();
+    }
+    for (file, unit, name, nearest) in [
+        (
+            "common/etcd.hcl",
+            "etcd/k8s",
+            "snapshot_cuont",
+            "snapshot_count",
+        ),
+        (
+            "common/clusters.hcl",
+            "clusters/cluster-103/compute",
+            "nameserver",
+            "nameservers",
+        ),
+    ] {
+        add(&tree, file, &format!("{name} = 1"))?;
+        let plan = tree.terragrunt(unit, &["plan"])?;
+        assert_ne!(plan.code, 0, "{plan}");
+        plan.expect_output(&format!("{name}. Did you mean {nearest}?"));
+    }
+    Ok(())
+}
