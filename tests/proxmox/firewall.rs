@@ -18,6 +18,8 @@ use crate::{
 /// What `cluster.fw` holds.
 #[derive(Debug, Default)]
 pub(crate) struct Firewall {
+    /// The rules of the datacenter, which have the same API as those of a group.
+    datacenter: Group,
     options: Map<String, Value>,
     sets: BTreeMap<String, Set>,
     groups: BTreeMap<String, Group>,
@@ -99,7 +101,8 @@ pub(crate) fn answer(call: &Call<'_>, subject: &Subject, rest: &[&str]) -> Answe
             Ok(done())
         }
         (_, ["ipset", name, rest @ ..]) => of_set(call, firewall, name, rest),
-        (_, ["groups", name, rest @ ..]) => of_group(call, firewall, name, rest),
+        (_, ["groups", name, rest @ ..]) => of_group(call, firewall, Some(name), rest),
+        (_, ["rules", rest @ ..]) => of_group(call, firewall, None, rest),
         _ => Err(call.unknown()),
     }
 }
@@ -148,14 +151,26 @@ fn of_set(
 fn of_group(
     call: &Call<'_>,
     mut firewall: MutexGuard<'_, Firewall>,
-    name: &str,
+    name: Option<&str>,
     rest: &[&str],
 ) -> Answer {
     let query = &call.parameters;
-    let Firewall { sets, groups, .. } = &mut *firewall;
-    let group = groups
-        .get_mut(name)
-        .ok_or_else(|| Reply::thrown(format!("no such security group '{name}'")))?;
+    let Firewall {
+        sets,
+        groups,
+        datacenter,
+        ..
+    } = &mut *firewall;
+    let (group, name) = match name {
+        Some(name) => (
+            groups
+                .get_mut(name)
+                .ok_or_else(|| Reply::thrown(format!("no such security group '{name}'")))?,
+            name,
+        ),
+        None if call.method == "DELETE" && rest.is_empty() => return Err(call.unknown()),
+        None => (datacenter, ""),
+    };
     let position = match rest {
         [position] => {
             let wrong = || Reply::parameter("pos", "type check ('integer') failed");
@@ -316,6 +331,7 @@ impl Firewall {
         let groups = self.groups.iter();
         json!({
             "options": self.options,
+            "rules": self.datacenter.rules,
             "sets": sets.collect::<BTreeMap<_, _>>(),
             "groups": groups.map(|(name, group)| (name, &group.rules)).collect::<BTreeMap<_, _>>(),
         })

@@ -123,7 +123,7 @@ fn units_run_in_order_and_clusters_only_read_what_is_shared() -> Outcome {
         );
         assert_eq!(
             needs(&format!("{cluster}/bootstrap")),
-            [format!("{cluster}/config")]
+            [format!("{cluster}/compute"), format!("{cluster}/config")]
         );
     }
     for cluster in ["etcd/k8s", "etcd/events", "etcd/config"] {

@@ -44,6 +44,14 @@ impl Tree {
             directory,
             environment: Vec::new(),
         };
+        // The lab's factory and registry have the images of these versions.
+        for (current, tested) in [
+            ("v1.13.9", "v1.11.5"),
+            ("1.35.4", "1.31.4"),
+            ("1.19.3", "1.18.4"),
+        ] {
+            tree.edit("common/versions.hcl", current, tested)?;
+        }
         let own = tree.directory.path().display().to_string();
         tree.set("HOME", &own);
         // The examples default to the public factory.

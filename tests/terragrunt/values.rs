@@ -120,3 +120,23 @@ fn a_cluster_without_a_prefix_of_its_own_has_none() -> Outcome {
     }
     Ok(())
 }
+
+/// Talos applies a change of these images without a reboot (`CanApplyImmediate`).
+#[test]
+fn an_upgrade_changes_only_the_images_in_a_machine_configuration() -> Outcome {
+    let (tree, unit) = (Tree::new()?, "clusters/cluster-103/config");
+    let generated = |version| -> Result<Vec<String>, Box<dyn Error>> {
+        tree.pretend_artifacts_of(version)?;
+        tree.terragrunt(unit, &["apply", "-auto-approve"])?
+            .expect_ok();
+        let all = tree.json(unit, &["output", "-json", "machine_configurations"])?;
+        let lines = all["terracp01"].as_str().ok_or("a text")?.lines();
+        Ok(lines
+            .filter(|line| !line.contains("image: "))
+            .map(str::to_owned)
+            .collect())
+    };
+    // The oldest supported Talos provider generates other defaults for these two versions.
+    assert_eq!(generated("v1.7.7")?, generated("v1.8.4")?);
+    Ok(())
+}

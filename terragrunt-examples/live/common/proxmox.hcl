@@ -27,4 +27,8 @@ locals {
   # 1-firewall can enable the firewall of the whole Proxmox cluster, but never disables it.
   admin_networks   = ["10.0.0.0/24", "fd00::/64"]
   firewall_enabled = false
+
+  # The networks on which the Proxmox nodes use Ceph, BGP and VXLAN. Their rules exist only while firewall_enabled is true, so
+  # disable the firewall in Proxmox before you unset that. If the datacenter has rules of its own, set [] and add these there.
+  node_networks = local.admin_networks
 }

@@ -1,9 +1,9 @@
 # The only place where versions are set. A change builds new artifacts alongside the old ones. A cluster changes only when
 # you upgrade and apply it.
 locals {
-  talos_version      = "v1.11.5"
-  kubernetes_version = "1.31.4"
+  talos_version      = "v1.13.9"
+  kubernetes_version = "1.35.4"
   talos_platform     = "nocloud"
   talos_architecture = "amd64"
-  cilium_version     = "1.18.4"
+  cilium_version     = "1.19.3"
 }

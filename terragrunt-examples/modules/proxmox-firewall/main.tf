@@ -27,6 +27,40 @@ variable "enabled" {
   type        = bool
 }
 
+variable "node_networks" {
+  description = "Networks on which the Proxmox nodes use Ceph, BGP and VXLAN. If null, admin_networks. Set [] if you manage the datacenter's firewall rules yourself."
+  type        = list(string)
+  default     = null
+}
+
+locals {
+  node_networks = var.node_networks == null ? var.admin_networks : var.node_networks
+  bgp           = { name = "BGP", proto = "tcp", dport = "179" }
+  services      = [{ name = "Ceph", proto = "tcp", dport = "3300,6789,6800:7568" }, local.bgp, { name = "VXLAN", proto = "udp", dport = "4789" }]
+
+  # Talos nodes peer with their gateway over link-local addresses.
+  node_rules = concat(
+    [for pair in setproduct(local.services, local.node_networks) : merge(pair[0], { source = pair[1] })],
+    [merge(local.bgp, { source = "fe80::/10" })],
+  )
+}
+
+resource "proxmox_virtual_environment_firewall_rules" "nodes" {
+  count = var.enabled && length(local.node_networks) > 0 ? 1 : 0
+
+  dynamic "rule" {
+    for_each = local.node_rules
+    content {
+      type    = "in"
+      action  = "ACCEPT"
+      comment = rule.value.name
+      source  = rule.value.source
+      proto   = rule.value.proto
+      dport   = rule.value.dport
+    }
+  }
+}
+
 # Once the firewall is enabled, Proxmox allows the management network to reach its nodes and drops other incoming traffic.
 # The firewall also protects unmanaged workloads, so this module never disables it: Proxmox keeps the options when this
 # resource is destroyed.
@@ -37,6 +71,8 @@ resource "proxmox_virtual_environment_cluster_firewall" "this" {
   ebtables      = true
   input_policy  = "DROP"
   output_policy = "ACCEPT"
+
+  depends_on = [proxmox_virtual_environment_firewall_rules.nodes]
 }
 
 resource "proxmox_virtual_environment_firewall_ipset" "admin" {

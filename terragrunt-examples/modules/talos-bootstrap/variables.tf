@@ -31,3 +31,19 @@ variable "ipv6" {
   default     = true
   nullable    = false
 }
+
+variable "machine_ids" {
+  description = "The machine_ids output of talos-compute. A node whose ID changes is configured as a new VM, so add this variable in an apply that changes no configuration."
+  type        = map(string)
+  default     = {}
+}
+
+variable "reboot_node" {
+  description = "The one node that may reboot for a changed configuration. All others refuse a change that needs a reboot."
+  type        = string
+  default     = null
+  validation {
+    condition     = contains(concat(keys(var.nodes), ["-"]), coalesce(var.reboot_node, "-"))
+    error_message = "reboot_node must be one of ${join(", ", keys(var.nodes))}."
+  }
+}

@@ -154,6 +154,12 @@ resource "proxmox_virtual_environment_vm" "node" {
   depends_on = [module.no_mocks, module.overrides]
 }
 
+# A recreated VM has the same ID again, but that is unknown in its plan, which replaces this resource.
+resource "terraform_data" "machine" {
+  for_each         = module.plan.nodes
+  triggers_replace = proxmox_virtual_environment_vm.node[each.key].id
+}
+
 check "machines_that_run" {
   assert {
     condition = alltrue([

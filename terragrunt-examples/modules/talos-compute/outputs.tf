@@ -33,3 +33,8 @@ output "networks" {
     "${module.plan.network.public_ipv4} with gateway ${module.plan.network.public_ipv4_gateway}: modules/address-plan makes all addresses",
   ])
 }
+
+output "machine_ids" {
+  description = "A value for each node that changes when its VM is recreated."
+  value       = { for name, machine in terraform_data.machine : name => machine.id }
+}

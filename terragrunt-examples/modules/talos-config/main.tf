@@ -127,12 +127,28 @@ resource "talos_machine_secrets" "this" {
   depends_on = [module.no_mocks, module.overrides]
 }
 
+# The version selects the defaults of the generated configuration. Those of a later version can require a reboot, and Talos
+# accepts those of an earlier one, so they stay as they were at the creation.
+resource "terraform_data" "contract" {
+  input = local.talos_version
+
+  lifecycle {
+    ignore_changes = [input]
+  }
+}
+
+locals {
+  # After a rollback to a version before the first one, Talos could not parse the pinned defaults.
+  is_rolled_back = try(tonumber(split(".", local.talos_version)[1]) < tonumber(split(".", terraform_data.contract.input)[1]), false)
+  contract       = local.is_rolled_back ? local.talos_version : terraform_data.contract.input
+}
+
 data "talos_machine_configuration" "unpatched" {
   cluster_name       = var.cluster_name
   cluster_endpoint   = module.plan.endpoint
   machine_type       = "worker"
   machine_secrets    = talos_machine_secrets.this.machine_secrets
-  talos_version      = local.talos_version
+  talos_version      = local.contract
   kubernetes_version = local.kubernetes_version
   docs               = false
   examples           = false
@@ -151,7 +167,7 @@ data "talos_machine_configuration" "node" {
   cluster_endpoint   = module.plan.endpoint
   machine_type       = each.value.role
   machine_secrets    = talos_machine_secrets.this.machine_secrets
-  talos_version      = local.talos_version
+  talos_version      = local.contract
   kubernetes_version = local.kubernetes_version
   docs               = false
   examples           = false

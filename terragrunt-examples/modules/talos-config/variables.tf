@@ -101,7 +101,7 @@ variable "frr" {
 }
 
 variable "mesh_interface" {
-  description = "Name of the mesh interface in Talos, used by FRR. enp6s19 is the second interface of a q35 machine."
+  description = "Name of the mesh interface in Talos, used by FRR. If a node has no such interface, the extension selects the one with the mesh network's MAC address."
   type        = string
   default     = "enp6s19"
 }

@@ -175,6 +175,13 @@ fn the_firewall_is_created_and_destroyed_with_each_cluster() -> Outcome {
     };
     tree.edit("common/proxmox.hcl", off, on)?;
     apply()?.expect_ok();
+    let rules = proxmox.firewall()["rules"].to_string();
+    assert!(
+        ["Ceph", "BGP", "VXLAN"]
+            .iter()
+            .all(|name| rules.contains(name)),
+        "{rules}"
+    );
     let options = proxmox.firewall()["options"].clone();
     for (option, value) in [
         ("enable", json!(1)),

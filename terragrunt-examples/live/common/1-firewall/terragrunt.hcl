@@ -40,5 +40,6 @@ generate "provider" {
 inputs = {
   cluster_ids    = local.clusters.ids
   admin_networks = local.proxmox.admin_networks
+  node_networks  = try(local.proxmox.node_networks, null)
   enabled        = local.proxmox.firewall_enabled
 }

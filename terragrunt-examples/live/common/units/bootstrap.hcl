@@ -44,11 +44,20 @@ dependency "config" {
   mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "destroy"]
 }
 
+dependency "compute" {
+  config_path = "${get_terragrunt_dir()}/../compute"
+
+  mock_outputs                            = { machine_ids = { for name, node in local.mock_nodes : name => "mock-machine" } }
+  mock_outputs_merge_strategy_with_state  = "shallow"
+  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "output", "state", "destroy"]
+}
+
 inputs = {
   cluster_name           = local.cluster.cluster_name
   cilium_version         = local.versions.cilium_version
   ipv6                   = try(local.cluster.network.ipv6, true)
   nodes                  = dependency.config.outputs.nodes
+  machine_ids            = dependency.compute.outputs.machine_ids
   machine_configurations = dependency.config.outputs.machine_configurations
   client_configuration   = dependency.config.outputs.client_configuration
 }

@@ -37,3 +37,31 @@ run "cilium_follows_the_address_families" {
     error_message = output.cilium_command
   }
 }
+
+run "a_change_reboots_at_most_one_node" {
+  command = plan
+  variables {
+    machine_configurations = { solcp01 = "x", solcp02 = "y", solwk01 = "z" }
+    reboot_node            = "solcp02"
+  }
+  assert {
+    condition     = [for apply in talos_machine_configuration_apply.update : apply.apply_mode] == ["no_reboot", "auto", "no_reboot"]
+    error_message = "only the named node may reboot"
+  }
+  assert {
+    condition     = talos_machine_configuration_apply.node["solcp01"].machine_configuration_input == "a"
+    error_message = "the first configuration must not be applied again"
+  }
+}
+
+run "a_recreated_vm_is_configured" {
+  command = plan
+  variables {
+    machine_configurations = { solcp01 = "x", solcp02 = "y", solwk01 = "z" }
+    machine_ids            = { solcp02 = "new" }
+  }
+  assert {
+    condition     = join("", [for apply in talos_machine_configuration_apply.node : apply.machine_configuration_input]) == "ayc"
+    error_message = "only the new VM gets a first configuration"
+  }
+}
