@@ -7,6 +7,10 @@ mod put;
 pub(crate) mod tests;
 mod upload;
 
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
 use std::{io, net::IpAddr, time::Duration};
 
 use aws_config::{BehaviorVersion, Region, SdkConfig, timeout::TimeoutConfig};
@@ -46,6 +50,8 @@ pub struct Bucket {
     /// The KMS key for `encryption`.
     encryption_key_id: Option<String>,
     is_always_multipart: bool,
+    /// The store refused to complete an upload whose parts had SHA-256 checksums.
+    needs_md5: Arc<AtomicBool>,
 }
 
 /// The configuration that all AWS clients share. Without `credentials`, the SDK's default
@@ -77,6 +83,21 @@ pub(crate) async fn settings(
 }
 
 impl Bucket {
+    /// Runs `write` again if its upload showed that the store needs `Content-MD5`. The parts of a stream are gone by then.
+    pub async fn with_md5_fallback<F: Future>(
+        bucket: Option<&Self>,
+        write: impl Fn() -> F,
+    ) -> F::Output {
+        let needs_md5 = || bucket.is_some_and(|bucket| bucket.needs_md5.load(Ordering::Relaxed));
+        let was_known = needs_md5();
+        let result = Box::pin(write()).await;
+        if needs_md5() == was_known {
+            result
+        } else {
+            Box::pin(write()).await
+        }
+    }
+
     /// Creates the client without sending any request. Fails if the CA certificates are invalid.
     pub async fn open(s3: &S3, credentials: Option<&Credentials>) -> Result<Self, Error> {
         let http = http::client(s3.ca_pem.as_deref(), s3.proxy.as_ref())?;
@@ -100,6 +121,7 @@ impl Bucket {
                 .map(ServerSideEncryption::from),
             encryption_key_id: s3.sse_kms_key_id.clone(),
             is_always_multipart: false,
+            needs_md5: Arc::default(),
         })
     }
 

@@ -194,7 +194,11 @@ async fn save_in_time(
     bucket: &Bucket,
     spool: &[Spooled],
 ) -> Result<Saved, Failed> {
-    let saved = timeout(LIMIT, Box::pin(save(root, job, secrets, bucket, spool))).await;
+    let saved = timeout(
+        LIMIT,
+        Bucket::with_md5_fallback(Some(bucket), || save(root, job, secrets, bucket, spool)),
+    )
+    .await;
     saved.map_err(|_| {
         let message = format!("saving the delta timed out after {} s", LIMIT.as_secs());
         Failed::new(Kind::Deadline, job.cluster.as_str(), message)

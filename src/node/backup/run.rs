@@ -258,7 +258,9 @@ async fn attempt(
         });
     }
     let started = Instant::now();
-    let take = take(root, job, secrets, bucket.as_ref(), &folder, &source);
+    let take = Bucket::with_md5_fallback(bucket.as_ref(), || {
+        take(root, job, secrets, bucket.as_ref(), &folder, &source)
+    });
     let taken = if let Ok(taken) = tokio::time::timeout(limit, Box::pin(take)).await {
         taken
     } else {

@@ -132,19 +132,21 @@ pub(crate) async fn take(
         let Some(request) = request(&cluster, key) else {
             continue;
         };
-        let taken = hosts
-            .call(key, "ReadSnapshot", |client| {
-                Box::pin(receive(
-                    client,
-                    request,
-                    &cluster,
-                    &store,
-                    to,
-                    kms_credentials,
-                    label,
-                ))
-            })
-            .await;
+        let read = |client| {
+            Box::pin(receive(
+                client,
+                request.clone(),
+                &cluster,
+                &store,
+                to,
+                kms_credentials,
+                label,
+            ))
+        };
+        let taken = Bucket::with_md5_fallback(store.places().bucket, || {
+            hosts.call(key, "ReadSnapshot", read)
+        })
+        .await;
         match taken {
             Err(error) if error.is_unreachable() => unreachable = Some(error),
             taken => {

@@ -152,3 +152,17 @@ async fn refuses_a_listing_or_an_object_beyond_the_limit() {
         "reading s3://acme/k8s/a failed: its size of 100 bytes exceeds the limit of 99 bytes"
     );
 }
+
+#[tokio::test]
+async fn repeats_an_upload_with_md5_if_its_completion_gets_412_without_an_object() {
+    let cloud = Cloud::start();
+    cloud.fail_times(
+        "CompleteMultipartUpload",
+        Fault::Error(412, "PreconditionFailed"),
+        1,
+    );
+    let bucket = open(&cloud).await;
+    let size = Bucket::with_md5_fallback(Some(&bucket), || upload(&bucket, "large", 3)).await;
+    assert_eq!(size, Ok(300));
+    assert!(bucket.needs_md5.load(Ordering::Relaxed));
+}

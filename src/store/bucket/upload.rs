@@ -1,6 +1,6 @@
 //! Multipart uploads whose checksum and size are verified with the store.
 
-use std::time::Duration;
+use std::{sync::atomic::Ordering, time::Duration};
 
 use aws_sdk_s3::{
     Config,
@@ -61,12 +61,17 @@ pub(crate) struct Upload {
 
 impl Upload {
     pub(super) fn new(bucket: Bucket, path: String) -> Self {
+        let checksum = if bucket.needs_md5.load(Ordering::Relaxed) {
+            Checksum::Md5
+        } else {
+            Checksum::Sha256
+        };
         Self {
             bucket,
             path,
             first: None,
             id: None,
-            checksum: Checksum::Sha256,
+            checksum,
             sending: JoinSet::new(),
             sent: Vec::new(),
             size: 0,
@@ -161,7 +166,15 @@ impl Upload {
         match done {
             // The name was unused, so an existing object may be from an attempt whose response was
             // lost.
-            Err(error) if error.kind == Kind::Exists => {}
+            Err(error) if error.kind == Kind::Exists => {
+                // Google Cloud Storage is reported to answer a composite checksum with 412 too.
+                if !self.sent.is_empty()
+                    && self.checksum == Checksum::Sha256
+                    && self.stored_size().await?.is_none()
+                {
+                    self.bucket.needs_md5.store(true, Ordering::Relaxed);
+                }
+            }
             done => done?,
         }
         self.check_size().await?;
@@ -206,13 +219,17 @@ impl Upload {
         self.bucket.compare(&self.path, sent.as_deref(), confirmed)
     }
 
-    /// Verifies the size through a listing, because a writer of backups has no read permission.
-    async fn check_size(&self) -> Result<(), Error> {
+    /// Uses a listing, because a writer of backups has no read permission.
+    async fn stored_size(&self) -> Result<Option<u64>, Error> {
         let listed = self.bucket.list(&self.path).await?;
-        let size = listed
+        Ok(listed
             .iter()
             .find(|file| file.path.is_empty())
-            .map(|file| file.size);
+            .map(|file| file.size))
+    }
+
+    async fn check_size(&self) -> Result<(), Error> {
+        let size = self.stored_size().await?;
         if size == Some(self.size) {
             return Ok(());
         }
