@@ -33,7 +33,7 @@ A release archive, unpacked | node/install/archive.rs | LIMIT_MIB
 A Talos image | provider/talos_artifact/cache.rs | IMAGE_LIMIT_BYTES
 A request to the helper | host/node.rs | MESSAGE_LIMIT
 A response of the helper | host/node.rs | ANSWER_LIMIT
-A certificate response | node/pki/ca/client.rs | MAX_RESPONSE_BYTES
+A certificate response | provisioner/http.rs | MAX_RESPONSE_BYTES
 A checksum file | provider/download/source.rs | TEXT_MIB
 A manifest from | registry/tag.rs | MAX_MANIFEST_BYTES
 Metadata from | provider/talos_artifact/factory.rs | MAX_RESPONSE_BYTES

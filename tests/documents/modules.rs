@@ -35,6 +35,9 @@ const RESOURCES: [(&str, &str, &str); 10] = [
 /// References to the module's cluster or CA, which the module sets itself.
 const REFERENCES: [&str; 2] = ["cluster", "issuer"];
 
+/// Another notation for the blocks of `etcd_rbac`, which the module generates.
+const RBAC_MAPS: [&str; 4] = ["roles", "users", "passwords", "password_versions"];
+
 /// The concatenated files of a module.
 struct Module {
     name: &'static str,
@@ -150,7 +153,8 @@ impl Module {
         };
         let mut keys = BTreeSet::new();
         for attribute in &block.attributes {
-            if attribute.mode == Mode::Computed || is_reference(attribute) {
+            let is_alias = source == "rbac" && RBAC_MAPS.contains(&attribute.name);
+            if attribute.mode == Mode::Computed || is_reference(attribute) || is_alias {
                 continue;
             }
             let place = join(path, attribute.name);

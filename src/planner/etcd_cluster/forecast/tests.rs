@@ -39,20 +39,11 @@ fn a_later_upgrade_hop_is_planned_by_the_table() {
     let forecast = forecast(&before, running(3, "3.7.3"), observed(&before));
     expect![[r#"
         continue to etcd 3.7.3 in the same way once all members run the previous version
-        restart nodes 1, 2, 3 one at a time, the leader last
         install etcd 3.7.3 on node 1
         install etcd 3.7.3 on node 2
         install etcd 3.7.3 on node 3
         take a snapshot before changing to etcd 3.7.3, and store it on node 1
-        write configuration and units on node 1
-        restart node 1 as etcd 3.7.3; 0 further failures tolerated meanwhile
-        wait until node 1 is healthy
-        write configuration and units on node 2
-        restart node 2 as etcd 3.7.3; 0 further failures tolerated meanwhile
-        wait until node 2 is healthy
-        write configuration and units on node 3
-        restart node 3 as etcd 3.7.3; 0 further failures tolerated meanwhile
-        wait until node 3 is healthy"#]]
+        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last) as etcd 3.7.3; 0 further failures tolerated meanwhile"#]]
     .assert_eq(&later_hops(&forecast));
     assert_eq!(forecast.blocked, []);
 }

@@ -192,7 +192,42 @@ mod tests {
         let changes = [(0, 1), (2, 0), (0, 4), (4, 12), (6, 22), (21, 4)];
         let texts = changes
             .map(|(before, after)| announced(Some(&combination(before)), &combination(after)));
-        expect![""].assert_eq(&texts.join("\n"));
+        expect![[r"
+            Cluster k8s changes who has access
+            Gain access: HTTP clients, such as Patroni; certificates without subject alternative names.
+            Lose access: client certificates with additional names.
+            Hint: This provider issues no certificate without names. If the cluster trusts an imported or external CA, check that it has issued none; kubeadm does. First remove sans from every etcd_client_certificate of this cluster.
+
+            Cluster k8s changes who has access
+            Gain access: revoked certificates.
+            Hint: Keep certificate_revocation until revoked certificates have expired, or rotate the CA first.
+
+            Cluster k8s changes who has access
+            Gain access: certificates of current and former members.
+            Can act as root: certificates of current and former members.
+            Hint: Give each service that uses a member's certificate an etcd_client_certificate. Members keep their keys, so if one was ever copied off its host, replace that member first.
+
+            Other clusters of the CA can administer this cluster
+            Members accept every certificate of the CA. The members of any cluster with admin_user are root here too, and its clients get the roles of the user with their common name.
+            Hint: Admit only this cluster's certificates. Until then, use verify_client_name = false, and no other cluster under this CA.
+            Cluster k8s changes who has access
+            Gain access: clients of the CA's other clusters; members of the CA's other clusters; certificates without subject alternative names; certificates that a previous tool requested.
+            Can act as root: certificates of current and former members; members of the CA's other clusters.
+
+            certificate_revocation has no effect on password-only clients
+            Members do not ask for certificates, so a revoked client can still log in.
+            Hint: Remove certificate_revocation, and withdraw access in etcd_rbac.
+            Cluster k8s changes who has access
+            Gain access: users with a password but no certificate; anyone who can reach the port.
+            Lose access: clients that a certificate identifies; client certificates with additional names; certificates of current and former members.
+            Hint: Anyone can try passwords and read /metrics, so restrict the port with a firewall. First give every client a password in etcd_rbac, and add a user with the role root for operators. kube-apiserver cannot log in with a password.
+
+            Cluster k8s changes who has access
+            Gain access: clients that a certificate identifies; client certificates with additional names; revoked certificates; certificates of current and former members.
+            Lose access: HTTP clients, such as Patroni; users with a password but no certificate; anyone who can reach the port.
+            Can act as root: certificates of current and former members.
+            Hint: Keep certificate_revocation until revoked certificates have expired, or rotate the CA first. Give each service that uses a member's certificate an etcd_client_certificate. Members keep their keys, so if one was ever copied off its host, replace that member first. To keep HTTP clients, set http_gateway = true. First give each of these clients an etcd_client_certificate.
+        "]].assert_eq(&texts.join("\n"));
     }
 
     #[test]

@@ -25,6 +25,8 @@ fn view(before: &Desired, desired: Desired, fault: impl Fn(&mut Observed)) -> Vi
     }
 }
 
+const STAYS_VALID: &str = "warning: Cluster k8s: the certificates of a removed member stay valid";
+
 fn tuned(members: usize) -> Desired {
     let mut configured = desired(members);
     configured.options.set("snapshot-count", "20000");
@@ -52,7 +54,7 @@ fn an_unreachable_member_lowers_the_tolerance_and_zero_is_a_warning() {
     let degraded = view(&desired(5), tuned(5), |observed| lose(observed, "5"));
     announces(
         &degraded,
-        "restart node 1; 0 further failures tolerated meanwhile",
+        "reconfigure and restart nodes 1, 2, 3, 4 one at a time (the leader last); 0 further failures tolerated meanwhile",
     );
     assert_eq!(
         reported(&degraded),
@@ -61,7 +63,7 @@ fn an_unreachable_member_lowers_the_tolerance_and_zero_is_a_warning() {
     let larger = view(&desired(7), tuned(7), |observed| lose(observed, "5"));
     announces(
         &larger,
-        "restart node 1; 1 further failure tolerated meanwhile",
+        "reconfigure and restart nodes 1, 2, 3, 4, 6, 7 one at a time (the leader last); 1 further failure tolerated meanwhile",
     );
     assert_eq!(reported(&larger), [""; 0]);
 }
@@ -71,7 +73,7 @@ fn a_member_that_the_apply_starts_first_counts_as_healthy() {
     let repaired = view(&desired(5), tuned(5), |observed| stop(observed, "5"));
     announces(
         &repaired,
-        "restart node 1; 1 further failure tolerated meanwhile",
+        "reconfigure and restart nodes 1, 2, 3, 4 one at a time (the leader last); 1 further failure tolerated meanwhile",
     );
     assert_eq!(reported(&repaired), [""; 0]);
     assert_eq!(reported(&view(&desired(3), tuned(3), |_| {})), [""; 0]);
@@ -174,7 +176,7 @@ fn replacing_dead_members_passes_because_they_leave_first() {
     desired.nodes.remove(&key("3"));
     let replaced = view(&before, desired, |observed| lose(observed, "3"));
     announces(&replaced, "add node 4 as a learner");
-    assert_eq!(reported(&replaced), [""; 0]);
+    assert_eq!(reported(&replaced), [STAYS_VALID]);
     let five = running(5, "3.5.21");
     let wiped = view(&five, five.clone(), |observed| {
         lose_data(&five, observed, "4");
@@ -200,7 +202,14 @@ fn a_missing_role_fails_only_plans_that_need_it() {
         running(3, "3.6.15"),
         running(3, "3.7.3"),
     ] {
-        assert_eq!(found(configured), [format!("error: {NEEDS_ROLE}")]);
+        let warning = (configured.nodes.len() < 3).then(|| STAYS_VALID.to_owned());
+        assert_eq!(
+            found(configured),
+            warning
+                .into_iter()
+                .chain([format!("error: {NEEDS_ROLE}")])
+                .collect::<Vec<_>>()
+        );
     }
     assert_eq!(found(before.clone()), [""; 0]);
     assert_eq!(reported(&view(&desired(3), tuned(3), deny)), [""; 0]);

@@ -325,27 +325,9 @@ fn members_present_new_certificates_before_old_ones_are_rejected() {
     let own = desired(3).with(|next| next.change.was_kept = true);
     expect![[r#"
         configure all members to present certificates from main
-        restart nodes 1, 2, 3 one at a time, the leader last
-        write configuration and units on node 1
-        restart node 1; 0 further failures tolerated meanwhile
-        wait until node 1 is healthy
-        write configuration and units on node 2
-        restart node 2; 0 further failures tolerated meanwhile
-        wait until node 2 is healthy
-        write configuration and units on node 3
-        restart node 3; 0 further failures tolerated meanwhile
-        wait until node 3 is healthy
+        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile
         configure all members to accept only certificates from main
-        restart nodes 1, 2, 3 one at a time, the leader last
-        write configuration and units on node 1
-        restart node 1; 0 further failures tolerated meanwhile
-        wait until node 1 is healthy
-        write configuration and units on node 2
-        restart node 2; 0 further failures tolerated meanwhile
-        wait until node 2 is healthy
-        write configuration and units on node 3
-        restart node 3; 0 further failures tolerated meanwhile
-        wait until node 3 is healthy"#]]
+        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile"#]]
     .assert_eq(&forecast(&own, &observed).steps.join("\n"));
     let trusts = |observed: &Observed| {
         let stages = stages_to_issuer(&own, observed);

@@ -141,17 +141,7 @@ fn the_preview_does_not_depend_on_the_leader() {
         sentences.join("\n")
     };
     assert_eq!(announced("1"), announced("3"));
-    expect![[r#"
-        restart nodes 1, 2, 3 one at a time, the leader last
-        write configuration and units on node 1
-        restart node 1; 0 further failures tolerated meanwhile
-        wait until node 1 is healthy
-        write configuration and units on node 2
-        restart node 2; 0 further failures tolerated meanwhile
-        wait until node 2 is healthy
-        write configuration and units on node 3
-        restart node 3; 0 further failures tolerated meanwhile
-        wait until node 3 is healthy"#]]
+    expect!["reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile"]
     .assert_eq(&announced("2"));
 }
 

@@ -44,16 +44,7 @@ fn members_trust_both_before_the_first_certificate_changes() {
     let facts = observed(&desired(3));
     expect![[r#"
         configure all members to trust both next and main
-        restart nodes 1, 2, 3 one at a time, the leader last
-        write configuration and units on node 1
-        restart node 1; 0 further failures tolerated meanwhile
-        wait until node 1 is healthy
-        write configuration and units on node 2
-        restart node 2; 0 further failures tolerated meanwhile
-        wait until node 2 is healthy
-        write configuration and units on node 3
-        restart node 3; 0 further failures tolerated meanwhile
-        wait until node 3 is healthy
+        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile
         reissue all certificates from next, without a restart
         prepare the host of node 1
         issue the peer certificate of node 1
@@ -71,16 +62,7 @@ fn members_trust_both_before_the_first_certificate_changes() {
         issue the client certificate of node 3
         write configuration and units on node 3
         configure all members to trust only next
-        restart nodes 1, 2, 3 one at a time, the leader last
-        write configuration and units on node 1
-        restart node 1; 0 further failures tolerated meanwhile
-        wait until node 1 is healthy
-        write configuration and units on node 2
-        restart node 2; 0 further failures tolerated meanwhile
-        wait until node 2 is healthy
-        write configuration and units on node 3
-        restart node 3; 0 further failures tolerated meanwhile
-        wait until node 3 is healthy"#]]
+        reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile"#]]
     .assert_eq(&announced(&configured, &facts));
     let roots = "/etc/etcd/ssl/main-next-roots.crt";
     let [prepared, issued, last] = &configurations(&configured, &facts)[..] else {
@@ -158,13 +140,7 @@ fn a_rotation_skips_a_lost_host() {
     expect![[r#"
         skip node 3 (10.0.1.13), which is unreachable: it gets certificates from next when it is back
         configure all members to trust both next and main
-        restart nodes 1, 2 one at a time, the leader last
-        write configuration and units on node 1
-        restart node 1; the cluster is unavailable meanwhile
-        wait until node 1 is healthy
-        write configuration and units on node 2
-        restart node 2; the cluster is unavailable meanwhile
-        wait until node 2 is healthy
+        reconfigure and restart nodes 1, 2 one at a time (the leader last); the cluster is unavailable meanwhile
         reissue all certificates from next, without a restart
         prepare the host of node 1
         issue the peer certificate of node 1
@@ -177,13 +153,7 @@ fn a_rotation_skips_a_lost_host() {
         issue the client certificate of node 2
         write configuration and units on node 2
         configure all members to trust only next
-        restart nodes 1, 2 one at a time, the leader last
-        write configuration and units on node 1
-        restart node 1; the cluster is unavailable meanwhile
-        wait until node 1 is healthy
-        write configuration and units on node 2
-        restart node 2; the cluster is unavailable meanwhile
-        wait until node 2 is healthy"#]]
+        reconfigure and restart nodes 1, 2 one at a time (the leader last); the cluster is unavailable meanwhile"#]]
     .assert_eq(&announced(&configured, &facts));
     assert_eq!(
         warned(&configured, &facts),
@@ -208,13 +178,7 @@ fn a_two_member_cluster_rotates_with_brief_outages() {
     let (configured, facts) = (moving_with(2), observed(&desired(2)));
     expect![[r#"
         configure all members to trust both next and main
-        restart nodes 1, 2 one at a time, the leader last
-        write configuration and units on node 1
-        restart node 1; the cluster is unavailable meanwhile
-        wait until node 1 is healthy
-        write configuration and units on node 2
-        restart node 2; the cluster is unavailable meanwhile
-        wait until node 2 is healthy
+        reconfigure and restart nodes 1, 2 one at a time (the leader last); the cluster is unavailable meanwhile
         reissue all certificates from next, without a restart
         prepare the host of node 1
         issue the peer certificate of node 1
@@ -227,13 +191,7 @@ fn a_two_member_cluster_rotates_with_brief_outages() {
         issue the client certificate of node 2
         write configuration and units on node 2
         configure all members to trust only next
-        restart nodes 1, 2 one at a time, the leader last
-        write configuration and units on node 1
-        restart node 1; the cluster is unavailable meanwhile
-        wait until node 1 is healthy
-        write configuration and units on node 2
-        restart node 2; the cluster is unavailable meanwhile
-        wait until node 2 is healthy"#]]
+        reconfigure and restart nodes 1, 2 one at a time (the leader last); the cluster is unavailable meanwhile"#]]
     .assert_eq(&announced(&configured, &facts));
     assert_eq!(warned(&configured, &facts).len(), 1);
     // A member restarts only while the other one is serving.
