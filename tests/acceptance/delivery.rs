@@ -109,52 +109,6 @@ fn hosts_that_cannot_reach_the_mirror_share_one_upload() -> Outcome {
     site.down()
 }
 
-#[test]
-fn hosts_download_archives_themselves() -> Outcome {
-    let (site, cache) = site("direct")?;
-    let url = mirror::serve(&site.lab, site.archives())?;
-    expect_uploads(&site, "direct", &url, &[], [0, 0, 5])?;
-    assert!(
-        !cache.join("terraform-provider-etcd").exists(),
-        "the controller downloads no archive"
-    );
-    site.down()
-}
-
-#[test]
-fn the_helper_crosses_the_link_once_unless_hosts_cannot_fetch_it() -> Outcome {
-    let site = Site::new("helper", Release::ALL.map(HostSpec::new).into())?;
-    let hosts = site.hosts();
-    let link = configure(&site, "relay", &site.archives().display().to_string())?;
-    let sent_by_plan = |without_helper: &[Host]| -> Result<u64, Box<dyn Error>> {
-        for host in without_helper {
-            host.root_text(&["rm", "-rf", "/opt/etcd-node/cache"])?;
-        }
-        site.run(&["plan"])?.expect_ok();
-        for host in without_helper {
-            host.root_text(&["sh", "-c", "/opt/etcd-node/cache/*/etcd-node --version"])?;
-        }
-        Ok(link.take_sent_bytes())
-    };
-    let relayed = sent_by_plan(hosts)?;
-    let one = sent_by_plan(&hosts[2..])?;
-    let uploads = |sent: u64| (sent + one / 2) / one;
-    assert!(one > OVERHEAD_BYTES, "one upload has {one} bytes");
-    assert_eq!(uploads(relayed), 1, "{relayed} bytes, one upload has {one}");
-
-    // The CA is planned first, so its host offers the helper. It drops its replies to the second, and the third has no bash.
-    let second = hosts[1].address().to_string();
-    hosts[0].root_text(&["ip", "route", "add", "blackhole", &second])?;
-    hosts[2].root_text(&[
-        "sh",
-        "-ec",
-        "usermod -s /bin/sh root; rm -f /bin/bash /usr/bin/bash",
-    ])?;
-    let sent = sent_by_plan(hosts)?;
-    assert_eq!(uploads(sent), 3, "{sent} bytes, one upload has {one}");
-    site.down()
-}
-
 mod soak {
     use super::*;
 
@@ -184,6 +138,52 @@ mod soak {
         assert_eq!(count(&log, &fallback), 1, "{log}");
         assert_eq!(count(&log, &["recompressing failed"]), 1, "{log}");
         site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
+    fn the_helper_crosses_the_link_once_unless_hosts_cannot_fetch_it() -> Outcome {
+        let site = Site::new("helper", Release::ALL.map(HostSpec::new).into())?;
+        let hosts = site.hosts();
+        let link = configure(&site, "relay", &site.archives().display().to_string())?;
+        let sent_by_plan = |without_helper: &[Host]| -> Result<u64, Box<dyn Error>> {
+            for host in without_helper {
+                host.root_text(&["rm", "-rf", "/opt/etcd-node/cache"])?;
+            }
+            site.run(&["plan"])?.expect_ok();
+            for host in without_helper {
+                host.root_text(&["sh", "-c", "/opt/etcd-node/cache/*/etcd-node --version"])?;
+            }
+            Ok(link.take_sent_bytes())
+        };
+        let relayed = sent_by_plan(hosts)?;
+        let one = sent_by_plan(&hosts[2..])?;
+        let uploads = |sent: u64| (sent + one / 2) / one;
+        assert!(one > OVERHEAD_BYTES, "one upload has {one} bytes");
+        assert_eq!(uploads(relayed), 1, "{relayed} bytes, one upload has {one}");
+
+        // The CA is planned first, so its host offers the helper. It drops its replies to the second, and the third has no bash.
+        let second = hosts[1].address().to_string();
+        hosts[0].root_text(&["ip", "route", "add", "blackhole", &second])?;
+        hosts[2].root_text(&[
+            "sh",
+            "-ec",
+            "usermod -s /bin/sh root; rm -f /bin/bash /usr/bin/bash",
+        ])?;
+        let sent = sent_by_plan(hosts)?;
+        assert_eq!(uploads(sent), 3, "{sent} bytes, one upload has {one}");
+        site.down()
+    }
+
+    #[test]
+    fn hosts_download_archives_themselves() -> Outcome {
+        let (site, cache) = site("direct")?;
+        let url = mirror::serve(&site.lab, site.archives())?;
+        expect_uploads(&site, "direct", &url, &[], [0, 0, 5])?;
+        assert!(
+            !cache.join("terraform-provider-etcd").exists(),
+            "the controller downloads no archive"
+        );
         site.down()
     }
 }

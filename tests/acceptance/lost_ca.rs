@@ -23,120 +23,6 @@ use crate::{
 
 const GUIDE: &str = "docs/guides/lost-ca.md";
 
-#[test]
-fn rotates_the_ca_without_the_lost_ca() -> Outcome {
-    let site = Site::running("lost-ca")?;
-    let [first, second, third] = site.hosts() else {
-        return Err("three hosts".into());
-    };
-    let endpoints: Vec<String> = site
-        .hosts()
-        .iter()
-        .map(|host| format!("https://{}:2379", host.address()))
-        .collect();
-    let endpoints = endpoints.join(",");
-    let ask = |arguments: &[&str]| {
-        let stem = "/etc/etcd/ssl/etcd-demo-3-client";
-        let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
-        let mut argv = vec!["/opt/bin/etcdctl", "--endpoints", &endpoints];
-        argv.extend([
-            "--cacert",
-            "/etc/etcd/ssl/root_ca.crt",
-            "--cert",
-            &certificate,
-        ]);
-        argv.extend(["--key", &key]);
-        argv.extend(arguments);
-        third.root_text(&argv)
-    };
-    ask(&["put", "key", "kept"])?;
-    first.root_text(&["sh", "-ec", "systemctl stop step-ca; rm -r /etc/step-ca"])?;
-
-    // Follows the guide.
-    let parts = code(GUIDE, "## Replace the CA", "terraform")?.concat();
-    let (ca, _) = parts
-        .split_once("resource \"etcd_cluster\"")
-        .ok_or("a cluster")?;
-    let ca = ca.replace("10.0.1.11", &second.address().to_string());
-    let ca = ca.replace(
-        "\n}",
-        "\n  deletion_protection = false\n  delete_data = true\n}",
-    );
-    let text = fs::read_to_string(site.directory().join("main.tf"))?;
-    let text = text.replace("etcd_step_ca.main.issuer", "etcd_step_ca.next.issuer");
-    site.write("main.tf", &format!("{text}\n{ca}"))?;
-    let commands = code(GUIDE, "## Replace the CA", "shell")?.concat();
-    let commands: Vec<String> = commands
-        .lines()
-        .map(|line| line.replace("k8s", "demo"))
-        .collect();
-    let run = |command: &str| {
-        let mut arguments: Vec<&str> = command.split(' ').skip(1).collect();
-        if arguments[0] == "apply" {
-            arguments.extend(["-auto-approve", "-no-color"]);
-        }
-        site.run(&arguments)
-    };
-    let is_over = AtomicBool::new(false);
-    let (written, lost) = thread::scope(|scope| {
-        let writer = scope.spawn(|| {
-            let (mut written, mut lost) = (0, Vec::new());
-            while !is_over.load(Ordering::Relaxed) {
-                match ask(&["put", &format!("w/{written}"), "x"]) {
-                    Ok(_) => written += 1,
-                    Err(error) => lost.push(error.to_string()),
-                }
-            }
-            (written, lost)
-        });
-        let apply = run(&commands[0]);
-        is_over.store(true, Ordering::Relaxed);
-        let written = writer.join().expect("the writer does not panic");
-        apply.map(|apply| {
-            apply.expect_ok();
-            written
-        })
-    })?;
-    let is_refusal = |why: &String| why.contains("x509") || why.contains("tls:");
-    // A write in flight when its member stops may get no response, and etcd's client does not retry
-    // it.
-    assert!(
-        written > 0 && lost.len() <= 4 && !lost.iter().any(is_refusal),
-        "{written} writes, and {lost:?}"
-    );
-    let count = ask(&[
-        "get",
-        "--prefix",
-        "w/",
-        "--count-only",
-        "--write-out=fields",
-    ])?;
-    let count = count
-        .lines()
-        .find_map(|line| line.strip_prefix("\"Count\" : "));
-    assert!(
-        count.ok_or("a count")?.parse::<i32>()? >= written,
-        "acknowledged writes are kept"
-    );
-    assert!(ask(&["get", "key"])?.contains("kept"));
-    run(&commands[1])?.expect_ok();
-    let text = fs::read_to_string(site.directory().join("main.tf"))?;
-    let (before, rest) = text
-        .split_once("resource \"etcd_step_ca\" \"main\"")
-        .ok_or("it")?;
-    let (_, after) = rest.split_once("\n}\n").ok_or("its end")?;
-    site.write("main.tf", &format!("{before}{after}"))?;
-    site.expect_no_change()?;
-    for host in site.hosts() {
-        host.root_text(&[
-            "sh",
-            "-ec",
-            "! grep -r main- /etc/etcd/*.yaml; ! ls /etc/etcd/ssl | grep main",
-        ])?;
-    }
-    site.down()
-}
-
 /// A cluster on all hosts, under a CA on the one with this number.
 fn under(site: &Site, ca: &str, number: usize) -> String {
     let node = |(key, host): (usize, &Host)| {
@@ -424,6 +310,120 @@ mod soak {
         site.apply()?.expect_ok();
         assert!(ask(&site, 3, &["get", "key"])?.contains("kept"));
         site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
+    fn rotates_the_ca_without_the_lost_ca() -> Outcome {
+        let site = Site::running("lost-ca")?;
+        let [first, second, third] = site.hosts() else {
+            return Err("three hosts".into());
+        };
+        let endpoints: Vec<String> = site
+            .hosts()
+            .iter()
+            .map(|host| format!("https://{}:2379", host.address()))
+            .collect();
+        let endpoints = endpoints.join(",");
+        let ask = |arguments: &[&str]| {
+            let stem = "/etc/etcd/ssl/etcd-demo-3-client";
+            let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
+            let mut argv = vec!["/opt/bin/etcdctl", "--endpoints", &endpoints];
+            argv.extend([
+                "--cacert",
+                "/etc/etcd/ssl/root_ca.crt",
+                "--cert",
+                &certificate,
+            ]);
+            argv.extend(["--key", &key]);
+            argv.extend(arguments);
+            third.root_text(&argv)
+        };
+        ask(&["put", "key", "kept"])?;
+        first.root_text(&["sh", "-ec", "systemctl stop step-ca; rm -r /etc/step-ca"])?;
+
+        // Follows the guide.
+        let parts = code(GUIDE, "## Replace the CA", "terraform")?.concat();
+        let (ca, _) = parts
+            .split_once("resource \"etcd_cluster\"")
+            .ok_or("a cluster")?;
+        let ca = ca.replace("10.0.1.11", &second.address().to_string());
+        let ca = ca.replace(
+            "\n}",
+            "\n  deletion_protection = false\n  delete_data = true\n}",
+        );
+        let text = fs::read_to_string(site.directory().join("main.tf"))?;
+        let text = text.replace("etcd_step_ca.main.issuer", "etcd_step_ca.next.issuer");
+        site.write("main.tf", &format!("{text}\n{ca}"))?;
+        let commands = code(GUIDE, "## Replace the CA", "shell")?.concat();
+        let commands: Vec<String> = commands
+            .lines()
+            .map(|line| line.replace("k8s", "demo"))
+            .collect();
+        let run = |command: &str| {
+            let mut arguments: Vec<&str> = command.split(' ').skip(1).collect();
+            if arguments[0] == "apply" {
+                arguments.extend(["-auto-approve", "-no-color"]);
+            }
+            site.run(&arguments)
+        };
+        let is_over = AtomicBool::new(false);
+        let (written, lost) = thread::scope(|scope| {
+            let writer = scope.spawn(|| {
+                let (mut written, mut lost) = (0, Vec::new());
+                while !is_over.load(Ordering::Relaxed) {
+                    match ask(&["put", &format!("w/{written}"), "x"]) {
+                        Ok(_) => written += 1,
+                        Err(error) => lost.push(error.to_string()),
+                    }
+                }
+                (written, lost)
+            });
+            let apply = run(&commands[0]);
+            is_over.store(true, Ordering::Relaxed);
+            let written = writer.join().expect("the writer does not panic");
+            apply.map(|apply| {
+                apply.expect_ok();
+                written
+            })
+        })?;
+        let is_refusal = |why: &String| why.contains("x509") || why.contains("tls:");
+        // A write in flight when its member stops may get no response, and etcd's client does not retry
+        // it.
+        assert!(
+            written > 0 && lost.len() <= 4 && !lost.iter().any(is_refusal),
+            "{written} writes, and {lost:?}"
+        );
+        let count = ask(&[
+            "get",
+            "--prefix",
+            "w/",
+            "--count-only",
+            "--write-out=fields",
+        ])?;
+        let count = count
+            .lines()
+            .find_map(|line| line.strip_prefix("\"Count\" : "));
+        assert!(
+            count.ok_or("a count")?.parse::<i32>()? >= written,
+            "acknowledged writes are kept"
+        );
+        assert!(ask(&["get", "key"])?.contains("kept"));
+        run(&commands[1])?.expect_ok();
+        let text = fs::read_to_string(site.directory().join("main.tf"))?;
+        let (before, rest) = text
+            .split_once("resource \"etcd_step_ca\" \"main\"")
+            .ok_or("it")?;
+        let (_, after) = rest.split_once("\n}\n").ok_or("its end")?;
+        site.write("main.tf", &format!("{before}{after}"))?;
+        site.expect_no_change()?;
+        for host in site.hosts() {
+            host.root_text(&[
+                "sh",
+                "-ec",
+                "! grep -r main- /etc/etcd/*.yaml; ! ls /etc/etcd/ssl | grep main",
+            ])?;
+        }
         site.down()
     }
 }

@@ -171,34 +171,6 @@ pub(crate) fn sign_again(member: &Member<'_>, ca: &Host, period: &str) -> Outcom
     Ok(())
 }
 
-#[test]
-fn a_cluster_whose_certificates_have_all_expired_comes_back_in_one_apply() -> Outcome {
-    let site = Site::running("expired")?;
-    let member = site.member(2);
-    member.etcdctl(&["put", "key", "kept"])?;
-    for number in [1, 2, 3] {
-        expire(&site, number)?;
-    }
-    for (number, host) in (1..).zip(site.hosts()) {
-        host.root_text(&[
-            "systemctl",
-            "restart",
-            "--no-block",
-            &format!("etcd-demo-{number}"),
-        ])?;
-    }
-    until("all clients are rejected", || {
-        member.etcdctl(&["get", "key"]).is_err()
-    })?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_output("the peer certificate has expired, and is no longer accepted");
-    site.apply()?.expect_ok();
-    assert!(member.etcdctl(&["get", "key"])?.contains("kept"));
-    site.expect_no_change()?;
-    site.down()
-}
-
 mod soak {
     use super::*;
 
@@ -329,6 +301,34 @@ mod soak {
         assert_eq!(processes()?, started, "no member was restarted");
         let timer = "step-renew-demo-peer.timer";
         assert!(third.root_text(&["systemctl", "is-active", timer]).is_err());
+        site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
+    fn a_cluster_whose_certificates_have_all_expired_comes_back_in_one_apply() -> Outcome {
+        let site = Site::running("expired")?;
+        let member = site.member(2);
+        member.etcdctl(&["put", "key", "kept"])?;
+        for number in [1, 2, 3] {
+            expire(&site, number)?;
+        }
+        for (number, host) in (1..).zip(site.hosts()) {
+            host.root_text(&[
+                "systemctl",
+                "restart",
+                "--no-block",
+                &format!("etcd-demo-{number}"),
+            ])?;
+        }
+        until("all clients are rejected", || {
+            member.etcdctl(&["get", "key"]).is_err()
+        })?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        plan.expect_output("the peer certificate has expired, and is no longer accepted");
+        site.apply()?.expect_ok();
+        assert!(member.etcdctl(&["get", "key"])?.contains("kept"));
         site.expect_no_change()?;
         site.down()
     }

@@ -81,90 +81,94 @@ fn expect_revoked(site: &Site, member: usize) -> Outcome {
     Ok(())
 }
 
-#[test]
-fn a_destroyed_certificate_is_refused_by_every_member() -> Outcome {
-    let site = Site::new("revoke", vec![HostSpec::new(Release::Bookworm); 4])?.with_helper()?;
-    let [first, _, third, _] = site.hosts() else {
-        return Err("four hosts".into());
-    };
-    let request = code(SIGNED, "## Sign a request", "shell")?.concat();
-    site.write("app.csr", &shell(first, &format!("{request}cat app.csr"))?)?;
-    let signed = code(SIGNED, "## Sign a request", "terraform")?.concat();
-    site.write(
-        "app.tf",
-        &signed.replace('}', "revoke_on_destroy = true\n}"),
-    )?;
-    client(&site, "1")?;
-    configure(&site, &[1, 2, 3], "")?;
-    site.init()?;
-    site.apply()?.expect_ok();
-    deliver(&site, first)?;
-    let keep = |stem: &str| {
-        let from = "/etc/etcd-client/ssl/etcd-demo-client";
+mod soak {
+    use super::*;
+
+    #[test]
+    fn a_destroyed_certificate_is_refused_by_every_member() -> Outcome {
+        let site = Site::new("revoke", vec![HostSpec::new(Release::Bookworm); 4])?.with_helper()?;
+        let [first, _, third, _] = site.hosts() else {
+            return Err("four hosts".into());
+        };
+        let request = code(SIGNED, "## Sign a request", "shell")?.concat();
+        site.write("app.csr", &shell(first, &format!("{request}cat app.csr"))?)?;
+        let signed = code(SIGNED, "## Sign a request", "terraform")?.concat();
+        site.write(
+            "app.tf",
+            &signed.replace('}', "revoke_on_destroy = true\n}"),
+        )?;
+        client(&site, "1")?;
+        configure(&site, &[1, 2, 3], "")?;
+        site.init()?;
+        site.apply()?.expect_ok();
+        deliver(&site, first)?;
+        let keep = |stem: &str| {
+            let from = "/etc/etcd-client/ssl/etcd-demo-client";
+            shell(
+                first,
+                &format!("cp {from}.crt {stem}.crt; cp {from}.key {stem}.key"),
+            )
+        };
+        keep("earlier")?;
+
+        let enabled = "certificate_revocation = true";
+        configure(&site, &[1, 2, 3], enabled)?;
+        client(&site, "2")?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        keep("latest")?;
+        shell(first, "if cmp -s earlier.crt latest.crt; then exit 1; fi")?;
+        for stem in ["app", "earlier", "latest"] {
+            assert_eq!(accepts(&site, 2, stem), [true; 2], "{stem}");
+        }
+
+        // One member misses the revocation.
+        let process = || shell(first, "systemctl show -P MainPID etcd-demo-1");
+        let started = process()?;
+        shell(third, "systemctl stop ssh")?;
+        site.write("app.tf", "")?;
+        site.write("web.tf", "")?;
+        let destroyed = site.apply()?;
+        destroyed.expect_ok();
+        destroyed.expect_output("The certificate will be revoked");
+        destroyed.expect_output("is revoked on 2 of 3 members of cluster demo");
+        destroyed.expect_output("The revocation did not reach every member");
+        shell(third, "systemctl start ssh")?;
+        expect_revoked(&site, 1)?;
+        assert_eq!(accepts(&site, 3, "latest"), [true; 2]);
+        let renew = "/opt/etcd-node/current/etcd-node renew --force --issuer /etc/etcd/issuers/main.json \
+                 --certificate /root/latest.crt --key /root/latest.key";
+        let refused = shell(first, renew).expect_err("not renewable").to_string();
+        assert!(refused.contains("401 Unauthorized"), "{refused}");
+
+        // It catches up, and a new member starts with the list.
+        site.plan()?
+            .expect_output("certificates that other members have revoked");
+        configure(&site, &[1, 3, 4], enabled)?;
+        site.apply()?.expect_ok();
+        expect_revoked(&site, 3)?;
+        expect_revoked(&site, 4)?;
+
+        // The timer's service restores a deleted CRL, and an apply repairs a damaged one.
         shell(
             first,
-            &format!("cp {from}.crt {stem}.crt; cp {from}.key {stem}.key"),
-        )
-    };
-    keep("earlier")?;
-
-    let enabled = "certificate_revocation = true";
-    configure(&site, &[1, 2, 3], enabled)?;
-    client(&site, "2")?;
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    keep("latest")?;
-    shell(first, "if cmp -s earlier.crt latest.crt; then exit 1; fi")?;
-    for stem in ["app", "earlier", "latest"] {
-        assert_eq!(accepts(&site, 2, stem), [true; 2], "{stem}");
+            &format!("rm {CRL}; systemctl is-active restore-crl-etcd-demo.timer"),
+        )?;
+        shell(first, "systemctl start restore-crl-etcd-demo.service")?;
+        expect_revoked(&site, 1)?;
+        for member in [0, 2, 3] {
+            shell(&site.hosts()[member], &format!("echo damaged > {CRL}"))?;
+        }
+        site.apply()?.expect_ok();
+        expect_revoked(&site, 1)?;
+        assert_eq!(process()?, started);
+        site.expect_no_change()?;
+        let files = ["etcd-demo-revoked-serials", "etcd-demo.crl.copy"].map(str::to_owned);
+        frozen::keep_files(
+            "revocation",
+            &first.root_directory().join("etc/etcd"),
+            &files,
+        )?;
+        site.down()
     }
-
-    // One member misses the revocation.
-    let process = || shell(first, "systemctl show -P MainPID etcd-demo-1");
-    let started = process()?;
-    shell(third, "systemctl stop ssh")?;
-    site.write("app.tf", "")?;
-    site.write("web.tf", "")?;
-    let destroyed = site.apply()?;
-    destroyed.expect_ok();
-    destroyed.expect_output("The certificate will be revoked");
-    destroyed.expect_output("is revoked on 2 of 3 members of cluster demo");
-    destroyed.expect_output("The revocation did not reach every member");
-    shell(third, "systemctl start ssh")?;
-    expect_revoked(&site, 1)?;
-    assert_eq!(accepts(&site, 3, "latest"), [true; 2]);
-    let renew = "/opt/etcd-node/current/etcd-node renew --force --issuer /etc/etcd/issuers/main.json \
-                 --certificate /root/latest.crt --key /root/latest.key";
-    let refused = shell(first, renew).expect_err("not renewable").to_string();
-    assert!(refused.contains("401 Unauthorized"), "{refused}");
-
-    // It catches up, and a new member starts with the list.
-    site.plan()?
-        .expect_output("certificates that other members have revoked");
-    configure(&site, &[1, 3, 4], enabled)?;
-    site.apply()?.expect_ok();
-    expect_revoked(&site, 3)?;
-    expect_revoked(&site, 4)?;
-
-    // The timer's service restores a deleted CRL, and an apply repairs a damaged one.
-    shell(
-        first,
-        &format!("rm {CRL}; systemctl is-active restore-crl-etcd-demo.timer"),
-    )?;
-    shell(first, "systemctl start restore-crl-etcd-demo.service")?;
-    expect_revoked(&site, 1)?;
-    for member in [0, 2, 3] {
-        shell(&site.hosts()[member], &format!("echo damaged > {CRL}"))?;
-    }
-    site.apply()?.expect_ok();
-    expect_revoked(&site, 1)?;
-    assert_eq!(process()?, started);
-    site.expect_no_change()?;
-    let files = ["etcd-demo-revoked-serials", "etcd-demo.crl.copy"].map(str::to_owned);
-    frozen::keep_files(
-        "revocation",
-        &first.root_directory().join("etc/etcd"),
-        &files,
-    )?;
-    site.down()
 }

@@ -54,126 +54,6 @@ fn lifetime_s(host: &Host, path: &str) -> Result<i64, Box<dyn Error>> {
     Ok(reported["validity"]["length"].as_i64().ok_or("a length")?)
 }
 
-#[test]
-fn three_clusters_share_hosts_and_reject_each_others_certificates() -> Outcome {
-    let site = Site::new("three", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
-    site.example("three-clusters")?;
-    let quickstart = site.quickstart();
-    site.set(&json!({
-        "hosts": quickstart["hosts"],
-        "ssh": {
-            "private_key_file": quickstart["private_key_file"],
-            "known_hosts_file": quickstart["known_hosts_file"],
-        },
-        "download_mirror": quickstart["download_mirror"],
-        "protected": false,
-    }))?;
-    site.init()?;
-    let host = &site.hosts()[0];
-    let trust = trusted(host)?;
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    assert_eq!(
-        trusted(host)?,
-        trust,
-        "our CA must not be in the system trust store"
-    );
-    let members = [
-        ("k8s", 2379, "3.5.35"),
-        ("events", 2479, "3.6.16"),
-        ("config", 2579, "3.7.3"),
-    ]
-    .map(|(cluster, port, version)| {
-        (
-            Member {
-                host,
-                cluster,
-                key: "1",
-                port,
-                other_port: None,
-            },
-            version,
-        )
-    });
-    for (member, version) in &members {
-        let status = member.etcdctl(&["endpoint", "status", "--write-out=json"])?;
-        assert!(
-            status.contains(&format!("\"version\":\"{version}\"")),
-            "{status}"
-        );
-        for (other, _) in &members {
-            let answer = member.etcdctl_as(other.cluster, &["get", "key"]);
-            assert_eq!(
-                answer.is_ok(),
-                other.cluster == member.cluster,
-                "{} asked with the certificate of {}: {answer:?}",
-                member.cluster,
-                other.cluster
-            );
-            // Connect to one cluster's peer port with another cluster's certificates.
-            let url = format!("https://{}:{}/members", host.address(), member.port + 1);
-            for role in ["peer", "client"] {
-                let ca = (other.cluster == member.cluster).then_some("main");
-                assert_eq!(
-                    answers(host, &url, other.cluster, role, ca),
-                    other.cluster == member.cluster && role == "peer",
-                    "the peer port of {} asked with the {role} certificate of {}",
-                    member.cluster,
-                    other.cluster
-                );
-            }
-        }
-    }
-    // A failure of one cluster does not affect the others.
-    let running = |cluster: &str| {
-        host.root_text(&[
-            "systemctl",
-            "show",
-            "-P",
-            "MainPID",
-            &format!("etcd-{cluster}-1.service"),
-        ])
-    };
-    let before = [running("k8s")?, running("config")?];
-    site.run(&[
-        "destroy",
-        "-auto-approve",
-        "-no-color",
-        "-target=etcd_cluster.this[\"events\"]",
-    ])?
-    .expect_ok();
-    assert_eq!([running("k8s")?, running("config")?], before);
-    assert!(
-        members[0]
-            .0
-            .etcdctl(&["endpoint", "health"])?
-            .contains("is healthy")
-    );
-    // Its state is lost, and is recovered from the hosts.
-    let address = "etcd_cluster.this[\"k8s\"]";
-    site.run(&["state", "rm", address])?.expect_ok();
-    let again = site.run(&["plan", "-no-color", &format!("-target={address}")])?;
-    assert_ne!(again.code, 0, "{again}");
-    again.expect_output("Cluster k8s already exists on");
-    let addresses: Vec<String> = site
-        .hosts()
-        .iter()
-        .map(|host| host.address().to_string())
-        .collect();
-    let id = format!("k8s@{}", addresses.join(","));
-    site.run(&["import", "-no-color", address, &id])?
-        .expect_ok();
-    let plan = site.run(&[
-        "plan",
-        "-detailed-exitcode",
-        "-no-color",
-        &format!("-target={address}"),
-    ])?;
-    assert_eq!(plan.code, 0, "nothing differs after an import: {plan}");
-    site.destroy()?.expect_ok();
-    site.down()
-}
-
 mod soak {
     use super::*;
 
@@ -260,6 +140,126 @@ resource "etcd_cluster" "{name}" {{
         let url = format!("https://{address}:2379/health");
         assert!(answers(host, &url, "main", "client", Some("main")));
         site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
+    fn three_clusters_share_hosts_and_reject_each_others_certificates() -> Outcome {
+        let site = Site::new("three", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
+        site.example("three-clusters")?;
+        let quickstart = site.quickstart();
+        site.set(&json!({
+            "hosts": quickstart["hosts"],
+            "ssh": {
+                "private_key_file": quickstart["private_key_file"],
+                "known_hosts_file": quickstart["known_hosts_file"],
+            },
+            "download_mirror": quickstart["download_mirror"],
+            "protected": false,
+        }))?;
+        site.init()?;
+        let host = &site.hosts()[0];
+        let trust = trusted(host)?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        assert_eq!(
+            trusted(host)?,
+            trust,
+            "our CA must not be in the system trust store"
+        );
+        let members = [
+            ("k8s", 2379, "3.5.35"),
+            ("events", 2479, "3.6.16"),
+            ("config", 2579, "3.7.3"),
+        ]
+        .map(|(cluster, port, version)| {
+            (
+                Member {
+                    host,
+                    cluster,
+                    key: "1",
+                    port,
+                    other_port: None,
+                },
+                version,
+            )
+        });
+        for (member, version) in &members {
+            let status = member.etcdctl(&["endpoint", "status", "--write-out=json"])?;
+            assert!(
+                status.contains(&format!("\"version\":\"{version}\"")),
+                "{status}"
+            );
+            for (other, _) in &members {
+                let answer = member.etcdctl_as(other.cluster, &["get", "key"]);
+                assert_eq!(
+                    answer.is_ok(),
+                    other.cluster == member.cluster,
+                    "{} asked with the certificate of {}: {answer:?}",
+                    member.cluster,
+                    other.cluster
+                );
+                // Connect to one cluster's peer port with another cluster's certificates.
+                let url = format!("https://{}:{}/members", host.address(), member.port + 1);
+                for role in ["peer", "client"] {
+                    let ca = (other.cluster == member.cluster).then_some("main");
+                    assert_eq!(
+                        answers(host, &url, other.cluster, role, ca),
+                        other.cluster == member.cluster && role == "peer",
+                        "the peer port of {} asked with the {role} certificate of {}",
+                        member.cluster,
+                        other.cluster
+                    );
+                }
+            }
+        }
+        // A failure of one cluster does not affect the others.
+        let running = |cluster: &str| {
+            host.root_text(&[
+                "systemctl",
+                "show",
+                "-P",
+                "MainPID",
+                &format!("etcd-{cluster}-1.service"),
+            ])
+        };
+        let before = [running("k8s")?, running("config")?];
+        site.run(&[
+            "destroy",
+            "-auto-approve",
+            "-no-color",
+            "-target=etcd_cluster.this[\"events\"]",
+        ])?
+        .expect_ok();
+        assert_eq!([running("k8s")?, running("config")?], before);
+        assert!(
+            members[0]
+                .0
+                .etcdctl(&["endpoint", "health"])?
+                .contains("is healthy")
+        );
+        // Its state is lost, and is recovered from the hosts.
+        let address = "etcd_cluster.this[\"k8s\"]";
+        site.run(&["state", "rm", address])?.expect_ok();
+        let again = site.run(&["plan", "-no-color", &format!("-target={address}")])?;
+        assert_ne!(again.code, 0, "{again}");
+        again.expect_output("Cluster k8s already exists on");
+        let addresses: Vec<String> = site
+            .hosts()
+            .iter()
+            .map(|host| host.address().to_string())
+            .collect();
+        let id = format!("k8s@{}", addresses.join(","));
+        site.run(&["import", "-no-color", address, &id])?
+            .expect_ok();
+        let plan = site.run(&[
+            "plan",
+            "-detailed-exitcode",
+            "-no-color",
+            &format!("-target={address}"),
+        ])?;
+        assert_eq!(plan.code, 0, "nothing differs after an import: {plan}");
+        site.destroy()?.expect_ok();
         site.down()
     }
 }

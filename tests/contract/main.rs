@@ -95,7 +95,11 @@ fn real_hosts_with_the_oldest_etcd_match_the_transcript() -> Result<(), Box<dyn 
     check(cases::VERSIONS[0])
 }
 
-#[test]
-fn real_hosts_with_the_newest_etcd_match_the_transcript() -> Result<(), Box<dyn Error>> {
-    check(cases::VERSIONS[1])
+mod soak {
+    use super::*;
+
+    #[test]
+    fn real_hosts_with_the_newest_etcd_match_the_transcript() -> Result<(), Box<dyn Error>> {
+        check(cases::VERSIONS[1])
+    }
 }

@@ -53,47 +53,6 @@ fn expect_rejected(host: &Host, stem: &str) -> Outcome {
     Ok(())
 }
 
-#[test]
-fn switching_the_gateway_and_tls_1_3_loses_no_write_and_admits_no_other_cluster() -> Outcome {
-    let site =
-        Site::prepared("gateway", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
-    let certificate = code(GUIDE, "## Use curl", "terraform")?.concat();
-    site.write("clients.tf", &(certificate + SIBLING))?;
-    let (on, off) = (site.with(ENABLED)?, site.with(TLS_1_3)?);
-    site.apply()?.expect_ok();
-    let (host, members) = (&site.hosts()[0], [1, 2, 3].map(|key| site.member(key)));
-    expect(&read(host, CLIENT, "--tls-max 1.2")?, "404");
-
-    site.write("main.tf", &on)?;
-    while_writing(&members, || {
-        let apply = site.apply()?;
-        apply.expect_ok();
-        apply.expect_output("Lose access: client certificates with additional names");
-        Ok(())
-    })?;
-    site.expect_no_change()?;
-    let commands = code(GUIDE, "## Use curl", "shell")?.concat();
-    for host in site.hosts() {
-        expect(&host.root_text(&["sh", "-ec", &commands])?, "YmFy");
-    }
-    for role in ["client", "server", "peer"] {
-        expect_rejected(host, &format!("/etc/etcd/ssl/etcd-other-1-{role}"))?;
-    }
-    expect_rejected(host, &format!("{MEMBER}-server"))?;
-    expect_rejected(host, &format!("{MEMBER}-peer"))?;
-
-    site.write("main.tf", &off)?;
-    while_writing(&members, || site.apply().map(|apply| apply.expect_ok()))?;
-    site.expect_no_change()?;
-    expect(&read(host, CLIENT, "--tlsv1.3")?, "404");
-    expect(
-        &read(host, CLIENT, "--tls-max 1.2")?,
-        "alert protocol version",
-    );
-    host.root_text(&["test", "!", "-e", &format!("{MEMBER}-gateway.pem")])?;
-    site.down()
-}
-
 /// A CA and a cluster with the gateway on the first host. `ca` names the cluster's issuer.
 fn single(site: &Site, ca: &str, lines: &str) -> String {
     let (head, address) = (site.head(), site.hosts()[0].address());
@@ -230,6 +189,47 @@ resource "etcd_step_ca" "next" {
                 expect_rejected(host, stem)?;
             }
         }
+        site.down()
+    }
+
+    #[test]
+    fn switching_the_gateway_and_tls_1_3_loses_no_write_and_admits_no_other_cluster() -> Outcome {
+        let site =
+            Site::prepared("gateway", vec![HostSpec::new(Release::Bookworm); 3])?.with_helper()?;
+        let certificate = code(GUIDE, "## Use curl", "terraform")?.concat();
+        site.write("clients.tf", &(certificate + SIBLING))?;
+        let (on, off) = (site.with(ENABLED)?, site.with(TLS_1_3)?);
+        site.apply()?.expect_ok();
+        let (host, members) = (&site.hosts()[0], [1, 2, 3].map(|key| site.member(key)));
+        expect(&read(host, CLIENT, "--tls-max 1.2")?, "404");
+
+        site.write("main.tf", &on)?;
+        while_writing(&members, || {
+            let apply = site.apply()?;
+            apply.expect_ok();
+            apply.expect_output("Lose access: client certificates with additional names");
+            Ok(())
+        })?;
+        site.expect_no_change()?;
+        let commands = code(GUIDE, "## Use curl", "shell")?.concat();
+        for host in site.hosts() {
+            expect(&host.root_text(&["sh", "-ec", &commands])?, "YmFy");
+        }
+        for role in ["client", "server", "peer"] {
+            expect_rejected(host, &format!("/etc/etcd/ssl/etcd-other-1-{role}"))?;
+        }
+        expect_rejected(host, &format!("{MEMBER}-server"))?;
+        expect_rejected(host, &format!("{MEMBER}-peer"))?;
+
+        site.write("main.tf", &off)?;
+        while_writing(&members, || site.apply().map(|apply| apply.expect_ok()))?;
+        site.expect_no_change()?;
+        expect(&read(host, CLIENT, "--tlsv1.3")?, "404");
+        expect(
+            &read(host, CLIENT, "--tls-max 1.2")?,
+            "alert protocol version",
+        );
+        host.root_text(&["test", "!", "-e", &format!("{MEMBER}-gateway.pem")])?;
         site.down()
     }
 }

@@ -218,26 +218,31 @@ impl Scene {
     }
 }
 
-#[test]
-fn clients_log_in_without_a_certificate_and_the_port_stays_protected() -> Outcome {
-    let hosts = vec![HostSpec::new(Release::Bookworm); 3];
-    let scene = Scene::new(Site::prepared("password-only", hosts)?.with_helper()?)?;
-    let backups = scene.needs_authentication_first()?;
-    scene.converge_under_a_writer(ON, "Lose access: clients that a certificate identifies")?;
-    scene.enforces_permissions()?;
-    scene.repairs_members_and_authentication()?;
-    scene.restores_keep_authentication(&backups)?;
-    scene.converge_under_a_writer("", "Lose access: users with a password but no certificate")?;
-    for number in 1..=3 {
-        let script = format!(
-            "ls {TOKEN_KEYS}; curl -sS --tls-max 1.2 --cacert ca.crt https://127.0.0.1:2379/version"
-        );
-        let output = scene.shell(number, &script)?;
-        assert!(
-            output.contains("No such file") && output.contains("alert"),
-            "{output}"
-        );
+mod soak {
+    use super::*;
+
+    #[test]
+    fn clients_log_in_without_a_certificate_and_the_port_stays_protected() -> Outcome {
+        let hosts = vec![HostSpec::new(Release::Bookworm); 3];
+        let scene = Scene::new(Site::prepared("password-only", hosts)?.with_helper()?)?;
+        let backups = scene.needs_authentication_first()?;
+        scene.converge_under_a_writer(ON, "Lose access: clients that a certificate identifies")?;
+        scene.enforces_permissions()?;
+        scene.repairs_members_and_authentication()?;
+        scene.restores_keep_authentication(&backups)?;
+        scene
+            .converge_under_a_writer("", "Lose access: users with a password but no certificate")?;
+        for number in 1..=3 {
+            let script = format!(
+                "ls {TOKEN_KEYS}; curl -sS --tls-max 1.2 --cacert ca.crt https://127.0.0.1:2379/version"
+            );
+            let output = scene.shell(number, &script)?;
+            assert!(
+                output.contains("No such file") && output.contains("alert"),
+                "{output}"
+            );
+        }
+        scene.site.member(1).etcdctl(&["user", "list"])?;
+        scene.site.down()
     }
-    scene.site.member(1).etcdctl(&["user", "list"])?;
-    scene.site.down()
 }

@@ -105,51 +105,6 @@ impl Scene {
 const CONVERGE: (&str, &str) = ("take_over", "take_over = true\nconverge = \"now\"");
 const FINISH: (&str, &str) = ("take_over", "");
 
-#[test]
-fn takes_over_the_cluster_and_its_ca_without_changing_a_client() -> Outcome {
-    let scene = Scene::new()?;
-    let (cluster, site) = (&scene.cluster, &scene.cluster.site);
-    scene.configure(&[])?;
-    let dependent = "/etc/systemd/system/app.service";
-    let unit = r"[Unit]\nRequires=step-ca.service\n[Service]\nExecStart=/bin/sleep infinity\n";
-    cluster.run(
-        1,
-        &format!("printf '{unit}' > {dependent}; systemctl start app"),
-    )?;
-    let plan = site.plan()?;
-    assert!(!plan.is_ok(), "{plan}");
-    plan.expect_output("app.service would stop with it");
-    cluster.run(
-        1,
-        &format!("systemctl stop app; rm {dependent}; systemctl daemon-reload"),
-    )?;
-
-    let invocations = || scene.on_all("systemctl show --property InvocationID etcd-k8s-$NUMBER");
-    let before = invocations()?;
-    cluster.while_writing(|| {
-        scene.apply(&[], "takes over step-ca.service")?;
-        assert_eq!(invocations()?, before, "no member restarts");
-        let root = cluster.run(1, "./step certificate fingerprint ca.crt")?;
-        assert_eq!(site.state("etcd_step_ca.k8s")?["root_fingerprint"], root.trim());
-        scene.expect_clients_work()?;
-        // The previous tool's timers renew at the new CA.
-        cluster.run(3, "systemctl start step-renew-k8s-server step-renew-k8s-client")?;
-
-        scene.apply(&[CONVERGE], "with one restart")?;
-        scene.on_all(
-            "systemctl is-active step-renew-k8s-client-previous.timer; systemctl start step-renew-k8s-client-previous",
-        )?;
-        scene.apply(&[FINISH], "will switch to certificates")?;
-        scene.expect_clients_work()
-    })?;
-
-    // The standby had never received the keys from the previous tool.
-    let failover = ("active_node", "active_node = \"2\"");
-    scene.apply(&[FINISH, failover], "make node 2 the active node")?;
-    cluster.run(2, USE_CA)?;
-    scene.cluster.site.down()
-}
-
 mod soak {
     use super::*;
 
@@ -209,6 +164,52 @@ mod soak {
             cluster.run(1, "systemctl enable --quiet --now step-ca")?;
             until("the previous CA serves", || cluster.run(1, USE_CA).is_ok())
         })?;
+        scene.cluster.site.down()
+    }
+
+    #[test]
+    fn takes_over_the_cluster_and_its_ca_without_changing_a_client() -> Outcome {
+        let scene = Scene::new()?;
+        let (cluster, site) = (&scene.cluster, &scene.cluster.site);
+        scene.configure(&[])?;
+        let dependent = "/etc/systemd/system/app.service";
+        let unit = r"[Unit]\nRequires=step-ca.service\n[Service]\nExecStart=/bin/sleep infinity\n";
+        cluster.run(
+            1,
+            &format!("printf '{unit}' > {dependent}; systemctl start app"),
+        )?;
+        let plan = site.plan()?;
+        assert!(!plan.is_ok(), "{plan}");
+        plan.expect_output("app.service would stop with it");
+        cluster.run(
+            1,
+            &format!("systemctl stop app; rm {dependent}; systemctl daemon-reload"),
+        )?;
+
+        let invocations =
+            || scene.on_all("systemctl show --property InvocationID etcd-k8s-$NUMBER");
+        let before = invocations()?;
+        cluster.while_writing(|| {
+        scene.apply(&[], "takes over step-ca.service")?;
+        assert_eq!(invocations()?, before, "no member restarts");
+        let root = cluster.run(1, "./step certificate fingerprint ca.crt")?;
+        assert_eq!(site.state("etcd_step_ca.k8s")?["root_fingerprint"], root.trim());
+        scene.expect_clients_work()?;
+        // The previous tool's timers renew at the new CA.
+        cluster.run(3, "systemctl start step-renew-k8s-server step-renew-k8s-client")?;
+
+        scene.apply(&[CONVERGE], "with one restart")?;
+        scene.on_all(
+            "systemctl is-active step-renew-k8s-client-previous.timer; systemctl start step-renew-k8s-client-previous",
+        )?;
+        scene.apply(&[FINISH], "will switch to certificates")?;
+        scene.expect_clients_work()
+    })?;
+
+        // The standby had never received the keys from the previous tool.
+        let failover = ("active_node", "active_node = \"2\"");
+        scene.apply(&[FINISH, failover], "make node 2 the active node")?;
+        cluster.run(2, USE_CA)?;
         scene.cluster.site.down()
     }
 }
