@@ -17,7 +17,7 @@ locals {
   clusters = {
     for name, own in local.written : name => {
       for key, value in merge(local.shared, own, {
-        for key, value in own : key => merge(local.shared[key], value) if key != "node_overrides" && can(keys(value)) && can(keys(local.shared[key]))
+        for key, value in own : key => merge(local.shared[key], value) if !endswith(key, "_overrides") && can(keys(value)) && can(keys(local.shared[key]))
       }) : key => value if length(own) > 0 && (value != null || !contains(keys(local.defaults), key))
     }
   }

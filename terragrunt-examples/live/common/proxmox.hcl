@@ -28,7 +28,7 @@ locals {
   admin_networks   = ["10.0.0.0/24", "fd00::/64"]
   firewall_enabled = false
 
-  # The networks on which the Proxmox nodes use Ceph, BGP and VXLAN. Their rules exist only while firewall_enabled is true, so
-  # disable the firewall in Proxmox before you unset that. If the datacenter has rules of its own, set [] and add these there.
-  node_networks = local.admin_networks
+  # The networks on which the Proxmox nodes use Ceph, BGP and VXLAN. Set them together with firewall_enabled, so that
+  # their rules stay for as long as the firewall does. If the datacenter has rules of its own, set [] and add these there.
+  node_networks = null
 }

@@ -28,7 +28,7 @@ variable "enabled" {
 }
 
 variable "node_networks" {
-  description = "Networks on which the Proxmox nodes use Ceph, BGP and VXLAN. If null, admin_networks. Set [] if you manage the datacenter's firewall rules yourself."
+  description = "Networks on which the Proxmox nodes use Ceph, BGP and VXLAN. If null, admin_networks, and only while enabled is true. Set [] if you manage the datacenter's firewall rules yourself."
   type        = list(string)
   default     = null
 }
@@ -46,7 +46,7 @@ locals {
 }
 
 resource "proxmox_virtual_environment_firewall_rules" "nodes" {
-  count = var.enabled && length(local.node_networks) > 0 ? 1 : 0
+  count = (var.enabled || var.node_networks != null) && length(local.node_networks) > 0 ? 1 : 0
 
   dynamic "rule" {
     for_each = local.node_rules

@@ -46,14 +46,15 @@ pub(crate) fn end_member(pid: u32) {
 /// Waits until a unit's process `pid` has exited, and the unit is no longer stopping.
 pub(super) fn wait(unit: &str, pid: u32) -> Result<(), Failed> {
     let deadline = Instant::now() + TIMEOUT;
-    exits_within(pid, TIMEOUT);
-    while facts(&[unit.to_owned()])?
-        .iter()
-        .any(|fact| fact.active_state == "deactivating")
+    let has_exited = exits_within(pid, TIMEOUT);
+    while !has_exited
+        || facts(&[unit.to_owned()])?
+            .iter()
+            .any(|fact| fact.active_state == "deactivating")
     {
         if Instant::now() >= deadline {
             let message = format!("{unit} has been stopping for {} s", TIMEOUT.as_secs());
-            return Err(Failed::new(Kind::Deadline, unit, message).hint(format!(
+            return Err(Failed::new(Kind::UnitFailed, unit, message).hint(format!(
                 "Check `systemctl status {unit}` and the disk on the host."
             )));
         }

@@ -26,9 +26,8 @@ pub(crate) fn move_leader_first(state: &ClusterState<'_>, key: &NodeKey) -> Opti
 /// Whether a member's shutdown may be cut short (ADR 38). A leader transfers leadership only at the end of its shutdown.
 pub fn limits_drain(observed: &Observed, key: &NodeKey) -> bool {
     let is_alone = observed.members().is_some_and(|members| members.len() == 1);
-    // These releases can lose an applied entry if they crash under load. A takeover may find them.
     let is_fragile = observed
         .member(key)
-        .is_some_and(|etcd| ["3.5.0", "3.5.1", "3.5.2"].contains(&etcd.version.as_str()));
+        .is_some_and(|etcd| !formats::member::survives_a_crash(&etcd.version));
     observed.is_healthy(key) && !is_fragile && (is_alone || !observed.leads(key))
 }

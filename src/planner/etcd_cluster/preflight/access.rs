@@ -64,6 +64,14 @@ pub(super) fn announce(before: Option<&Desired>, desired: &Desired, problems: &m
         let labels: Vec<_> = callers.iter().map(|caller| caller.label()).collect();
         lines.extend((!labels.is_empty()).then(|| format!("{title}: {}.", labels.join("; "))));
     }
+    // The previous tool's certificates lose access only if they have names.
+    if new.admission == Admission::Constrained
+        && old.admission != new.admission
+        && !gains.contains(&Caller::Nameless)
+    {
+        lines.push(format!("Keep access: {}.", Caller::Nameless.label()));
+        gains.push(Caller::Nameless);
+    }
     let hints = gains.iter().filter_map(|caller| gain_hint(*caller, new));
     let hints: Vec<_> = hints
         .chain(losses.iter().filter_map(|caller| loss_hint(*caller, new)))
@@ -117,12 +125,14 @@ fn loss_hint(caller: Caller, policy: AccessPolicy) -> Option<&'static str> {
             "First give every client a password in etcd_rbac, and add a user with the role root for operators. kube-apiserver \
              cannot log in with a password."
         }
+        (Caller::PasswordUser, _) => {
+            "First give each password user an etcd_client_certificate with an empty common_name."
+        }
         (Caller::HttpClient, _) => "To keep HTTP clients, set http_gateway = true.",
         (Caller::ClientWithSans, Admission::Constrained) => {
             "First remove sans from every etcd_client_certificate of this cluster."
         }
-        (Caller::PreviousClient, Admission::ClientName | Admission::Constrained)
-        | (Caller::PasswordUser, _) => {
+        (Caller::PreviousClient, Admission::ClientName | Admission::Constrained) => {
             "First give each of these clients an etcd_client_certificate."
         }
         _ => return None,
@@ -226,7 +236,7 @@ mod tests {
             Gain access: clients that a certificate identifies; client certificates with additional names; revoked certificates; certificates of current and former members.
             Lose access: HTTP clients, such as Patroni; users with a password but no certificate; anyone who can reach the port.
             Can act as root: certificates of current and former members.
-            Hint: Keep certificate_revocation until revoked certificates have expired, or rotate the CA first. Give each service that uses a member's certificate an etcd_client_certificate. Members keep their keys, so if one was ever copied off its host, replace that member first. To keep HTTP clients, set http_gateway = true. First give each of these clients an etcd_client_certificate.
+            Hint: Keep certificate_revocation until revoked certificates have expired, or rotate the CA first. Give each service that uses a member's certificate an etcd_client_certificate. Members keep their keys, so if one was ever copied off its host, replace that member first. To keep HTTP clients, set http_gateway = true. First give each password user an etcd_client_certificate with an empty common_name.
         "]].assert_eq(&texts.join("\n"));
     }
 
@@ -243,5 +253,13 @@ mod tests {
                     .contains("Gain access: certificates without subject alternative names.")
             );
         }
+    }
+
+    #[test]
+    fn checking_names_with_the_gateway_says_that_nameless_certificates_still_pass() {
+        assert!(
+            announced(Some(&combination(9)), &combination(1))
+                .contains("Keep access: certificates without")
+        );
     }
 }

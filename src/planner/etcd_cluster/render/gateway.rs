@@ -56,7 +56,8 @@ fn required_name(desired: &Desired) -> Option<String> {
 /// The items that must precede the configuration file.
 pub(crate) fn prerequisites(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     let Some(files) = GatewayFiles::in_use(desired, key) else {
-        return Vec::new();
+        // An older helper lacks the unit's `ExecStop` command.
+        return Vec::from_iter(desired.has_gateway.then_some(Item::TimerHelper));
     };
     let trust = Item::GatewayTrust {
         roots_path: desired.trusted_path(),
