@@ -14,6 +14,7 @@ mod clients;
 mod company_pki;
 mod data;
 mod delivery;
+mod directories;
 mod downloads;
 mod drift;
 mod examples;

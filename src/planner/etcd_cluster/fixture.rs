@@ -174,13 +174,13 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
         let content = path.clone();
         files.insert(path, file(&content, 0o644, "root", "root"));
     }
-    for (path, mode) in names::DIRECTORIES {
+    for (path, mode) in desired.shared_directories() {
         files.insert(path.to_owned(), directory(mode, "root"));
     }
     for path in names::binary_directories(&desired.version) {
         files.insert(path, directory(0o755, "root"));
     }
-    let (link, target) = names::link(&desired.version);
+    let (link, target) = desired.binary_link();
     let link_fact = FileFact {
         kind: FileKind::Link,
         link_target: target,
@@ -193,7 +193,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
     }
     let mut member = unit(true, &sha256(b"etcd"));
     let binaries = format!("/opt/bin/etcd-{}", desired.version);
-    let configuration = names::configuration(&desired.name, key);
+    let configuration = desired.configuration_path(key);
     member.exec_start = vec![format!("{binaries} --config-file={configuration}")];
     member.user.clone_from(&desired.user);
     member.runs_as.clone_from(&desired.user);
@@ -202,7 +202,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
     for role in Role::ALL {
         let timer = format!("{}.timer", names::renewal(&desired.name, role.as_str()));
         units.insert(timer, unit(true, ""));
-        let stem = names::certificate_stem(&desired.name, key, role.as_str());
+        let stem = desired.certificate_stem(key, role.as_str());
         let subject = subject(desired, key, role, &[]);
         let fact = CertificateFact {
             present: true,

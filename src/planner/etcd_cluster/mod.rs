@@ -75,6 +75,7 @@ pub use resource::Answers;
 pub use spec::adoption::Adoption;
 pub use spec::checksums::{check_pins, corrected};
 pub use spec::config::Config;
+pub use spec::directories::Directories;
 pub use spec::disks::{Disks, Paths};
 pub use spec::metrics::MetricsAddress;
 pub use spec::migration::Migration;

@@ -55,11 +55,6 @@ pub fn restored_rules(cluster: &Name, key: &NodeKey) -> String {
     format!("{HOME}/restore-{}.rules", member(cluster, key))
 }
 
-/// The member's configuration file.
-pub fn configuration(cluster: &Name, key: &NodeKey) -> String {
-    format!("/etc/etcd/{}-conf.yaml", member(cluster, key))
-}
-
 /// The marker that lets the unit start without data while the member joins an existing cluster.
 pub fn joining(cluster: &Name, key: &NodeKey) -> String {
     format!("/etc/etcd/{}-joins", member(cluster, key))
@@ -73,17 +68,6 @@ pub fn tmpfiles_rule(cluster: &Name) -> String {
 /// Where the operating system keeps its rules for systemd-tmpfiles.
 pub const VENDOR_TMPFILES: &str = "/usr/lib/tmpfiles.d";
 
-/// The path of a member's certificate, without the extension.
-pub fn certificate_stem(cluster: &Name, key: &NodeKey, role: &str) -> String {
-    format!("{TLS}/{}-{role}", member(cluster, key))
-}
-
-/// The key with which a member signs and verifies tokens.
-pub fn token_key(cluster: &Name, key: &NodeKey) -> String {
-    let suffix = formats::member::TOKEN_KEY_SUFFIX;
-    format!("{TLS}/{}{suffix}", member(cluster, key))
-}
-
 /// Stem of the renewal timer and service of a role.
 pub fn renewal(cluster: &Name, role: &str) -> String {
     format!("step-renew-{cluster}-{role}")
@@ -93,9 +77,6 @@ pub fn renewal(cluster: &Name, role: &str) -> String {
 pub fn binaries(version: &semver::Version) -> String {
     format!("/opt/etcd/{version}")
 }
-
-/// The prefix of the versioned symlinks that units start.
-pub(crate) const BINARY_PREFIX: &str = "/opt/bin/etcd-";
 
 /// The path of the snapshot taken before a change to `version`.
 pub fn kept(cluster: &Name, version: &semver::Version) -> String {
@@ -109,12 +90,6 @@ pub fn kept_before(cluster: &Name, version: &semver::Version) -> String {
         "{HOME}/{cluster}-before-etcd-{}.{}.",
         version.major, version.minor
     )
-}
-
-/// The symlink that units start for a version, and its target.
-pub fn link(version: &semver::Version) -> (String, String) {
-    let binary = format!("{}/etcd", binaries(version));
-    (format!("{BINARY_PREFIX}{version}"), binary)
 }
 
 /// The directories for binaries, including the parent directories to create.

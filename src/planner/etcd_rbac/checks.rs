@@ -172,7 +172,7 @@ mod tests {
     use super::*;
     use crate::{
         backup::Tls,
-        etcd_cluster::{self, fixture as cluster, names},
+        etcd_cluster::{self, fixture as cluster},
         etcd_rbac::{Rules, Versions, fixture::desired, plan},
     };
 
@@ -216,10 +216,10 @@ mod tests {
             url: String::new(),
             tls: Tls {
                 ca_file: String::new(),
-                certificate_file: names::certificate_stem(&spec.name, &key, "client") + ".crt",
+                certificate_file: spec.certificate_stem(&key, "client") + ".crt",
                 key_file: String::new(),
             },
-            configuration_file: names::configuration(&spec.name, &key),
+            configuration_file: spec.configuration_path(&key),
         };
         let passes = |observed: &etcd_cluster::Observed| {
             let mut problems = Problems::default();

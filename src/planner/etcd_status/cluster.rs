@@ -183,7 +183,7 @@ fn next_expiry(desired: &Desired, observed: &Observed) -> Option<Expiry> {
             let stem = if desired.trust == Trust::Kept && role != Role::Client {
                 kept_stem(&desired.name, key, role)
             } else {
-                names::certificate_stem(&desired.name, key, role.as_str())
+                desired.certificate_stem(key, role.as_str())
             };
             let fact = host.certificates.get(&format!("{stem}.crt"))?;
             let is_certificate = fact.present && fact.error.is_empty();

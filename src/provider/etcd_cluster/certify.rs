@@ -79,7 +79,7 @@ pub(super) fn order<'a>(
     role: Role,
     sources: &[String],
 ) -> Order<'a> {
-    let stem = names::certificate_stem(&desired.name, key, role.as_str());
+    let stem = desired.certificate_stem(key, role.as_str());
     Order {
         owner: (names::owner(&desired.name), &desired.id),
         path: format!("{stem}.crt"),

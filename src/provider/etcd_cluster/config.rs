@@ -1,7 +1,7 @@
 //! Converts a configuration or state to the planner's desired state.
 
 use planner::{
-    etcd_cluster::{self as cluster, Config, Desired, Restore, names},
+    etcd_cluster::{self as cluster, Config, Desired, Directories, Restore, names},
     name::Name,
     options::{self, EtcdOption},
     problem::Problems,
@@ -40,6 +40,9 @@ fn required_for_planning() -> impl Iterator<Item = &'static str> {
         "certificate_revocation",
         "verify_client_name",
         "client_admission",
+        "bin_dir",
+        "config_dir",
+        "certificate_dir",
         "certificate_domain",
         "http_gateway",
         "password_only_clients",
@@ -168,6 +171,11 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         restart_trigger: text(values, "restart_trigger"),
         trusted_roots: root_certificate::trusted(values, diagnostics),
         certificate_domain: text(values, "certificate_domain"),
+        directories: Directories::of(
+            values.get("bin_dir").as_str(),
+            values.get("config_dir").as_str(),
+            values.get("certificate_dir").as_str(),
+        ),
         certificate_scope: text(values, "certificate_scope"),
         admin_user: text(values, "admin_user"),
         user: text(values, "user"),

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use futures::future::join_all;
 use host::proto::{EtcdQuery, ObserveRequest};
 use planner::{
-    etcd_cluster::{Desired, Observed, Plan, Role, View, may_have_old_members, names, plan},
+    etcd_cluster::{Desired, Observed, Plan, Role, View, may_have_old_members, plan},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
     observation::facts::{EtcdFact, Fact},
@@ -88,7 +88,7 @@ async fn add_peer_responses(
     let Some((key, Fact::Known(host))) = observed.hosts.iter_mut().next() else {
         return;
     };
-    let stem = names::certificate_stem(&desired.name, key, Role::Peer.as_str());
+    let stem = desired.certificate_stem(key, Role::Peer.as_str());
     let (members, etcd): (Vec<_>, Vec<_>) = host
         .old_members
         .values_mut()

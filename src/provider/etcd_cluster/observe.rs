@@ -202,9 +202,7 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
     let stem = match desired.trust {
         // Members that have not converged yet accept no other certificate.
         Trust::Kept => kept_stem(&desired.name, key, Role::Server),
-        Trust::Issuer | Trust::Both => {
-            names::certificate_stem(&desired.name, key, Role::Client.as_str())
-        }
+        Trust::Issuer | Trust::Both => desired.certificate_stem(key, Role::Client.as_str()),
     };
     if desired.trust != Trust::Issuer {
         // The previous tool's certificates are only certain to be valid for the name that clients use.
@@ -228,7 +226,7 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
         certificate_path: format!("{stem}.crt"),
         key_path: format!("{stem}.key"),
         server_name: admitted(desired, Role::Server),
-        configuration_path: names::configuration(&desired.name, key),
+        configuration_path: desired.configuration_path(key),
         former_endpoint: desired
             .change
             .former_places
@@ -313,9 +311,7 @@ pub(super) fn peer_port(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     let own = SocketAddr::from((desired.nodes[key].address, desired.peer_port));
     let stem = match desired.trust {
         Trust::Kept => kept_stem(&desired.name, key, Role::Peer),
-        Trust::Issuer | Trust::Both => {
-            names::certificate_stem(&desired.name, key, Role::Peer.as_str())
-        }
+        Trust::Issuer | Trust::Both => desired.certificate_stem(key, Role::Peer.as_str()),
     };
     ObserveRequest {
         units: vec![names::unit(&desired.name, key)],
@@ -456,11 +452,12 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
             .map(|(_, path)| plain(path.to_owned())),
     );
     queries.extend(["etcd", "etcdctl", "etcdutl"].map(|name| plain(format!("{binaries}/{name}"))));
-    let directories = names::DIRECTORIES
-        .map(|(path, _)| path.to_owned())
-        .into_iter();
+    let directories = desired
+        .shared_directories()
+        .into_iter()
+        .map(|(path, _)| path.to_owned());
     let mut of_binaries = names::binary_directories(&desired.version);
-    of_binaries.push(names::link(&desired.version).0);
+    of_binaries.push(desired.binary_link().0);
     queries.extend(directories.chain(of_binaries).map(plain));
     if desired.migration.joins() {
         queries.extend(old_data_paths().map(plain));
@@ -470,7 +467,7 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
     // Even without the gateway, because an interrupted apply may have enabled it.
     let gateway = GatewayFiles::paths(desired, key);
     queries.extend([gateway.anchors, gateway.identity].map(plain));
-    queries.push(plain(names::token_key(&desired.name, key)));
+    queries.push(plain(desired.token_key_path(key)));
     if desired.checks_revocation {
         let name = &desired.name;
         queries.extend([revocation::crl_path(name), revocation::copy_path(name)].map(plain));
@@ -495,7 +492,7 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
 fn certificate_queries(desired: &Desired, key: &NodeKey) -> Vec<CertificateQuery> {
     let mut certificates = Role::ALL
         .map(|role| {
-            let stem = names::certificate_stem(&desired.name, key, role.as_str());
+            let stem = desired.certificate_stem(key, role.as_str());
             CertificateQuery {
                 path: format!("{stem}.crt"),
                 key_path: format!("{stem}.key"),

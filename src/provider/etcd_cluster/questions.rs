@@ -104,7 +104,7 @@ async fn registered(target: &Target<Desired>, diagnostics: &mut Diagnostics) -> 
 async fn query_leftovers(target: &Target<Desired>, view: &mut View) {
     let left = leftovers(&target.desired, &view.observed);
     let queries = left.iter().filter_map(|left| {
-        let reach = left.reach(&target.desired.name)?;
+        let reach = left.reach(&target.desired)?;
         let request = observe::leftover(&reach);
         Some(async move {
             let fact = match target.hosts.observe(&left.key, request).await {

@@ -92,6 +92,7 @@ fn cluster() -> Type {
 pub(super) fn attributes() -> Vec<Attribute> {
     let mut attributes = arguments();
     attributes.extend(migration());
+    attributes.extend(directories());
     attributes.extend(options());
     attributes.extend(attributes::deletion(
         "cluster",
@@ -499,4 +500,8 @@ fn computed() -> Vec<Attribute> {
             ("issuer", &format!("The cluster's CA. {ISSUER_REFERENCE}")),
         ]),
     ]
+}
+
+fn directories() -> [Attribute; 3] {
+    [("bin_dir", "Directory for the commands `etcd-<version>`, `etcdctl` and `etcdutl`, which are links to the releases in `/opt/etcd`.", "/opt/bin"),("config_dir", "Directory for the members' configuration files.", "/etc/etcd"),("certificate_dir", "Directory for the members' certificates and keys, and the link `root_ca.crt`. All users can list it.", "/etc/etcd/ssl"),].map(|(name, purpose, default)| Attribute::optional(name, Type::String, &format!("{purpose} It cannot be changed. Default: `{default}`.")))
 }

@@ -12,7 +12,7 @@ use super::config::RESTORED;
 use crate::lifecycle::computed;
 
 fn certificate(desired: &Desired, key: &NodeKey) -> Value {
-    let stem = names::certificate_stem(&desired.name, key, Role::Client.as_str());
+    let stem = desired.certificate_stem(key, Role::Client.as_str());
     Value::object([
         ("ca_file", Value::string(desired.trusted_path())),
         ("certificate_file", Value::string(format!("{stem}.crt"))),
@@ -31,7 +31,7 @@ fn member(desired: &Desired, key: &NodeKey, node: &Node) -> Value {
         ("data_directory", Value::string(desired.paths(key).data)),
         (
             "configuration_file",
-            Value::string(names::configuration(&desired.name, key)),
+            Value::string(desired.configuration_path(key)),
         ),
         ("client_certificate", certificate(desired, key)),
     ])

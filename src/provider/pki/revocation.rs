@@ -138,11 +138,16 @@ async fn deliver(
     cluster: &Cluster,
     serial: u64,
 ) -> Result<Delivery, HostError> {
+    let Some(member) = cluster.members.get(key) else {
+        return Ok(Delivery::Failed(
+            "the cluster value does not describe this member".to_owned(),
+        ));
+    };
     let owner = names::owner(&cluster.name);
     let request = ObserveRequest {
         owners: vec![owner.clone()],
         files: vec![FileQuery {
-            path: names::configuration(&cluster.name, key),
+            path: member.configuration_file.clone(),
             content: true,
         }],
         ..ObserveRequest::default()

@@ -66,7 +66,11 @@ impl Installation<'_> {
                 vec![link(self.unit_link.to_owned(), false)]
             }
             // Units use the full path, so an unmanaged binary may occupy these names.
-            (Project::Etcd | Project::Step, _) => vec![link(format!("/opt/bin/{name}"), true)],
+            (Project::Etcd, _) => {
+                let (directory, _) = self.unit_link.rsplit_once('/').unwrap_or_default();
+                vec![link(format!("{directory}/{name}"), true)]
+            }
+            (Project::Step, _) => vec![link(format!("/opt/bin/{name}"), true)],
         }
     }
 }

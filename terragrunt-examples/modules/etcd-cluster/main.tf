@@ -26,6 +26,9 @@ resource "etcd_cluster" "this" {
   password_only_clients     = var.password_only_clients
   certificate_revocation    = var.certificate_revocation
   verify_client_name        = var.verify_client_name
+  certificate_dir           = var.certificate_dir
+  config_dir                = var.config_dir
+  bin_dir                   = var.bin_dir
   certificate_domain        = var.certificate_domain
   client_admission          = var.client_admission
   defragmentation_hour      = var.defragmentation_hour

@@ -97,6 +97,24 @@ variable "certificate_domain" {
   default     = null
 }
 
+variable "bin_dir" {
+  description = "Directory for the commands `etcd-<version>`, `etcdctl` and `etcdutl`, which are links to the releases in `/opt/etcd`. If null, `/opt/bin`."
+  type        = string
+  default     = null
+}
+
+variable "config_dir" {
+  description = "Directory for the members' configuration files. If null, `/etc/etcd`."
+  type        = string
+  default     = null
+}
+
+variable "certificate_dir" {
+  description = "Directory for the members' certificates and keys, and the link `root_ca.crt`. All users can list it. If null, `/etc/etcd/ssl`."
+  type        = string
+  default     = null
+}
+
 variable "verify_client_name" {
   description = "Whether a client certificate must contain the cluster's client name. If null, it must."
   type        = bool

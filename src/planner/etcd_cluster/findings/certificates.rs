@@ -6,7 +6,6 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         findings::{Finding, Remedy, drifted, requested},
-        names,
         render::certificate::{CERTIFICATE_MODE, KEY_MODE, split_sans, subject},
     },
     name::NodeKey,
@@ -22,7 +21,7 @@ pub(super) fn certificates(
 ) {
     for role in Role::ALL {
         let remedy = Remedy::Issue(role);
-        let stem = names::certificate_stem(&desired.name, key, role.as_str());
+        let stem = desired.certificate_stem(key, role.as_str());
         let path = format!("{stem}.crt");
         let Some(certificate) = host.certificates.get(&path).filter(|fact| fact.present) else {
             found.push(drifted(format!("{role} certificate is missing"), remedy));
@@ -122,7 +121,7 @@ pub(super) fn loadable<'a>(
     host: &'a HostFacts,
     role: Role,
 ) -> Option<&'a CertificateFact> {
-    let stem = names::certificate_stem(&desired.name, key, role.as_str());
+    let stem = desired.certificate_stem(key, role.as_str());
     let certificate = host.certificates.get(&format!("{stem}.crt"));
     certificate.filter(|fact| {
         fact.present

@@ -6,7 +6,6 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         findings::{Findings, Remedy},
-        names,
         state::{cluster::ClusterState, machines, port_conflict, split_brain::split_brain},
         takeover,
     },
@@ -76,7 +75,7 @@ pub(crate) fn drift_entries(desired: &Desired, observed: &Observed) -> Vec<Drift
             continue;
         };
         let certificate = |role: Role| {
-            let stem = names::certificate_stem(&desired.name, key, role.as_str());
+            let stem = desired.certificate_stem(key, role.as_str());
             host.certificates.get(&format!("{stem}.crt"))
         };
         let is_invalid =

@@ -80,8 +80,9 @@ fn unit_file(file: &RenderedFile, fact: &FileFact, is_up: bool) -> Option<Findin
     }
     let content = fact.content.as_deref().unwrap_or_default();
     let binary = |unit: &str| {
-        let start = format!("ExecStart={}", names::BINARY_PREFIX);
-        let line = unit.lines().find(|line| line.starts_with(&start));
+        let line = unit
+            .lines()
+            .find(|line| line.starts_with("ExecStart=") && line.contains(" --config-file="));
         line.map(str::to_owned)
     };
     let remedy = if is_up && binary(content) != binary(&file.content) {

@@ -22,7 +22,7 @@ pub(super) fn files(
     host: &HostFacts,
     bootstrapped: bool,
 ) -> Vec<Finding> {
-    let configuration = host.files.get(&names::configuration(&desired.name, key));
+    let configuration = host.files.get(&desired.configuration_path(key));
     let text = configuration.and_then(|file| file.content.as_deref());
     let is_configured =
         |files: &GatewayFiles| text.is_some_and(|text| text.contains(&files.anchors));

@@ -53,7 +53,7 @@ pub(super) fn prepared(
         }
     }
     // A missing directory is reported through the files that are missing from it.
-    for (path, mode) in names::DIRECTORIES {
+    for (path, mode) in desired.shared_directories() {
         if path == names::HOME && spares_home(desired, host) {
             continue;
         }
@@ -127,7 +127,7 @@ pub(super) fn binaries(desired: &Desired, host: &HostFacts, found: &mut Vec<Find
         let sentence = other_archive(project, version, host, &desired.archives);
         found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Install)));
     }
-    let (link, target) = names::link(&desired.version);
+    let (link, target) = desired.binary_link();
     found
         .extend(lost_link(&link, &target, host).map(|sentence| drifted(sentence, Remedy::Install)));
     for path in names::binary_directories(&desired.version) {

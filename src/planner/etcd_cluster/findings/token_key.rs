@@ -30,8 +30,8 @@ pub(super) fn finding(
         TokenKeyAction::Remove => return Some(requested(Remedy::Prepare)),
         TokenKeyAction::CopyFrom(_) | TokenKeyAction::Generate => {}
     }
-    let path = names::token_key(&desired.name, key);
-    let text = observed.configuration(&desired.name, key);
+    let path = desired.token_key_path(key);
+    let text = observed.configuration(desired, key);
     let common = source(desired, observed).map(|(_, hash)| hash);
     let sentence = match file(desired, observed, key) {
         None if !text.is_some_and(is_password_only) => return Some(requested(Remedy::Prepare)),

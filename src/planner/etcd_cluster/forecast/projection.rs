@@ -221,7 +221,7 @@ fn start_member(stage: &Desired, key: &NodeKey, host: &mut HostFacts) {
 /// Sets the result of verifying a member's certificates against the CA that the cluster ends up with.
 fn mark_certificates(stage: &Desired, key: &NodeKey, host: &mut HostFacts, is_from_former: bool) {
     for role in Role::ALL {
-        let stem = names::certificate_stem(&stage.name, key, role.as_str());
+        let stem = stage.certificate_stem(key, role.as_str());
         if let Some(fact) = host.certificates.get_mut(&format!("{stem}.crt")) {
             fact.chain_error.clear();
             if is_from_former {

@@ -65,7 +65,7 @@ pub(crate) fn force_new_cluster(
     if !is_resumed && state.observed.members().is_some() {
         plan.block(Blocker::ForceNewClusterWithQuorum);
         // A killed apply can leave the option behind, and the member's next start would then split the cluster.
-        let configuration = state.observed.configuration(&state.desired.name, node);
+        let configuration = state.observed.configuration(state.desired, node);
         if configuration.is_some_and(|text| text.contains(FORGETS_OTHERS)) {
             let (node, requires_restart) = (node.clone(), false);
             plan.push(Step::WriteFiles {

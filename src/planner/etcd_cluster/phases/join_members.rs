@@ -248,7 +248,7 @@ fn is_up(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
 
 /// Whether an unstarted learner's `initial-cluster` differs from the member list, which changed after it was written.
 fn has_stale_initial_cluster(state: &ClusterState<'_>, key: &NodeKey, host: &HostFacts) -> bool {
-    let path = names::configuration(&state.desired.name, key);
+    let path = state.desired.configuration_path(key);
     let content = host.files.get(&path).and_then(|file| file.content.clone());
     let initial = |text: &str| parse(text).get("initial-cluster").cloned();
     let desired = files_to_join(

@@ -317,7 +317,7 @@ fn check_unmanaged_files(
     if host.owner.is_some() {
         return;
     }
-    for (path, _) in names::DIRECTORIES {
+    for (path, _) in desired.shared_directories() {
         if host
             .files
             .get(path)
@@ -335,7 +335,7 @@ fn check_unmanaged_files(
     // An empty directory may be a disk that was mounted for this cluster.
     let holds_something = |file: &FileFact| file.kind != FileKind::Directory || file.populated;
 
-    let configuration = names::configuration(&desired.name, key);
+    let configuration = desired.configuration_path(key);
     for path in desired
         .paths(key)
         .directories()

@@ -25,7 +25,7 @@ pub(crate) fn is_ahead(desired: &Desired, observed: &Observed) -> bool {
     let is_other = |path: &String| !is_own(&path) && !path.ends_with(BOTH);
     let is_empty = |key: &&NodeKey| {
         observed.host(key).is_some_and(|host| host.owner.is_none())
-            && observed.configuration(&desired.name, key).is_none()
+            && observed.configuration(desired, key).is_none()
     };
     let empty = desired.nodes.keys().filter(is_empty).count();
     // Members that this change removes or moves may trust either CA.

@@ -27,6 +27,9 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
 "It is part of the name that members require of each other and of every client. Nothing was changed.\nHint: Restore \
              the previous value, or create a second cluster and migrate the data.");
     }
+    for (attribute, path) in prior.directories.other_than(&desired.directories) {
+        problems.error(&[attribute], format!("{attribute} cannot change"), format!("Units, timers and clients refer to the files in {path}. Nothing was changed.\nHint: Restore that value."));
+    }
     membership::check(prior, desired, problems);
     readdress::check(prior, desired, problems);
 

@@ -5,7 +5,6 @@ use formats::role::Role;
 use crate::{
     etcd_cluster::{
         change::Desired,
-        names,
         spec::access::{Access, Caller},
     },
     observation::observed::Observed,
@@ -16,8 +15,7 @@ use crate::{
 /// `known` has the hosts of the previous configuration.
 pub(super) fn warn(before: &Desired, desired: &Desired, known: &Observed, problems: &mut Problems) {
     let removed = desired.change.former.iter().map(|former| {
-        let path =
-            names::certificate_stem(&desired.name, &former.key, Role::Client.as_str()) + ".crt";
+        let path = desired.certificate_stem(&former.key, Role::Client.as_str()) + ".crt";
         let certificate = known
             .host(&former.key)
             .and_then(|host| host.certificates.get(&path))

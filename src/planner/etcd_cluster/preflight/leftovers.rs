@@ -59,7 +59,7 @@ pub fn leftovers(desired: &Desired, observed: &Observed) -> Vec<Leftover> {
 
 impl Leftover {
     /// How to connect to the member, or `None` if the creation never configured one.
-    pub fn reach(&self, cluster: &Name) -> Option<Reach> {
+    pub fn reach(&self, desired: &Desired) -> Option<Reach> {
         let manifest = self.manifest.as_ref()?;
         let mut nodes = manifest.nodes.iter();
         let (_, _, address, _) = nodes.find(|(key, ..)| *key == manifest.node)?;
@@ -69,8 +69,8 @@ impl Leftover {
         Some(Reach {
             endpoint: address::https(&loopback, manifest.client_port),
             ca_path: root_path(&issuer),
-            client_stem: names::certificate_stem(cluster, &manifest.node, role),
-            wal: manifest.disks.paths(cluster, &manifest.node).wal(),
+            client_stem: desired.certificate_stem(&manifest.node, role),
+            wal: manifest.disks.paths(&desired.name, &manifest.node).wal(),
         })
     }
 }
@@ -156,7 +156,7 @@ fn data_risk(
         ));
     }
     // A member that was never configured is not probed.
-    left.reach(&desired.name)?;
+    left.reach(desired)?;
     let host = match probe {
         Some(Fact::Known(host)) => host,
         Some(Fact::Unknown(why)) => {
@@ -178,7 +178,7 @@ fn unchecked_peer(
     left.iter().find_map(|left| {
         let mut peers = left.manifest.as_ref()?.nodes.iter();
         let (key, host, ..) = peers.find(|(_, host, ..)| !is_probed(host))?;
-        is_started(&left.reach(&desired.name)?, probes.get(&left.key)).then(|| {
+        is_started(&left.reach(desired)?, probes.get(&left.key)).then(|| {
             format!(
                 "the member on {} was started, and its peer \"{key}\" on {host} cannot be \
                  checked because that host is not in nodes",
@@ -245,7 +245,7 @@ fn own_members<'a>(
 ) -> impl Iterator<Item = (&'a NodeKey, &'a Manifest, bool)> {
     left.iter().filter_map(|left| {
         let manifest = left.manifest.as_ref().filter(|own| own.origin.is_none())?;
-        let has_run = is_started(&left.reach(&desired.name)?, probes.get(&left.key));
+        let has_run = is_started(&left.reach(desired)?, probes.get(&left.key));
         Some((&left.key, manifest, has_run))
     })
 }

@@ -17,7 +17,7 @@ use crate::{
 pub(crate) fn forgotten<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
     let is_forgotten = |key: &&NodeKey| {
         observed.host(key).is_some_and(|host| {
-            let file = host.files.get(&names::configuration(&desired.name, key));
+            let file = host.files.get(&desired.configuration_path(key));
             let is_unowned = |file: &FileFact| file.owner.is_empty();
             host.owner.is_none() && host.journal.is_none() && file.is_some_and(is_unowned)
         })
@@ -54,7 +54,7 @@ pub(crate) fn cleanup_command(desired: &Desired, key: &NodeKey) -> String {
     paths.extend(written.into_iter().map(|file| file.path));
     paths.push(names::tmpfiles_rule(cluster));
     for role in Role::ALL {
-        let stem = names::certificate_stem(cluster, key, role.as_str());
+        let stem = desired.certificate_stem(key, role.as_str());
         paths.extend([format!("{stem}.crt"), format!("{stem}.key")]);
     }
     format!(

@@ -60,7 +60,7 @@ fn refusal(before: Option<&Desired>, desired: &Desired, observed: &Observed) -> 
     let is_switched = before.is_some_and(|before| !before.is_password_only);
     // After a failed apply, the state does not show which members require certificates, or what was restored on them.
     let requires_certificates = |key| {
-        let text = observed.configuration(name, key);
+        let text = observed.configuration(desired, key);
         text.is_some_and(|text| !is_password_only(text))
     };
     if !is_switched && !keys().any(requires_certificates) {
@@ -97,7 +97,7 @@ pub(crate) fn is_open(desired: &Desired, observed: &Observed) -> bool {
     let mut members = desired.nodes.keys().filter_map(|key| observed.member(key));
     // After a failed apply, members may have the mode although the state does not.
     let has_mode = |key: &NodeKey| {
-        let text = observed.configuration(&desired.name, key);
+        let text = observed.configuration(desired, key);
         text.is_some_and(is_password_only)
     };
     (desired.is_password_only || desired.nodes.keys().any(has_mode))
@@ -144,7 +144,7 @@ pub(super) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
                 format!(
                     "The member does not run with the key in {} ({}).\nHint: If the plan reports that file as drift, apply \
                      it. If this warning remains, run `systemctl restart {}` on the host, for one member at a time.",
-                    names::token_key(name, key),
+                    desired.token_key_path(key),
                     etcd.denied,
                     names::unit(name, key)
                 ),

@@ -52,7 +52,7 @@ pub(crate) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
              ExecStart={TIMER_HELPER} defragment {}\n\
              TimeoutStartSec=15min\n\
              {}",
-            names::configuration(&desired.name, key),
+            desired.configuration_path(key),
             sandbox("CAP_DAC_READ_SEARCH", "-/var/lib/etcd-node"),
         ),
     );

@@ -63,7 +63,7 @@ fn files_among(
 ) -> Vec<RenderedFile> {
     let mut files = vec![
         RenderedFile {
-            path: names::configuration(&desired.name, key),
+            path: desired.configuration_path(key),
             user: "root",
             group: names::GROUP,
             mode: 0o640,
@@ -241,9 +241,7 @@ fn tls(desired: &Desired, key: &NodeKey) -> Vec<Block> {
     let block = |role: Role, allowed: Role| {
         let stem = match desired.trust {
             Trust::Kept => trust::stem(&desired.name, key, role),
-            Trust::Issuer | Trust::Both => {
-                names::certificate_stem(&desired.name, key, role.as_str())
-            }
+            Trust::Issuer | Trust::Both => desired.certificate_stem(key, role.as_str()),
         };
         let is_anonymous = policy.admission == Admission::Password && role == Role::Server;
         let mut options = vec![
@@ -334,7 +332,7 @@ fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {
          User={user}\n\
          Group={group}\n\
          {needs_database}\
-         ExecStart=/opt/bin/etcd-{version} --config-file={configuration}\n\
+         ExecStart={binary} --config-file={configuration}\n\
          ExecStop=-+{TIMER_HELPER} stop {configuration}\n\
          {NO_PROXY}\n\
          Restart=always\n\
@@ -359,14 +357,14 @@ fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {
         member = names::member(&desired.name, key),
         user = desired.user,
         group = names::GROUP,
-        version = desired.version,
-        configuration = names::configuration(&desired.name, key),
+        binary = desired.binary_link().0,
+        configuration = desired.configuration_path(key),
     )
 }
 
 /// The units that renew a node's certificate for `role`.
 fn renewal(desired: &Desired, key: &NodeKey, role: Role) -> [RenderedFile; 2] {
-    let stem = names::certificate_stem(&desired.name, key, role.as_str());
+    let stem = desired.certificate_stem(key, role.as_str());
     let renewal = Renewal {
         what: format!("{role} certificate of etcd cluster {}", desired.name),
         certificate: &format!("{stem}.crt"),

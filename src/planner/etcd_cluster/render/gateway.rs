@@ -26,7 +26,7 @@ impl GatewayFiles {
     /// The paths, whether or not the gateway is enabled. Each set of roots has its own anchors, so that a configuration
     /// file never refers to those of another stage of a CA rotation.
     pub fn paths(desired: &Desired, key: &NodeKey) -> Self {
-        let stem = names::certificate_stem(&desired.name, key, "gateway");
+        let stem = desired.certificate_stem(key, "gateway");
         let kind = if required_name(desired).is_some() {
             ""
         } else {

@@ -30,16 +30,19 @@ use crate::{
 pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
     // Conventional names for operators and other tools. With two CAs on a host, the last one installed wins.
     let link = |name: &str| Item::Link {
-        path: format!("{}/{name}", names::TLS),
+        path: format!("{}/{name}", desired.directories.certificates),
         target: desired.trusted_path(),
         is_courtesy: true,
     };
     let mut items = vec![user(desired)];
     items.extend(
-        names::DIRECTORIES.map(|(path, mode)| Item::SharedDirectory {
-            path: path.to_owned(),
-            mode,
-        }),
+        desired
+            .shared_directories()
+            .into_iter()
+            .map(|(path, mode)| Item::SharedDirectory {
+                path: path.to_owned(),
+                mode,
+            }),
     );
     items.push(tmpfiles_rule(desired));
     items.extend(data(desired, key));
@@ -117,7 +120,7 @@ pub fn kept_copies(
     if origin.is_untouched {
         // Backups use the client certificate of the node, and the member accepts none of the cluster's CA yet.
         pairs.push((
-            names::certificate_stem(&desired.name, key, Role::Client.as_str()),
+            desired.certificate_stem(key, Role::Client.as_str()),
             origin.presented(),
         ));
     }
@@ -136,7 +139,7 @@ pub fn kept_copies(
 
 /// Removes the stand-in for an adopted member's client certificate, so that the new certificate gets its own key.
 pub fn remove_borrowed_client(desired: &Desired, key: &NodeKey) -> [Item; 2] {
-    let stem = names::certificate_stem(&desired.name, key, Role::Client.as_str());
+    let stem = desired.certificate_stem(key, Role::Client.as_str());
     ["crt", "key"].map(|ending| Item::Absent(format!("{stem}.{ending}")))
 }
 
@@ -197,7 +200,7 @@ pub fn ownership_transfer(desired: &Desired, key: &NodeKey) -> Vec<Item> {
         mode,
     };
     let pairs = Role::ALL.into_iter().flat_map(|role| {
-        let stem = names::certificate_stem(&desired.name, key, role.as_str());
+        let stem = desired.certificate_stem(key, role.as_str());
         [
             owned(format!("{stem}.key"), KEY_MODE),
             owned(format!("{stem}.crt"), CERTIFICATE_MODE),
@@ -205,7 +208,7 @@ pub fn ownership_transfer(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     });
     let token_key = desired
         .is_password_only
-        .then(|| owned(names::token_key(&desired.name, key), KEY_MODE));
+        .then(|| owned(desired.token_key_path(key), KEY_MODE));
     let items = data(desired, key).into_iter().chain(pairs);
     items
         .chain(token_key)

@@ -28,7 +28,7 @@ pub enum TokenKeyAction {
 /// The `auth-token` option. The method is asymmetric because facts contain the SHA-256 of the key file, and HMAC would
 /// use that very hash as its key.
 pub(super) fn option(desired: &Desired, key: &NodeKey) -> Option<(&'static str, String)> {
-    let path = names::token_key(&desired.name, key);
+    let path = desired.token_key_path(key);
     let ttl = match desired.options.number("auth-token-ttl") {
         0 => String::new(),
         seconds => format!(",ttl={seconds}s"),
@@ -45,7 +45,7 @@ pub fn token_key_action(desired: &Desired, observed: &Observed, key: &NodeKey) -
     }
     // Timers also connect to other members, and the helper refuses to disable authentication while it has the key.
     let is_closed = |key: &NodeKey| {
-        let text = observed.configuration(&desired.name, key);
+        let text = observed.configuration(desired, key);
         has_arrived(desired, observed, key) && text.is_some_and(|text| !is_password_only(text))
     };
     if file(desired, observed, key).is_some() && desired.nodes.keys().all(is_closed) {
@@ -61,7 +61,7 @@ pub(crate) fn file<'a>(
     observed: &'a Observed,
     key: &NodeKey,
 ) -> Option<&'a FileFact> {
-    let path = names::token_key(&desired.name, key);
+    let path = desired.token_key_path(key);
     let file = observed.host(key)?.files.get(&path);
     file.filter(|file| file.owner == names::owner(&desired.name))
 }
@@ -78,7 +78,7 @@ pub(crate) fn source<'a>(
     };
     let holders: Vec<(&NodeKey, &str)> = desired.nodes.keys().filter_map(intact).collect();
     let runs_with_it = |key: &NodeKey| {
-        let text = observed.configuration(&desired.name, key);
+        let text = observed.configuration(desired, key);
         observed.member(key).is_some() && text.is_some_and(is_password_only)
     };
     holders.iter().copied().min_by_key(|(_, hash)| {

@@ -15,6 +15,7 @@ use crate::{
         spec::{
             Spec,
             adoption::Adoption,
+            directories::Directories,
             disks::Disks,
             metrics::MetricsAddress,
             migration::{Migration, check_endpoints},
@@ -64,6 +65,8 @@ pub struct Config {
     pub data_dir: Option<String>,
     /// Parent of the members' write-ahead log directories, if they are separate.
     pub wal_dir: Option<String>,
+    /// The directories of everything else.
+    pub directories: Directories,
     /// The attributes that map to etcd options, as strings.
     pub options: BTreeMap<&'static str, String>,
     /// etcd options that have no attribute of their own.
@@ -182,6 +185,7 @@ impl Spec {
             client_names,
             defragmentation_hour,
             disks,
+            directories: config.directories.clone(),
             options: options?,
             server_sans: config.server_sans.clone(),
             certificate_lifetime_s: lifetime?,
@@ -391,6 +395,7 @@ fn check_distinct_ports(config: &Config, ports: [Option<u16>; 4], problems: &mut
 }
 
 fn read_disks(config: &Config, problems: &mut Problems) -> Disks {
+    config.directories.check(config.takes_over, problems);
     if config.takes_over && config.wal_dir.is_some() {
         problems.error(
             &["wal_dir"],

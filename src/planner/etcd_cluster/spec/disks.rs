@@ -35,6 +35,14 @@ impl Default for Disks {
     }
 }
 
+/// Whether a path is absolute, and needs no quoting in a unit or a command.
+pub(super) fn is_plain_path(path: &str) -> bool {
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
+    let is_plain = |part: &str| !matches!(part, "" | "." | "..") && part.chars().all(is_allowed);
+    path.strip_prefix('/')
+        .is_some_and(|rest| rest.split('/').all(is_plain))
+}
+
 impl Disks {
     /// Reads `data_dir` and `wal_dir`.
     pub(crate) fn read(data: Option<&str>, wal: Option<&str>, problems: &mut Problems) -> Self {
@@ -43,15 +51,7 @@ impl Disks {
             wal: wal.map(str::to_owned),
         };
         for (attribute, path) in disks.by_attribute() {
-            let is_plain = |part: &str| {
-                let is_allowed =
-                    |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
-                !matches!(part, "" | "." | "..") && part.chars().all(is_allowed)
-            };
-            let why = if !path
-                .strip_prefix('/')
-                .is_some_and(|rest| rest.split('/').all(is_plain))
-            {
+            let why = if !is_plain_path(path) {
                 "must be an absolute path of letters, digits, '-', '_' and '.', without a \
                  trailing slash"
                     .to_owned()

@@ -4,6 +4,7 @@ pub(crate) mod access;
 pub(crate) mod adoption;
 pub(crate) mod checksums;
 pub(crate) mod config;
+pub(crate) mod directories;
 pub(crate) mod disks;
 pub(crate) mod metrics;
 pub(crate) mod migration;
@@ -21,6 +22,7 @@ use crate::{
         names,
         spec::{
             adoption::Adoption,
+            directories::Directories,
             disks::{Disks, Paths},
             metrics::MetricsAddress,
             migration::Migration,
@@ -76,6 +78,8 @@ pub struct Spec {
     pub defragmentation_hour: Option<u8>,
     /// The data and write-ahead log directories.
     pub disks: Disks,
+    /// The directories of everything else.
+    pub directories: Directories,
     /// The etcd options that the user can set.
     pub options: Options,
     /// Additional subject alternative names for all server certificates.
@@ -219,6 +223,13 @@ impl Spec {
             data.unwrap_or_default(),
             disks.unwrap_or_default()
         );
+        let directories = self
+            .directories
+            .other_than(&Directories::default())
+            .into_iter();
+        let text = directories.fold(text, |text, (attribute, path)| {
+            format!("{text} {attribute}={path}")
+        });
         sha256(formats::domain::below(text, self.certificate_domain.as_deref()).as_bytes())
     }
 

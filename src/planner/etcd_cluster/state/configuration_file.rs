@@ -3,7 +3,7 @@
 use formats::member::parse;
 
 use crate::{
-    etcd_cluster::{change::Desired, names, spec::trust::Trust},
+    etcd_cluster::{change::Desired, spec::trust::Trust},
     name::NodeKey,
     observation::{facts::MemberFact, observed::Observed},
     pki::issuer::ROOT_FILE_END,
@@ -27,7 +27,7 @@ pub fn other_trusted_roots<'a>(
     observed: &'a Observed,
     key: &NodeKey,
 ) -> Option<&'a str> {
-    let path = names::configuration(&desired.name, key);
+    let path = desired.configuration_path(key);
     let is_intact = !observed.host(key)?.files.get(&path)?.is_edited();
     let roots = written(desired, observed, key, "  trusted-ca-file")?;
     let is_hidden = desired.trust == Trust::Issuer && observed.member(key).is_none();
@@ -36,7 +36,7 @@ pub fn other_trusted_roots<'a>(
 
 /// The path of the roots that an apply has configured a member to trust for its peers.
 pub(crate) fn peer_roots(desired: &Desired, observed: &Observed, key: &NodeKey) -> Option<String> {
-    let file = names::configuration(&desired.name, key);
+    let file = desired.configuration_path(key);
     let file = observed.host(key)?.files.get(&file)?;
     let options = parse(file.content.as_deref().filter(|_| !file.is_edited())?);
     let path = options.get("peer-transport-security.trusted-ca-file")?;
@@ -58,7 +58,7 @@ pub(crate) fn written<'a>(
     key: &NodeKey,
     option: &str,
 ) -> Option<&'a str> {
-    let text = observed.configuration(&desired.name, key)?;
+    let text = observed.configuration(desired, key)?;
     let mut values = text.lines().filter_map(|line| {
         let (name, value) = line.split_once(": ")?;
         (name == option).then_some(value)

@@ -5,14 +5,13 @@ use std::borrow::Cow;
 use crate::{
     etcd_cluster::{
         change::Desired,
-        names,
         spec::restore::Restored,
         state::{
             manifest::{Manifest, disks_on},
             origin::Origin,
         },
     },
-    name::{Name, NodeKey},
+    name::NodeKey,
     observation::{
         facts::{EtcdFact, Fact, MemberFact, PortConflict},
         observed::Observed,
@@ -82,8 +81,8 @@ impl Observed {
     }
 
     /// The contents of a member's configuration file on its host.
-    pub(crate) fn configuration(&self, cluster: &Name, key: &NodeKey) -> Option<&str> {
-        let path = names::configuration(cluster, key);
+    pub(crate) fn configuration(&self, desired: &Desired, key: &NodeKey) -> Option<&str> {
+        let path = desired.configuration_path(key);
         self.host(key)?.files.get(&path)?.content.as_deref()
     }
 

@@ -156,7 +156,7 @@ fn excluded_majority(desired: &Desired, observed: &Observed) -> Option<String> {
 /// its data lists no other member, and starting it creates a second cluster even without the option.
 fn forced_and_stopped(desired: &Desired, observed: &Observed) -> Option<String> {
     let is_forced = |key: &&NodeKey| {
-        let path = names::configuration(&desired.name, key);
+        let path = desired.configuration_path(key);
         let file = observed.host(key).and_then(|host| host.files.get(&path));
         let option = written(desired, observed, key, "force-new-cluster");
         file.is_some_and(FileFact::is_edited)
@@ -176,7 +176,7 @@ fn forced_and_stopped(desired: &Desired, observed: &Observed) -> Option<String> 
              data, run {} and apply. To keep only its data, move the data of all other members aside and apply. If it never \
              started with that option, remove the line and apply",
             Location::of(desired, forced),
-            names::configuration(&desired.name, forced),
+            desired.configuration_path(forced),
             discard(desired, observed, forced)
         )
     })

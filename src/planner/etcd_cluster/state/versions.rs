@@ -22,7 +22,7 @@ pub(crate) fn running(desired: &Desired, observed: &Observed, key: &NodeKey) -> 
         let commands = &observed.host(key)?.units.get(&unit)?.exec_start;
         let binary = commands
             .iter()
-            .find_map(|command| command.strip_prefix(names::BINARY_PREFIX))?;
+            .find_map(|command| command.strip_prefix(&desired.binary_prefix()))?;
         binary.split_whitespace().next()
     };
     // Third-party builds may add a suffix to the version.

@@ -181,7 +181,7 @@ fn check_side_effects(desired: &Desired, observed: &Observed, problems: &mut Pro
 
 /// Detects a certificate or key of the previous tool at a path that this provider writes.
 fn path_conflict(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<(String, String)> {
-    let own = Role::ALL.map(|role| names::certificate_stem(&desired.name, key, role.as_str()));
+    let own = Role::ALL.map(|role| desired.certificate_stem(key, role.as_str()));
     let kept = Role::ALL.map(|role| trust::stem(&desired.name, key, role));
     let path = own.iter().chain(&kept).find_map(|stem| {
         let fact = host

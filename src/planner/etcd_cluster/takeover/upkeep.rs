@@ -6,7 +6,6 @@ use formats::role::Role;
 use crate::{
     etcd_cluster::{
         change::Desired,
-        names,
         render::running::has_arrived,
         spec::trust::{self, Trust},
         state::origin::{Origin, Pair},
@@ -231,7 +230,7 @@ pub fn server_certificates(desired: &Desired, observed: &Observed, key: &NodeKey
 /// The path of each copy without its extension, and its original.
 fn copies<'a>(desired: &Desired, key: &NodeKey, origin: &'a Origin) -> Vec<(String, &'a Pair)> {
     let kept = |role| trust::stem(&desired.name, key, role);
-    let client = names::certificate_stem(&desired.name, key, Role::Client.as_str());
+    let client = desired.certificate_stem(key, Role::Client.as_str());
     [
         (kept(Role::Peer), &origin.peer),
         (kept(Role::Server), &origin.server),

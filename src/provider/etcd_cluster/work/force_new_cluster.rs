@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use planner::{
-    etcd_cluster::{self as cluster, InitialState, Note, names},
+    etcd_cluster::{self as cluster, InitialState, Note},
     host::item::Item,
     name::NodeKey,
 };
@@ -39,7 +39,7 @@ impl ClusterWork<'_> {
     }
 
     async fn start_forced(&self, key: &NodeKey) -> Result<(), HostError> {
-        let configuration = names::configuration(&self.desired.name, key);
+        let configuration = self.desired.configuration_path(key);
         let mut items = cluster::written(
             &self.current_configuration(key),
             key,

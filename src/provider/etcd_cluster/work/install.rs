@@ -3,7 +3,7 @@
 use futures::future::join_all;
 use host::proto::{control_unit_request::Verb, failure::Kind};
 use planner::{
-    etcd_cluster::{self as cluster, Desired, InitialState, Note, names},
+    etcd_cluster::{self as cluster, Desired, InitialState, Note},
     name::NodeKey,
 };
 
@@ -47,7 +47,7 @@ impl ClusterWork<'_> {
             id: &self.desired.id,
             project: Project::Etcd,
             version: &self.desired.version,
-            unit_link: &names::link(&self.desired.version).0,
+            unit_link: &self.desired.binary_link().0,
             machine: &machine,
             address: self.desired.nodes.get(key).map(|node| node.address),
             archives: &self.desired.archives,

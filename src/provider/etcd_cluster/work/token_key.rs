@@ -27,7 +27,7 @@ impl ClusterWork<'_> {
                 self.copy_token_key(key, source).await
             }
             TokenKeyAction::Remove => {
-                let path = names::token_key(&self.desired.name, key);
+                let path = self.desired.token_key_path(key);
                 self.ensure(key, vec![Planned::Absent(path)])
                     .await
                     .map(drop)
@@ -41,7 +41,7 @@ impl ClusterWork<'_> {
         });
         let request = SealTokenKeyRequest {
             owner: self.owner(),
-            path: names::token_key(&self.desired.name, source),
+            path: self.desired.token_key_path(source),
             recipient: offered.await?.recipient,
         };
         let sealed = self
@@ -61,7 +61,7 @@ impl ClusterWork<'_> {
 
     async fn write_token_key(&self, key: &NodeKey, sealed: Vec<u8>) -> Result<(), HostError> {
         let token_key = TokenKey {
-            path: names::token_key(&self.desired.name, key),
+            path: self.desired.token_key_path(key),
             user: self.current_configuration(key).user.clone(),
             group: names::GROUP.to_owned(),
             sealed,

@@ -108,7 +108,7 @@ impl ClusterWork<'_> {
                 cluster: desired.name.to_string(),
                 node: key.to_string(),
                 members: members.collect(),
-                configuration_file: names::configuration(&desired.name, key),
+                configuration_file: desired.configuration_path(key),
             }),
             header: Some(StageHeader {
                 owner: self.owner(),

@@ -20,7 +20,7 @@ fn finds_inaccessible_binaries_and_directories() {
         ],
     );
     let unlinked = |observed: &mut Observed| {
-        let (link, _) = names::link(&desired(3).spec.version);
+        let (link, _) = desired(3).binary_link();
         "/bin/true".clone_into(&mut file_mut(observed, "2", &link).link_target);
         assert!(host_mut(observed, "3").files.remove(&link).is_some());
     };

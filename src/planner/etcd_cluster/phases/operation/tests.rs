@@ -8,7 +8,6 @@ use crate::{
             unit_mut, without_quorum,
         },
         lint::lint,
-        names,
         phases::plan::plan,
         plan::Plan,
     },
@@ -21,7 +20,7 @@ fn three(operation: Operation) -> (Desired, Observed) {
 
 /// Sets an option that the member has not loaded yet.
 fn edit_configuration(desired: &Desired, facts: &mut Observed) {
-    let path = names::configuration(&desired.name, &key("2"));
+    let path = desired.configuration_path(&key("2"));
     let (from, to) = ("\ndata-dir: ", "\nmax-wals: 77\ndata-dir: ");
     edit(facts, "2", &path, from, to);
 }
@@ -140,7 +139,7 @@ fn an_edited_configuration_blocks_a_restart() {
 fn a_certificate_that_peers_reject_blocks_a_restart_but_not_a_reissue() {
     let (restart, mut untrusted) = three(Operation::Restart);
     let mut unlisted = untrusted.clone();
-    let stem = names::certificate_stem(&restart.name, &key("2"), "peer");
+    let stem = restart.certificate_stem(&key("2"), "peer");
     let certificates = &mut host_mut(&mut untrusted, "2").certificates;
     let peer = certificates.get_mut(&format!("{stem}.crt"));
     peer.expect("a certificate").chain_error = "unknown issuer".to_owned();

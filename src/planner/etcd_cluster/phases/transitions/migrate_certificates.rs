@@ -6,7 +6,6 @@ use crate::{
     etcd_cluster::{
         blocker::Blocker,
         change::Desired,
-        names,
         phases::transitions::{
             change_version,
             rotate_ca::requires_restart,
@@ -66,8 +65,8 @@ pub(crate) fn stages_to_issuer(desired: &Desired, observed: &Observed) -> Vec<De
     let configured = desired.with(|next| next.change.was_kept = false);
     let both = configured.with(|next| next.trust = Trust::Both);
     let shows_own = |key: &NodeKey| {
-        let stem = names::certificate_stem(&desired.name, key, Role::Peer.as_str());
-        let text = observed.configuration(&desired.name, key);
+        let stem = desired.certificate_stem(key, Role::Peer.as_str());
+        let text = observed.configuration(desired, key);
         text.is_some_and(|text| {
             // etcd reads the file only when it starts. A restart that the last stage owes does not matter here.
             let is_pending = text.contains(&both.trusted_path()) && requires_restart(observed, key);

@@ -52,7 +52,7 @@ fn reported_with(
             etcd: Some(etcd.clone()),
             ..HostFacts::default()
         };
-        let reach = left.reach(&desired.name).expect("a member");
+        let reach = left.reach(&desired).expect("a member");
         if started.contains(&left.key.as_str()) {
             host.files.insert(reach.wal, FileFact::default());
         }
@@ -168,7 +168,7 @@ fn same_configuration_has_no_leftovers() {
 #[test]
 fn finds_the_endpoint_of_a_leftover_member() {
     let left = leftovers(&with_ports(), &left(&[]));
-    let reach = left[1].reach(&with_ports().name).expect("a member");
+    let reach = left[1].reach(&with_ports()).expect("a member");
     assert_eq!(reach.endpoint, "https://127.0.0.1:2379");
     assert_eq!(reach.client_stem, "/etc/etcd/ssl/etcd-k8s-2-client");
     assert_eq!(reach.ca_path, "/etc/etcd/ssl/main-root_ca.crt");

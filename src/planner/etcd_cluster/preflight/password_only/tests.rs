@@ -24,7 +24,7 @@ fn on() -> Desired {
 }
 
 fn path(node: &str) -> String {
-    names::token_key(&on().name, &key(node))
+    on().token_key_path(&key(node))
 }
 
 fn give_key(facts: &mut Observed, node: &str, content: &str) {

@@ -204,7 +204,7 @@ fn a_new_member_that_waits_for_a_backup_cannot_start_empty() {
 fn a_host_finds_its_member_by_the_configuration_file() {
     use formats::member::placed;
 
-    use crate::etcd_cluster::{Role, admitted, names};
+    use crate::etcd_cluster::{Role, admitted};
 
     let desired = desired(3);
     let (key, node) = desired.nodes.iter().next().expect("a node");
@@ -214,7 +214,7 @@ fn a_host_finds_its_member_by_the_configuration_file() {
     assert_eq!(found.cluster, desired.name);
     assert_eq!(found.ca_path, desired.trusted_path());
     assert_eq!(found.server_name, admitted(&desired, Role::Server));
-    let stem = names::certificate_stem(&desired.name, key, Role::Client.as_str());
+    let stem = desired.certificate_stem(key, Role::Client.as_str());
     assert_eq!(found.client_stem, stem);
     assert_eq!(placed("name: default\n"), None);
 }

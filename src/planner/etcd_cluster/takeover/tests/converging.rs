@@ -182,7 +182,7 @@ fn the_gateway_stays_without_restarting_members_that_converged_without_it() {
         configured(Some("true")),
     );
     let (with, without) = (observed(&unset), observed(&off));
-    let file = with.configuration(&unset.name, &key("1")).expect("a file");
+    let file = with.configuration(&unset, &key("1")).expect("a file");
     assert!(file.contains("enable-grpc-gateway: true"), "{file}");
     assert_eq!(planned(&unset, &without), "");
     assert!(planned(&on, &without).contains("restart node 1"));

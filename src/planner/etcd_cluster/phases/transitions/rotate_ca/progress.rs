@@ -90,7 +90,7 @@ pub(super) fn unreachable_nodes<'a>(
 
 /// The text of the configuration of a member, which names the file with the roots that it trusts.
 pub(crate) fn trusted<'a>(desired: &Desired, observed: &'a Observed, key: &NodeKey) -> &'a str {
-    let text = observed.configuration(&desired.name, key);
+    let text = observed.configuration(desired, key);
     text.unwrap_or_default()
 }
 
@@ -195,7 +195,7 @@ pub(crate) fn requires_restart(observed: &Observed, key: &NodeKey) -> bool {
 
 /// Whether a member has a certificate from the next CA.
 fn is_from_next(desired: &Desired, key: &NodeKey, host: &HostFacts, role: Role) -> bool {
-    let stem = names::certificate_stem(&desired.name, key, role.as_str());
+    let stem = desired.certificate_stem(key, role.as_str());
     let certificate = host.certificates.get(&format!("{stem}.crt"));
     let chain_error = certificate.map_or("", |fact| &fact.chain_error);
     // The chain was verified against the root named in the query, which at plan time is the old CA's.
@@ -208,13 +208,13 @@ fn is_from_next(desired: &Desired, key: &NodeKey, host: &HostFacts, role: Role) 
 /// Whether a cluster in a CA's register no longer needs that CA, because all its certificates are from another one. An
 /// issuer change that was interrupted and then reverted leaves such an entry.
 pub fn has_left(registered: &Desired, observed: &Observed) -> bool {
-    let (name, issuer) = (&registered.name, &registered.issuer);
+    let issuer = &registered.issuer;
     registered.nodes.keys().all(|key| {
         let Some((host, manifest)) = observed.host(key).zip(observed.manifest(key)) else {
             return false;
         };
         let is_from_another = |role: &Role| {
-            let stem = names::certificate_stem(name, key, role.as_str());
+            let stem = registered.certificate_stem(key, role.as_str());
             let certificate = host.certificates.get(&format!("{stem}.crt"));
             certificate.is_some_and(|fact| !fact.chain_error.is_empty())
         };

@@ -22,7 +22,7 @@ fn certificate<'a>(
     node: &str,
     role: Role,
 ) -> &'a mut crate::observation::facts::CertificateFact {
-    let stem = names::certificate_stem(&desired(1).name, &key(node), role.as_str());
+    let stem = desired(1).certificate_stem(&key(node), role.as_str());
     let certificates = &mut host_mut(observed, node).certificates;
     certificates
         .get_mut(&format!("{stem}.crt"))

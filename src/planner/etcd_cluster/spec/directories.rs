@@ -1,0 +1,155 @@
+//! Where a cluster has its commands, configuration files and certificates on its hosts.
+
+use std::path::Path;
+
+use super::{Spec, disks::is_plain_path};
+use crate::{etcd_cluster::names, host::permissions::PUBLIC, name::NodeKey, problem::Problems};
+
+/// A member's sandbox hides these, they do not survive a reboot, or the provider keeps other things there.
+const UNUSABLE: [&str; 12] = [
+    "/boot",
+    "/dev",
+    "/etc/ssl/private",
+    "/home",
+    "/opt/etcd-node",
+    "/proc",
+    "/root",
+    "/run",
+    "/sys",
+    "/tmp",
+    "/var/tmp",
+    names::HOME,
+];
+
+/// `bin_dir`, `config_dir` and `certificate_dir`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
+pub struct Directories {
+    pub bin: String,
+    pub config: String,
+    pub certificates: String,
+}
+
+impl Default for Directories {
+    fn default() -> Self {
+        Self::of(None, None, None)
+    }
+}
+
+impl Directories {
+    /// The configured directories, or their defaults.
+    pub fn of(bin: Option<&str>, config: Option<&str>, certificates: Option<&str>) -> Self {
+        Self {
+            bin: bin.unwrap_or("/opt/bin").to_owned(),
+            config: config.unwrap_or("/etc/etcd").to_owned(),
+            certificates: certificates.unwrap_or(names::TLS).to_owned(),
+        }
+    }
+
+    /// The attributes whose values differ from those of `other`, with their values.
+    pub(crate) fn other_than(&self, other: &Self) -> Vec<(&'static str, &str)> {
+        let all = [
+            ("bin_dir", &self.bin, &other.bin),
+            ("config_dir", &self.config, &other.config),
+            ("certificate_dir", &self.certificates, &other.certificates),
+        ];
+        all.into_iter()
+            .filter(|(_, own, other)| own != other)
+            .map(|(attribute, own, _)| (attribute, own.as_str()))
+            .collect()
+    }
+
+    pub(super) fn check(&self, takes_over: bool, problems: &mut Problems) {
+        for (attribute, path) in self.other_than(&Self::default()) {
+            let detail = if takes_over {
+                format!(
+                    "A takeover moves the members to the default directories. Remove {attribute}."
+                )
+            } else if !is_plain_path(path) {
+                format!(
+                    "{path:?} must be an absolute path of letters, digits, '-', '_' and '.', without a trailing slash."
+                )
+            } else if let Some(top) = UNUSABLE.iter().find(|top| Path::new(path).starts_with(top)) {
+                format!("A member cannot keep these files under {top}. Choose another directory.")
+            } else {
+                continue;
+            };
+            problems.error(&[attribute], "Invalid directory", detail);
+        }
+    }
+}
+
+impl Spec {
+    /// The directories that a host needs, with their modes. Other resources may use them too.
+    pub fn shared_directories(&self) -> Vec<(&str, u32)> {
+        let mut all = names::DIRECTORIES.to_vec();
+        for path in [&self.directories.config, &self.directories.certificates] {
+            if all.iter().all(|(other, _)| other != path) {
+                all.push((path, PUBLIC));
+            }
+        }
+        all
+    }
+
+    /// The path of a member's configuration file.
+    pub fn configuration_path(&self, key: &NodeKey) -> String {
+        format!(
+            "{}/{}-conf.yaml",
+            self.directories.config,
+            names::member(&self.name, key)
+        )
+    }
+
+    /// The path of a member's certificate and key, without the extension.
+    pub fn certificate_stem(&self, key: &NodeKey, role: &str) -> String {
+        format!(
+            "{}/{}-{role}",
+            self.directories.certificates,
+            names::member(&self.name, key)
+        )
+    }
+
+    /// The path of the key that signs a member's tokens.
+    pub fn token_key_path(&self, key: &NodeKey) -> String {
+        format!(
+            "{}/{}{}",
+            self.directories.certificates,
+            names::member(&self.name, key),
+            formats::member::TOKEN_KEY_SUFFIX
+        )
+    }
+
+    /// The path that a unit starts, up to the version.
+    pub(crate) fn binary_prefix(&self) -> String {
+        format!("{}/etcd-", self.directories.bin)
+    }
+
+    /// The link that a unit starts, and its target.
+    pub fn binary_link(&self) -> (String, String) {
+        let version = &self.version;
+        (
+            format!("{}{version}", self.binary_prefix()),
+            format!("{}/etcd", names::binaries(version)),
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refuses_directories_that_a_member_cannot_use() {
+        for (path, takes_over, is_refused) in [
+            ("/srv/etcd", false, false),
+            ("/srv/etcd", true, true),
+            ("/home/etcd", false, true),
+            ("/a b", false, true),
+            ("etcd", false, true),
+        ] {
+            let mut problems = Problems::default();
+            Directories::of(None, Some(path), None).check(takes_over, &mut problems);
+            assert_eq!(problems.has_errors(), is_refused, "{path}");
+        }
+    }
+}
