@@ -15,14 +15,14 @@ pub(crate) const MARK: &str = "sources ";
 
 /// The crates under `src/` that the helper is built from.
 const CRATES: [&str; 8] = [
-    "dns",
-    "formats",
-    "input",
-    "messages",
+    "core/dns",
+    "core/formats",
+    "core/input",
+    "core/messages",
     "node",
-    "provisioner",
-    "secret",
-    "store",
+    "core/provisioner",
+    "core/secret",
+    "core/store",
 ];
 
 /// SHA-256 (hex) of those crates' sources. Also tells Cargo to rerun when they change.

@@ -151,5 +151,5 @@ fn client_creators(directory: &Path) -> Vec<PathBuf> {
 #[test]
 fn no_http_client_uses_the_resolver_of_reqwest() {
     let sources = root().join("src");
-    assert_eq!(client_creators(&sources), [sources.join("dns/lib.rs")]);
+    assert_eq!(client_creators(&sources), [sources.join("core/dns/lib.rs")]);
 }

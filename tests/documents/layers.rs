@@ -10,7 +10,7 @@ use crate::root;
 
 /// A crate's source directory, and a module in it whose children must form layers.
 const LAYERED: &[(&str, &str)] = &[
-    ("src/formats", ""),
+    ("src/core/formats", ""),
     ("src/node", ""),
     ("src/node", "backup"),
     ("src/node", "client"),
@@ -25,18 +25,18 @@ const LAYERED: &[(&str, &str)] = &[
     ("src/node", "state"),
     ("src/node", "system"),
     ("src/node", "system::unit"),
-    ("src/planner", ""),
-    ("src/planner", "config"),
-    ("src/planner", "observation"),
-    ("src/planner", "host"),
-    ("src/planner", "release"),
-    ("src/planner", "pki"),
-    ("src/planner", "lifecycle"),
-    ("src/planner", "etcd_cluster"),
-    ("src/planner", "etcd_cluster::phases"),
-    ("src/planner", "etcd_cluster::phases::transitions"),
-    ("src/planner", "etcd_cluster::state"),
-    ("src/planner", "etcd_step_ca"),
+    ("src/etcd/planner", ""),
+    ("src/etcd/planner", "config"),
+    ("src/etcd/planner", "observation"),
+    ("src/etcd/planner", "host"),
+    ("src/etcd/planner", "release"),
+    ("src/etcd/planner", "pki"),
+    ("src/etcd/planner", "lifecycle"),
+    ("src/etcd/planner", "etcd_cluster"),
+    ("src/etcd/planner", "etcd_cluster::phases"),
+    ("src/etcd/planner", "etcd_cluster::phases::transitions"),
+    ("src/etcd/planner", "etcd_cluster::state"),
+    ("src/etcd/planner", "etcd_step_ca"),
 ];
 
 /// Test-only modules, which may import anything.

@@ -6,38 +6,38 @@ use crate::root;
 
 /// On each line: how a row of the page starts, a file below `src`, and a constant in it.
 const CONSTANTS: &str = "\
-Members of a cluster | planner/etcd_cluster/spec/config.rs | MAX_MEMBERS
-Elements of a list | plugin/rpc/length.rs | MAX_ELEMENTS
-Size of a schematic | planner/talos_artifact/schematic/node.rs | MAX_BYTES
-YAML nodes of a schematic | planner/talos_artifact/schematic/node.rs | MAX_NODES
-Nesting of a schematic | planner/talos_artifact/schematic/node.rs | MAX_DEPTH
-Nesting of any other | plugin/msgpack/mod.rs | DEPTH_LIMIT
-A message from | plugin/server.rs | MESSAGE_LIMIT
-An SSH key | input/lib.rs | SMALL_FILE_BYTES
-`known_hosts` | input/lib.rs | TEXT_FILE_BYTES
-A state | input/lib.rs | STATE_BYTES
-Time until a pipe has | input/lib.rs | OPEN_SECONDS
-Time until a pipe ends | input/lib.rs | READ_SECONDS
-A key, | input/lib.rs | SMALL_FILE_BYTES
-The ledger | input/lib.rs | TEXT_FILE_BYTES
-Text of an unmanaged | planner/etcd_cluster/takeover/options/yaml.rs | MAX_BYTES
-YAML nodes of that | planner/etcd_cluster/takeover/options/yaml.rs | MAX_NODES
-Nesting of that | planner/etcd_cluster/takeover/options/yaml.rs | MAX_DEPTH
+Members of a cluster | etcd/planner/etcd_cluster/spec/config.rs | MAX_MEMBERS
+Elements of a list | core/plugin/rpc/length.rs | MAX_ELEMENTS
+Size of a schematic | etcd/planner/talos_artifact/schematic/node.rs | MAX_BYTES
+YAML nodes of a schematic | etcd/planner/talos_artifact/schematic/node.rs | MAX_NODES
+Nesting of a schematic | etcd/planner/talos_artifact/schematic/node.rs | MAX_DEPTH
+Nesting of any other | core/plugin/msgpack/mod.rs | DEPTH_LIMIT
+A message from | core/plugin/server.rs | MESSAGE_LIMIT
+An SSH key | core/input/lib.rs | SMALL_FILE_BYTES
+`known_hosts` | core/input/lib.rs | TEXT_FILE_BYTES
+A state | core/input/lib.rs | STATE_BYTES
+Time until a pipe has | core/input/lib.rs | OPEN_SECONDS
+Time until a pipe ends | core/input/lib.rs | READ_SECONDS
+A key, | core/input/lib.rs | SMALL_FILE_BYTES
+The ledger | core/input/lib.rs | TEXT_FILE_BYTES
+Text of an unmanaged | etcd/planner/etcd_cluster/takeover/options/yaml.rs | MAX_BYTES
+YAML nodes of that | etcd/planner/etcd_cluster/takeover/options/yaml.rs | MAX_NODES
+Nesting of that | etcd/planner/etcd_cluster/takeover/options/yaml.rs | MAX_DEPTH
 A snapshot | provider/backup/snapshot.rs | MAX_BYTES
 The manifest of a backup | provider/restore/mod.rs | MAX_MANIFEST_BYTES
 The `.sha256` file | provider/restore/etcd_ansible.rs | MAX_CHECKSUM_FILE_BYTES
 An etcd-ansible backup | provider/restore/backup.rs | ENVELOPE
-Objects in | store/bucket.rs | MAX_LISTED
+Objects in | core/store/bucket.rs | MAX_LISTED
 A release archive | provider/download/cache.rs | ARCHIVE_MIB
 A release archive, unpacked | node/install/archive.rs | LIMIT_MIB
 A Talos image | provider/talos_artifact/cache.rs | IMAGE_LIMIT_BYTES
-A request to the helper | host/node.rs | MESSAGE_LIMIT
-A response of the helper | host/node.rs | ANSWER_LIMIT
-A certificate response | provisioner/http.rs | MAX_RESPONSE_BYTES
+A request to the helper | core/host/node.rs | MESSAGE_LIMIT
+A response of the helper | core/host/node.rs | ANSWER_LIMIT
+A certificate response | core/provisioner/http.rs | MAX_RESPONSE_BYTES
 A checksum file | provider/download/source.rs | TEXT_MIB
-A manifest from | registry/tag.rs | MAX_MANIFEST_BYTES
+A manifest from | talos/registry/tag.rs | MAX_MANIFEST_BYTES
 Metadata from | provider/talos_artifact/factory.rs | MAX_RESPONSE_BYTES
-A response of Proxmox | proxmox/api/answer.rs | MAX_RESPONSE_BYTES";
+A response of Proxmox | talos/proxmox/api/answer.rs | MAX_RESPONSE_BYTES";
 
 fn number(text: &str) -> u64 {
     let digits = text.replace(['_', ','], "");

@@ -58,9 +58,9 @@ fn the_plugin_protocol_is_fresh() {
             "go-plugin/health.proto",
         ],
         &[
-            ("tfplugin5", "src/plugin/gen/tfplugin5.rs"),
-            ("plugin", "src/plugin/gen/plugin.rs"),
-            ("grpc.health.v1", "src/plugin/gen/health.rs"),
+            ("tfplugin5", "src/core/plugin/gen/tfplugin5.rs"),
+            ("plugin", "src/core/plugin/gen/plugin.rs"),
+            ("grpc.health.v1", "src/core/plugin/gen/health.rs"),
         ],
     );
 }
@@ -77,15 +77,15 @@ fn the_helper_interface_is_fresh_on_both_ends() {
         .bytes(".etcd_node.v1.BuildImageEvent")
         .bytes(".etcd_node.v1.SealCaResponse")
         .bytes(".etcd_node.v1.PlaceCaRequest");
-    part(messages, "src/messages/gen/node.rs");
-    let messages = std::fs::read_to_string(root().join("src/messages/gen/node.rs"));
+    part(messages, "src/core/messages/gen/node.rs");
+    let messages = std::fs::read_to_string(root().join("src/core/messages/gen/node.rs"));
     let texts = texts::code(&messages.expect("the file above"));
-    compare(&texts, "src/host/gen/texts.rs");
+    compare(&texts, "src/core/host/gen/texts.rs");
     let end = configure().extern_path(".etcd_node.v1", "::messages");
     let client = end.clone().build_server(false);
     part(
         client.codec_path("crate::codec::AnswerCodec"),
-        "src/host/gen/node.rs",
+        "src/core/host/gen/node.rs",
     );
     part(end.build_client(false), "src/node/gen/node.rs");
 }

@@ -15,7 +15,7 @@ use crate::repository;
 /// Replaces `https://github.com` in the URLs of releases. An empty value disables these downloads.
 const RELEASES_VARIABLE: &str = "ETCD_LAB_RELEASES";
 /// The checksums that the provider pins.
-const PINNED: &str = "src/planner/release/archives.sha256";
+const PINNED: &str = "src/etcd/planner/release/archives.sha256";
 /// The downloaded archive, beside the `bin` directory.
 pub(crate) const ARCHIVE: &str = "release.tar.gz";
 

@@ -259,7 +259,7 @@ async fn current() -> Result<Interface, Failure> {
     add_modules(&mut interface, &root)?;
     add_commands(&mut interface).await?;
     // Most keys appear only for a running cluster. A planner test keeps this file equal to what is serialized.
-    let keys = fs::read_to_string(root.join("src/planner/etcd_status/golden/json-keys.txt"))?;
+    let keys = fs::read_to_string(root.join("src/etcd/planner/etcd_status/golden/json-keys.txt"))?;
     interface.extend(
         keys.lines()
             .map(|key| (format!("status-json {key}"), String::new())),

@@ -7,7 +7,7 @@ use crate::command::{self, command, run};
 use crate::repository;
 
 /// The directories with a lock file that records the version.
-const WORKSPACES: [&str; 2] = [".", "src/plugin/fuzz"];
+const WORKSPACES: [&str; 2] = [".", "src/core/plugin/fuzz"];
 
 /// Sets the version in `Cargo.toml` and the lock files, and moves the changelog's unreleased entries to its section.
 pub fn prepare(version: &str) -> Result<(), Error> {

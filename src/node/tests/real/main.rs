@@ -38,5 +38,5 @@ mod codec {
 )]
 mod proto {
     pub use messages::*;
-    include!("../../../host/gen/node.rs");
+    include!("../../../core/host/gen/node.rs");
 }

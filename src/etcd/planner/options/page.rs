@@ -11,7 +11,7 @@ description: |-
   Every etcd option, with its valid values, its default and its name in each etcd version.
 ---
 
-<!-- Generated from the table of options: change src/planner/options.rs, not this page. -->
+<!-- Generated from the table of options: change src/etcd/planner/options.rs, not this page. -->
 
 # etcd options
 

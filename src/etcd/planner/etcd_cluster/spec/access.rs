@@ -224,8 +224,8 @@ mod tests {
             });
             let _ = write!(table, "\n| {} | {} |", caller.label(), cells.join(" | "));
         }
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/security.md");
-        let page = include_str!("../../../../docs/security.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/security.md");
+        let page = include_str!("../../../../../docs/security.md");
         let old = page
             .split("\n\n")
             .find(|part| part.starts_with("| Caller |"))
