@@ -26,7 +26,7 @@ const LAYERED: &[(&str, &str)] = &[
     ("src/node", "system"),
     ("src/node", "system::unit"),
     ("src/etcd/planner", ""),
-    ("src/etcd/planner", "config"),
+    ("src/core/planning", "config"),
     ("src/etcd/planner", "observation"),
     ("src/etcd/planner", "host"),
     ("src/etcd/planner", "release"),

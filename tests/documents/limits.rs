@@ -8,9 +8,9 @@ use crate::root;
 const CONSTANTS: &str = "\
 Members of a cluster | etcd/planner/etcd_cluster/spec/config.rs | MAX_MEMBERS
 Elements of a list | core/plugin/rpc/length.rs | MAX_ELEMENTS
-Size of a schematic | etcd/planner/talos_artifact/schematic/node.rs | MAX_BYTES
-YAML nodes of a schematic | etcd/planner/talos_artifact/schematic/node.rs | MAX_NODES
-Nesting of a schematic | etcd/planner/talos_artifact/schematic/node.rs | MAX_DEPTH
+Size of a schematic | talos/planner/schematic/node.rs | MAX_BYTES
+YAML nodes of a schematic | talos/planner/schematic/node.rs | MAX_NODES
+Nesting of a schematic | talos/planner/schematic/node.rs | MAX_DEPTH
 Nesting of any other | core/plugin/msgpack/mod.rs | DEPTH_LIMIT
 A message from | core/plugin/server.rs | MESSAGE_LIMIT
 An SSH key | core/input/lib.rs | SMALL_FILE_BYTES

@@ -4,7 +4,6 @@
 //! everything that it knows as facts, and returns steps as data that can be printed, compared and
 //! checked. It must never do I/O, read a clock, use randomness, log, or be async.
 
-pub mod config;
 pub mod consent;
 pub mod etcd_backup_schedule;
 pub mod etcd_client_certificate;
@@ -24,6 +23,6 @@ pub mod pki;
 #[cfg(test)]
 mod properties;
 pub mod release;
-pub mod talos_artifact;
 
 pub use formats::{backup, name, pin, problem, quorum, revocation, system_user, text, timestamp};
+pub use planning::config;

@@ -7,9 +7,9 @@ use std::{
     time::Duration,
 };
 
-use planner::talos_artifact::{FactoryUrl, PUBLIC_FACTORY};
 use planner::text::{decode, normalize_pem};
 use proxmox::{Fingerprint, Trust};
+use talos_planner::{FactoryUrl, PUBLIC_FACTORY};
 use tf_plugin::{Attribute, Diagnostic, Diagnostics, NestedBlock, Path, Type, Value};
 
 use crate::{

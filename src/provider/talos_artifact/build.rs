@@ -6,11 +6,9 @@ use host::proto::{
     BuildImageEvent, BuildImageRequest, OciLayout, ProbeEngineRequest,
     build_image_event::{Event, Phase},
 };
-use planner::{
-    name::NodeKey,
-    talos_artifact::{ImagerInputs, ImagerOutput},
-};
+use planner::name::NodeKey;
 use sha2::{Digest, Sha256};
+use talos_planner::{ImagerInputs, ImagerOutput};
 use tf_plugin::{Diagnostics, Path as Place};
 use tokio::{fs::File, io::AsyncWriteExt};
 use tonic::{Response, Status};

@@ -9,9 +9,9 @@ use std::{
     time::Duration,
 };
 
-use planner::talos_artifact::VolumeKey;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use talos_planner::VolumeKey;
 
 use super::factory::Fetched;
 use crate::download;

@@ -9,7 +9,7 @@ use std::{
     sync::{Mutex, MutexGuard},
 };
 
-use planner::talos_artifact::{Desired, Observed, Recorded, VolumeKey};
+use talos_planner::{Desired, Observed, Recorded, VolumeKey};
 use tokio::sync::{RwLock, RwLockReadGuard};
 
 use crate::mutex::held;
@@ -196,7 +196,7 @@ pub(super) fn locations(desired: &Desired, actual: &Observed) -> BTreeSet<Place>
 
 #[cfg(test)]
 mod tests {
-    use planner::talos_artifact::{Bytes, RecordedFile};
+    use talos_planner::{Bytes, RecordedFile};
 
     use super::*;
 

@@ -1,12 +1,9 @@
 //! Converts a Terraform configuration, plan or state to the planner's types.
 
-use planner::{
-    config::node::NodeConfig,
-    problem::Problems,
-    talos_artifact::{
-        BuilderConfig, Config, CopyConfig, Desired, Handle, InstallerConfig, OverlayConfig,
-        ProxmoxConfig, Value as OverlayOption,
-    },
+use planner::{config::node::NodeConfig, problem::Problems};
+use talos_planner::{
+    BuilderConfig, Config, CopyConfig, Desired, Handle, InstallerConfig, OverlayConfig,
+    ProxmoxConfig, Value as OverlayOption,
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 

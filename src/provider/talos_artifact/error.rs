@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use host::proto::{Failure, failure::Kind};
-use planner::talos_artifact::{Desired, Refused, Source, Step, attribute as attribute_of_step};
+use talos_planner::{Desired, Refused, Source, Step, attribute as attribute_of_step};
 use tf_plugin::{Diagnostic, Path};
 
 use super::{cache, factory};
@@ -261,11 +261,9 @@ impl ToDiagnostic for ArtifactError {
 
 #[cfg(test)]
 mod tests {
-    use planner::{
-        problem::Problems,
-        talos_artifact::{Config, InstallerConfig, Origin, Tagged},
-    };
+    use planner::problem::Problems;
     use reqwest::StatusCode;
+    use talos_planner::{Config, InstallerConfig, Origin, Tagged};
 
     use super::*;
 

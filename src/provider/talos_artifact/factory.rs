@@ -9,10 +9,10 @@ use std::{
 };
 
 use host::Secret;
-use planner::talos_artifact::FactoryUrl;
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
+use talos_planner::FactoryUrl;
 use tokio::{fs::File, io::AsyncWriteExt};
 
 use super::{cache::Hashing, progress::Progress};

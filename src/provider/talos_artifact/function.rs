@@ -1,7 +1,7 @@
 //! The `schematic_id` provider function.
 
 use async_trait::async_trait;
-use planner::talos_artifact::Schematic;
+use talos_planner::Schematic;
 use tf_plugin::{
     Type, Value,
     provider::{Function, Signature},

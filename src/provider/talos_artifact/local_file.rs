@@ -8,11 +8,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use planner::{
-    observation::facts::Fact,
-    talos_artifact::{Desired, Observed, ObservedLocalFile},
-};
+use planner::observation::facts::Fact;
 use rustix::fs::Access;
+use talos_planner::{Desired, Observed, ObservedLocalFile};
 
 use super::{
     cache::{Error, Hashing, blocking},

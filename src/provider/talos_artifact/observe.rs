@@ -3,14 +3,12 @@
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 use futures::future::join_all;
-use planner::{
-    observation::facts::Fact,
-    talos_artifact::{
-        self as planner_artifact, Absent, Desired, Observed, ObservedStorage, ObservedTag, Query,
-        Recorded, RecordedFile, Refused, Source, Tagged, Target, Transfer, listed,
-    },
-};
+use planner::observation::facts::Fact;
 use registry::{Reference, Registries};
+use talos_planner::{
+    self as planner_artifact, Absent, Desired, Observed, ObservedStorage, ObservedTag, Query,
+    Recorded, RecordedFile, Refused, Source, Tagged, Target, Transfer, listed,
+};
 
 use super::{
     cache,

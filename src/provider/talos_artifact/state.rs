@@ -1,6 +1,6 @@
 //! Computes state attributes from the desired and the observed state.
 
-use planner::talos_artifact::{Desired, ImagerOutput, Observed, Step, drift, status};
+use talos_planner::{Desired, ImagerOutput, Observed, Step, drift, status};
 use tf_plugin::Value;
 
 use super::{handle, lifecycle::Kind, schema};

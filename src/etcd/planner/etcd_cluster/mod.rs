@@ -100,9 +100,9 @@ pub use takeover::{
 };
 
 pub use crate::observation::observed::Observed;
-pub use crate::observation::private_state::TooNew;
 pub(crate) use findings::drift::{DriftKind, drift_entries};
 pub(crate) use formats::role::is_reserved;
+pub use planning::private_state::TooNew;
 pub(crate) use preflight::password_only::is_open;
 pub(crate) use render::certificate::split_sans;
 pub(crate) use state::membership::{label as member_label, unknown_members};

@@ -5,4 +5,3 @@ pub mod generation;
 mod machine;
 pub mod observed;
 pub mod previous_ca;
-pub(crate) mod private_state;

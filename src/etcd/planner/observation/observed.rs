@@ -3,15 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use formats::revocation;
+use planning::private_state::{self, TooNew};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     consent::Consent,
     name::NodeKey,
-    observation::{
-        facts::{Fact, HostFacts},
-        private_state::{self, TooNew},
-    },
+    observation::facts::{Fact, HostFacts},
 };
 
 /// The facts of all nodes. `Unknown` says why a host could not be observed.
@@ -124,7 +122,7 @@ impl Observed {
         if Self::load_consent(private) == *consent {
             private.to_vec()
         } else {
-            private_state::store_with(self, consent)
+            private_state::store_with(self, (!consent.is_empty()).then_some(consent))
         }
     }
 

@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use planner::{
-    problem::Problems,
-    talos_artifact::{self as planner_artifact, Desired, Observed, Source, Step},
-};
+use planner::problem::Problems;
+use talos_planner::{self as planner_artifact, Desired, Observed, Source, Step};
 use tf_plugin::{
     Diagnostic, Diagnostics, Value,
     provider::{Change, Outcome},

@@ -1,9 +1,7 @@
 //! Destroy, which removes only the files that the resource wrote.
 
-use planner::{
-    observation::facts::Fact,
-    talos_artifact::{self as planner_artifact, Observed, Recorded},
-};
+use planner::observation::facts::Fact;
+use talos_planner::{self as planner_artifact, Observed, Recorded};
 use tf_plugin::{
     Diagnostic, Diagnostics, Value,
     provider::{Current, Outcome},

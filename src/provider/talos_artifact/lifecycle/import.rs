@@ -1,9 +1,7 @@
 //! Import of image files on Proxmox storages. The state has no arguments until the first apply.
 
-use planner::{
-    observation::facts::Fact,
-    talos_artifact::{ImportedFile, Observed, Recorded},
-};
+use planner::observation::facts::Fact;
+use talos_planner::{ImportedFile, Observed, Recorded};
 use tf_plugin::{
     Diagnostic, Diagnostics, Schema, Value, json,
     provider::{Import, Outcome},

@@ -6,7 +6,7 @@ mod import;
 mod plan;
 mod read;
 
-use planner::talos_artifact::{self as planner_artifact, Desired, Observed, Refused, Source, Step};
+use talos_planner::{self as planner_artifact, Desired, Observed, Refused, Source, Step};
 use tf_plugin::{Diagnostic, Diagnostics, Value, provider::Outcome};
 
 use super::{

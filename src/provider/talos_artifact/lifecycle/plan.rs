@@ -2,12 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use planner::{
-    problem::Problems,
-    talos_artifact::{
-        self as planner_artifact, Desired, FactoryCatalog, Observed, Source, Step, check_catalog,
-        check_imported, check_overlay,
-    },
+use planner::problem::Problems;
+use talos_planner::{
+    self as planner_artifact, Desired, FactoryCatalog, Observed, Source, Step, check_catalog,
+    check_imported, check_overlay,
 };
 use tf_plugin::{
     Diagnostic, Diagnostics, Path, Value,
@@ -325,7 +323,7 @@ fn overlay_errors(desired: &Desired) -> Diagnostics {
 /// Checks the version, extensions and overlay against what the factory offers.
 async fn check_factory(
     services: &Services,
-    config: &planner::talos_artifact::Config,
+    config: &talos_planner::Config,
     desired: &Desired,
 ) -> Diagnostics {
     let Source::Factory { url, schematic, .. } = &desired.source else {

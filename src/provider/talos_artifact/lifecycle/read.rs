@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use planner::{
-    observation::facts::Fact,
-    talos_artifact::{Desired, Observed, listed},
-};
+use planner::observation::facts::Fact;
+use talos_planner::{Desired, Observed, listed};
 use tf_plugin::{
     Diagnostics,
     provider::{Current, Outcome},

@@ -1,6 +1,6 @@
 //! The build step.
 
-use planner::talos_artifact::{ImagerOutput, Source, StepOutcome};
+use talos_planner::{ImagerOutput, Source, StepOutcome};
 use tokio::time::Instant;
 
 use super::{ArtifactWork, bytes};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use planner::talos_artifact::{Handle, Origin, Source, StepOutcome};
+use talos_planner::{Handle, Origin, Source, StepOutcome};
 
 use super::{ArtifactWork, bytes, listener};
 use crate::talos_artifact::{

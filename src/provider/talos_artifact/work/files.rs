@@ -5,8 +5,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use planner::talos_artifact::{Bytes, ContentKind, FilePlace, RecordedFile, Source, StepOutcome};
 use proxmox::{Distribution, Target, Transfer, Watch};
+use talos_planner::{Bytes, ContentKind, FilePlace, RecordedFile, Source, StepOutcome};
 use tf_plugin::Diagnostic;
 
 use super::{ArtifactWork, fetch::is_zstd};

@@ -2,7 +2,7 @@
 
 use std::io::ErrorKind;
 
-use planner::talos_artifact::{MODIFIED_FILE, StepOutcome};
+use talos_planner::{MODIFIED_FILE, StepOutcome};
 use tf_plugin::Diagnostic;
 
 use super::ArtifactWork;

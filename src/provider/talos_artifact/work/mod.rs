@@ -17,7 +17,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use planner::talos_artifact::{
+use talos_planner::{
     self as planner_artifact, Bytes, Desired, Observed, Recorded, RecordedFile, Step, StepOutcome,
     VolumeKey,
 };

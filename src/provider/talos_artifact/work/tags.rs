@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use planner::talos_artifact::{Source, StepOutcome, Tagged};
 use registry::{Artifact, Image, Outcome, Pushed, Reference};
+use talos_planner::{Source, StepOutcome, Tagged};
 use tf_plugin::Diagnostic;
 use tokio::time::sleep;
 

@@ -1,0 +1,112 @@
+//! Checks that an image with an overlay can boot its board.
+
+use formats::problem::Problems;
+
+use super::{
+    desired::{Desired, Source},
+    file::Format,
+    platform::Architecture,
+};
+
+/// Part of the image name of every official overlay. All of them are for arm64 boards
+/// (siderolabs/overlays, `overlays.yaml`).
+const OFFICIAL: &str = "siderolabs/sbc-";
+
+/// Rejects an architecture or a format that the overlay's board cannot boot.
+///
+/// This applies only to new content. It is not part of [`Desired::read`], so that an existing
+/// resource can still be refreshed and destroyed.
+pub fn check_overlay(desired: &Desired, problems: &mut Problems) {
+    let (name, image) = match &desired.source {
+        Source::Factory { schematic, .. } if !schematic.overlay.name.is_empty() => {
+            (&schematic.overlay.name, &schematic.overlay.image)
+        }
+        Source::Imager(inputs) => match &inputs.overlay {
+            Some(overlay) => (&overlay.name, &overlay.image),
+            None => return,
+        },
+        Source::Factory { .. } | Source::Copy(_) => return,
+    };
+    let architecture = desired.variant.architecture;
+    if image.contains(OFFICIAL) && architecture != Architecture::Arm64 {
+        problems.error(
+            &["architecture"],
+            "The overlay requires arm64",
+            format!(
+                "Overlay {name} is for an arm64 board, which cannot boot an image for \
+                 {architecture}. Set architecture = \"arm64\"."
+            ),
+        );
+    }
+    // The imager installs an overlay only into disk images and installers (Talos `pkg/imager/out.go`).
+    let reason = match desired.format {
+        Format::Iso => "An ISO does not contain the firmware and bootloader of an overlay",
+        Format::Qcow2 => "A board cannot boot a qcow2 file",
+        Format::Raw | Format::None => return,
+    };
+    problems.error(
+        &["image_format"],
+        "The overlay requires a raw image",
+        format!(
+            "{reason}. For overlay {name}, set image_format = \"raw\", or \"none\" to build only \
+             an installer."
+        ),
+    );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        Config, OverlayConfig,
+        fixture::{config, imager_config, read},
+    };
+
+    /// The attributes that the check rejects.
+    fn rejected(base: Config, architecture: &str, format: &str) -> Vec<String> {
+        let desired = read(&Config {
+            architecture: Some(architecture.to_owned()),
+            image_format: Some(format.to_owned()),
+            file_name: None,
+            ..base
+        });
+        let mut problems = Problems::default();
+        check_overlay(&desired, &mut problems);
+        problems
+            .0
+            .iter()
+            .map(|found| found.place.join("."))
+            .collect()
+    }
+
+    #[test]
+    fn an_official_overlay_needs_a_raw_image_for_arm64() {
+        let board = || Config {
+            extensions: Vec::new(),
+            schematic: Some(
+                "overlay: {image: siderolabs/sbc-raspberrypi, name: rpi_generic}".to_owned(),
+            ),
+            ..config()
+        };
+        let both = ["architecture", "image_format"];
+        assert_eq!(rejected(board(), "amd64", "iso"), both);
+        assert_eq!(rejected(board(), "amd64", "raw"), ["architecture"]);
+        assert_eq!(rejected(board(), "arm64", "qcow2"), ["image_format"]);
+        assert!(rejected(board(), "arm64", "raw").is_empty());
+        assert!(rejected(config(), "amd64", "iso").is_empty());
+    }
+
+    #[test]
+    fn a_custom_overlay_may_have_any_architecture() {
+        let board = || Config {
+            overlay: Some(OverlayConfig {
+                image: "registry.example.org/boards:v1".to_owned(),
+                name: "board".to_owned(),
+                options: std::collections::BTreeMap::new(),
+            }),
+            ..imager_config()
+        };
+        assert!(rejected(board(), "amd64", "raw").is_empty());
+        assert_eq!(rejected(board(), "amd64", "iso"), ["image_format"]);
+    }
+}

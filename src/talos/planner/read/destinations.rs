@@ -1,0 +1,246 @@
+//! Validates the destinations and the file name of an image.
+
+use std::collections::BTreeMap;
+
+use formats::problem::Problems;
+use planning::config::suggestion::nearest;
+
+use crate::{
+    config::{InstallerConfig, ProxmoxConfig},
+    desired::{Desired, Installer, Source, Tagged, Target, Transfer},
+    file::{self, Format},
+    platform::{PLATFORMS, Platform},
+    reference::{self, Variant},
+};
+
+pub(super) fn file_name(
+    name: Option<&str>,
+    format: Format,
+    problems: &mut Problems,
+) -> Option<String> {
+    let name = name?;
+    if format == Format::None {
+        problems.error(
+            &["file_name"],
+            "No image to name",
+            "With image_format = \"none\" there is no image file. Remove file_name.",
+        );
+    } else if let Some(fault) = file::name_error(name, format) {
+        problems.error(&["file_name"], "Invalid file name", fault);
+    }
+    Some(name.to_owned())
+}
+
+pub(super) fn installer(
+    config: &InstallerConfig,
+    variant: &Variant,
+    short: &str,
+    problems: &mut Problems,
+) -> Option<Installer> {
+    if let Some(fault) = reference::repository_error(&config.repository) {
+        problems.error(&["installer", "repository"], "Invalid repository", fault);
+    }
+    let platform = config.platform.as_deref().unwrap_or(&variant.platform);
+    if Platform::find(platform).is_none() {
+        let near = nearest(platform, PLATFORMS.iter().map(|known| known.name))
+            .map(|near| format!(" Did you mean \"{near}\"?"))
+            .unwrap_or_default();
+        problems.error(
+            &["installer", "platform"],
+            "Invalid platform",
+            format!("\"{platform}\" is not a Talos platform.{near}"),
+        );
+        return None;
+    }
+    let tag = config
+        .tag
+        .clone()
+        .unwrap_or_else(|| reference::default_tag(variant, platform, short));
+    if let Some(fault) = reference::tag_error(&tag) {
+        problems.error(&["installer", "tag"], "Invalid tag", fault);
+    }
+    Some(Installer {
+        place: Tagged {
+            repository: config.repository.clone(),
+            tag,
+        },
+        platform: platform.to_owned(),
+        overwrite_tag: config.overwrite_tag,
+    })
+}
+
+pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Option<Vec<Target>> {
+    let before = problems.0.len();
+    let mut nodes: BTreeMap<&str, &str> = BTreeMap::new();
+    let mut targets = Vec::new();
+    for (index_of, config) in blocks.iter().enumerate() {
+        let index = index_of.to_string();
+        if !file::is_storage(&config.storage) {
+            problems.error(
+                &["proxmox", &index, "storage"],
+                "Invalid storage",
+                format!(
+                    "\"{}\" is not a valid storage ID, such as local.",
+                    config.storage
+                ),
+            );
+        }
+        if config.nodes.is_empty() {
+            problems.error(
+                &["proxmox", &index, "nodes"],
+                "No nodes listed",
+                "List the nodes that use the image, even for a shared storage. Each node gets \
+                 an entry in talos_image_file_ids.",
+            );
+        }
+        for node in &config.nodes {
+            let place = ["proxmox", &index, "nodes"];
+            if !file::is_node(node) {
+                problems.error(
+                    &place,
+                    "Invalid node",
+                    format!(
+                        "\"{node}\" is not a valid node name. Use the name without a domain, such \
+                     as pve01."
+                    ),
+                );
+            }
+            if let Some(storage) = nodes.insert(node, &config.storage) {
+                let detail = if blocks[..index_of]
+                    .iter()
+                    .any(|other| other.nodes.contains(node))
+                {
+                    format!(
+                        "{node} already receives the image on storage {storage}. A node may \
+                         appear in only one proxmox block, because talos_image_file_ids has one \
+                         ID per node."
+                    )
+                } else {
+                    format!("{node} is listed more than once.")
+                };
+                problems.error(&place, "Duplicate node", detail);
+            }
+        }
+        let transfer = config.transfer.as_deref().unwrap_or("upload");
+        let transfer = match transfer {
+            "upload" => Transfer::Upload,
+            "download" => Transfer::Download,
+            other => {
+                problems.error(
+                    &["proxmox", &index, "transfer"],
+                    "Invalid transfer",
+                    format!("\"{other}\" is not one of upload, download."),
+                );
+                Transfer::Upload
+            }
+        };
+        targets.push(Target {
+            storage: config.storage.clone(),
+            nodes: config.nodes.clone(),
+            transfer,
+        });
+    }
+    let is_new = |problem: &formats::problem::Problem| problem.is_error;
+    (!problems.0[before..].iter().any(is_new)).then_some(targets)
+}
+
+/// Checks that the image can be delivered to every destination.
+pub(super) fn check_destinations(desired: &Desired, problems: &mut Problems) {
+    let is_imager = matches!(desired.source, Source::Imager(_));
+    for (attribute, is_set) in [
+        ("proxmox", !desired.targets.is_empty()),
+        ("local_file", desired.local_file.is_some()),
+        ("artifact_repository", desired.artifact.is_some()),
+    ] {
+        if is_set && !desired.has_image() {
+            problems.error(
+                &[attribute],
+                "No image to store",
+                format!("With image_format = \"none\" there is no image file. Remove {attribute}."),
+            );
+        }
+    }
+    if let Some(path) = &desired.local_file {
+        local_file(path, problems);
+    }
+    if is_imager {
+        imager_destinations(desired, problems);
+    }
+    for (index, target) in desired.targets.iter().enumerate() {
+        let place = ["proxmox", &index.to_string(), "transfer"];
+        if target.transfer != Transfer::Download {
+            continue;
+        }
+        if desired.image_url().is_none() {
+            problems.error(
+                &place,
+                "No URL to download from",
+                "A node can download only images from an Image Factory. Remove transfer to \
+                 upload the image instead.",
+            );
+        }
+        if desired.format == Format::Raw {
+            problems.error(
+                &place,
+                "Nodes cannot download raw images",
+                "The factory serves raw images compressed. Set transfer = \"upload\", which \
+                 decompresses the image first, or use image_format = \"qcow2\".",
+            );
+        }
+    }
+}
+
+fn local_file(path: &str, problems: &mut Problems) {
+    let name = path.rsplit('/').next().unwrap_or_default();
+    if ["", ".", ".."].contains(&name.trim()) {
+        problems.error(
+            &["local_file"],
+            "Invalid path",
+            format!("\"{path}\" does not end with a file name."),
+        );
+    } else if !path.starts_with('/') {
+        problems.warning(
+            &["local_file"],
+            "The path is relative",
+            format!(
+                "{path} is resolved in the working directory, which Terragrunt deletes with its cache, and ~ is not \
+                 expanded. Use an absolute path: see abspath() and pathexpand()."
+            ),
+        );
+    }
+}
+
+fn imager_destinations(desired: &Desired, problems: &mut Problems) {
+    if desired.format == Format::Qcow2 {
+        problems.error(
+            &["image_format"],
+            "The imager cannot build qcow2 images",
+            "Set image_format to \"iso\" or \"raw\", or set mode = \"factory\".",
+        );
+    }
+    if desired.format == Format::Raw && !desired.variant.version.at_least(1, 8) {
+        problems.error(
+            &["image_format"],
+            "Raw images require Talos 1.8 or later in mode \"imager\"",
+            "Older imagers compress raw images with xz, which Proxmox cannot use. Set \
+             image_format = \"iso\", set mode = \"factory\", or upgrade Talos.",
+        );
+    }
+    let has_destination =
+        desired.artifact.is_some() || desired.local_file.is_some() || !desired.targets.is_empty();
+    if desired.has_image() && !has_destination {
+        problems.error(
+            &["artifact_repository"],
+            "The image has no destination",
+            "The build host does not keep what it builds. Set artifact_repository, local_file or a proxmox block, or \
+             set image_format = \"none\" to build only an installer.",
+        );
+    }
+    if !desired.has_image() && desired.installer.is_none() {
+        problems.error(
+            &["installer"],
+            "Nothing to build",
+            "Add an installer block, or set image_format to a value other than \"none\".",
+        );
+    }
+}

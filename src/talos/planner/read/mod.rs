@@ -1,0 +1,139 @@
+//! Validates a configuration and converts it to the desired state.
+
+mod content;
+mod copy;
+mod destinations;
+mod imager;
+
+use crate::{
+    config::Config,
+    desired::{Desired, Source, Tagged},
+    file::Format,
+    reference,
+    release::KubernetesVersion,
+    warnings,
+};
+
+use content::{factory, variant};
+use destinations::{check_destinations, file_name, installer, targets};
+use formats::problem::Problems;
+use imager::imager;
+use planning::config::suggestion::nearest;
+
+impl Desired {
+    /// Validates the configuration of an artifact. Returns `None` if `problems` has errors.
+    pub fn read(config: &Config, problems: &mut Problems) -> Option<Self> {
+        let variant = variant(config, problems);
+        let kubernetes = kubernetes(config.kubernetes_version.as_deref(), problems);
+        let mode = one_of(
+            "mode",
+            config.mode.as_deref().unwrap_or("factory"),
+            &["factory", "imager"],
+            problems,
+        );
+        let format = format(config.image_format.as_deref().unwrap_or("iso"), problems);
+        let source = match (mode, &variant) {
+            (Some("imager"), Some(variant)) => {
+                imager(config, variant, problems).map(Source::Imager)
+            }
+            (Some(_), _) => factory(config, problems),
+            (None, _) => None,
+        };
+        let targets = targets(&config.proxmox, problems);
+        let (variant, format) = (variant?, format?);
+        let short = source.as_ref().map(short).unwrap_or_default();
+        let file_name = file_name(config.file_name.as_deref(), format, problems)
+            .unwrap_or_else(|| variant.file_name(&short, format));
+        let installer = match &config.installer {
+            None => None,
+            Some(config) => Some(installer(config, &variant, &short, problems)?),
+        };
+        let artifact = config
+            .artifact_repository
+            .as_deref()
+            .and_then(|repository| {
+                if let Some(fault) = reference::repository_error(repository) {
+                    problems.error(&["artifact_repository"], "Invalid repository", fault);
+                }
+                let id = match source.as_ref()? {
+                    Source::Imager(inputs) => inputs.id(),
+                    Source::Factory { id, .. } => id.to_string(),
+                    Source::Copy(handle) => handle.artifact_id.clone(),
+                };
+                Some(Tagged {
+                    repository: repository.to_owned(),
+                    tag: reference::artifact_tag(&variant, &id, format),
+                })
+            });
+        let desired = Self {
+            file_name: if format == Format::None {
+                String::new()
+            } else {
+                file_name
+            },
+            variant,
+            kubernetes,
+            source: source?,
+            format,
+            local_file: config.local_file.clone(),
+            artifact,
+            installer,
+            targets: targets?,
+            overwrite: config.overwrite,
+            keep_previous: config.keep_previous,
+        };
+        check_destinations(&desired, problems);
+        warnings::config(config, &desired, problems);
+        (!problems.has_errors()).then_some(desired)
+    }
+}
+
+/// Checks that `text` is one of `known`. The error suggests the closest match.
+fn one_of<'a>(
+    attribute: &str,
+    text: &str,
+    known: &[&'a str],
+    problems: &mut Problems,
+) -> Option<&'a str> {
+    let found = known.iter().copied().find(|known| *known == text);
+    if found.is_none() {
+        let near = nearest(text, known.iter().copied())
+            .map(|near| format!(" Did you mean \"{near}\"?"))
+            .unwrap_or_default();
+        problems.error(
+            &[attribute],
+            format!("Invalid {attribute}"),
+            format!("\"{text}\" is not one of {}.{near}", known.join(", ")),
+        );
+    }
+    found
+}
+
+fn kubernetes(text: Option<&str>, problems: &mut Problems) -> Option<KubernetesVersion> {
+    KubernetesVersion::parse(text?)
+        .map_err(|error| {
+            problems.error(
+                &["kubernetes_version"],
+                "Invalid version",
+                format!("{error}."),
+            );
+        })
+        .ok()
+}
+
+fn format(text: &str, problems: &mut Problems) -> Option<Format> {
+    let words = Format::ALL.map(Format::as_str);
+    one_of("image_format", text, &words, problems).and_then(Format::parse)
+}
+
+fn short(source: &Source) -> String {
+    match source {
+        Source::Factory { id, .. } => id.short().to_owned(),
+        Source::Imager(inputs) => inputs.id()[..8].to_owned(),
+        Source::Copy(handle) => handle.artifact_id.chars().take(8).collect(),
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests;

@@ -1,0 +1,186 @@
+mod content;
+mod copy;
+mod destinations;
+
+use expect_test::{Expect, expect};
+
+use crate::{
+    Config, InstallerConfig,
+    fixture::{config, imager_config, problems, read},
+};
+
+/// Applies `change` to a valid configuration and compares the diagnostics with `expected`.
+fn check(config: Config, change: impl Fn(&mut Config), expected: &Expect) {
+    assert_eq!(problems(&config), "");
+    let mut config = config;
+    change(&mut config);
+    expected.assert_eq(&problems(&config));
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "attributes are options")]
+fn text(text: &str) -> Option<String> {
+    Some(text.to_owned())
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "blocks are options")]
+fn installer(
+    repository: &str,
+    tag: Option<&str>,
+    platform: Option<&str>,
+) -> Option<InstallerConfig> {
+    Some(InstallerConfig {
+        repository: repository.to_owned(),
+        tag: tag.map(str::to_owned),
+        platform: platform.map(str::to_owned),
+        overwrite_tag: false,
+    })
+}
+
+#[test]
+fn derives_outputs_at_plan_time() {
+    let desired = read(&Config {
+        installer: installer("ghcr.io/x/installer", None, None),
+        ..config()
+    });
+    let description = format!(
+        "{}\n{}\n{:?}\n{:?}\n{:?}\n{}",
+        desired.artifact_id(),
+        desired.file_name,
+        desired.file_ids(),
+        desired.installer_image(),
+        desired.factory_installer(),
+        desired.content(),
+    );
+    expect![[r#"
+        ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515
+        talos-v1.11.5-nocloud-amd64-ce4c9805.iso
+        {"pve01": "resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso", "pve02": "resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso", "pve03": "resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso"}
+        Some("ghcr.io/x/installer:v1.11.5-ce4c9805")
+        Some("factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5")
+        ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso"#]].assert_eq(&description);
+}
+
+#[test]
+fn uses_explicit_file_name_and_tag() {
+    let desired = read(&Config {
+        file_name: text("talos-frr-v1.11.5-nocloud-amd64.iso"),
+        installer: installer(
+            "registry.example.org/infra/talos-frr-installer",
+            Some("v1.11.5"),
+            None,
+        ),
+        ..imager_config()
+    });
+    assert_eq!(
+        desired.file_ids()["pve01"],
+        "local:iso/talos-frr-v1.11.5-nocloud-amd64.iso"
+    );
+    assert_eq!(
+        desired.installer_image().as_deref(),
+        Some("registry.example.org/infra/talos-frr-installer:v1.11.5")
+    );
+}
+
+#[test]
+fn prefers_the_id_that_the_factory_returned() {
+    let other = "a".repeat(64);
+    let desired = read(&Config {
+        server_id: Some(other.clone()),
+        ..config()
+    });
+    assert_eq!(desired.artifact_id(), other);
+    assert!(desired.file_name.contains("-aaaaaaaa."));
+}
+
+#[test]
+fn validates_enumerations_and_versions() {
+    check(
+        config(),
+        |config| config.talos_version = "1.11".to_owned(),
+        &expect![[r#"E talos_version: Invalid version: "1.11" is not a version such as v1.11.5."#]],
+    );
+    check(
+        config(),
+        |config| config.talos_version = "v1.11.5+frr".to_owned(),
+        &expect![[
+            r#"E talos_version: Invalid version: "v1.11.5+frr" is not a version such as v1.11.5."#
+        ]],
+    );
+    check(
+        config(),
+        |config| config.kubernetes_version = text("one"),
+        &expect![[
+            r#"E kubernetes_version: Invalid version: "one" is not a version such as 1.34.1."#
+        ]],
+    );
+    check(
+        config(),
+        |config| config.kubernetes_version = text("v1.28.0"),
+        &expect![
+            "W kubernetes_version: Incompatible Talos and Kubernetes versions: Talos v1.11.5 supports Kubernetes 1.29 to 1.34, not 1.28.0. The image is not affected, because the machine configuration selects the Kubernetes version."
+        ],
+    );
+    check(
+        config(),
+        |config| config.platform = text("noclod"),
+        &expect![[
+            r#"E platform: Invalid platform: "noclod" is not one of nocloud, metal, akamai, aws, azure, cloudstack, digital-ocean, equinixMetal, exoscale, gcp, hcloud, opennebula, openstack, oracle, scaleway, upcloud, vmware, vultr. Did you mean "nocloud"?"#
+        ]],
+    );
+    check(
+        config(),
+        |config| config.architecture = text("x86_64"),
+        &expect![[r#"E architecture: Invalid architecture: "x86_64" is not one of amd64, arm64."#]],
+    );
+    check(
+        config(),
+        |config| config.mode = text("build"),
+        &expect![[r#"E mode: Invalid mode: "build" is not one of factory, imager."#]],
+    );
+    check(
+        config(),
+        |config| config.image_format = text("vmdk"),
+        &expect![[
+            r#"E image_format: Invalid image_format: "vmdk" is not one of iso, qcow2, raw, none."#
+        ]],
+    );
+    check(
+        config(),
+        |config| config.bootloader = text("sdboot"),
+        &expect![[
+            r#"E bootloader: Invalid bootloader: "sdboot" is not one of dual-boot, sd-boot, grub. Did you mean "sd-boot"?"#
+        ]],
+    );
+    check(
+        config(),
+        |config| {
+            config.platform = text("hcloud");
+            config.architecture = text("arm64");
+        },
+        &expect!["E platform: Unsupported platform: Platform hcloud has no images for arm64."],
+    );
+}
+
+#[test]
+fn warns_if_image_and_installer_platforms_differ() {
+    check(
+        config(),
+        |config| config.installer = installer("ghcr.io/x/installer", None, Some("metal")),
+        &expect![
+            "W installer.platform: Image and installer have different platforms: Since Talos 1.10, the installer sets the platform. A node that boots the nocloud image and installs the metal installer no longer reads nocloud metadata, such as its hostname and addresses. Configure its network in the machine configuration, or remove installer.platform."
+        ],
+    );
+    // With the imager, a different platform is deliberate.
+    let chosen = Config {
+        installer: installer("ghcr.io/x/installer", None, Some("metal")),
+        ..imager_config()
+    };
+    assert_eq!(problems(&chosen), "");
+    // Before Talos 1.10, all platforms shared one installer.
+    let old = Config {
+        talos_version: "v1.9.5".to_owned(),
+        installer: installer("ghcr.io/x/installer", None, Some("metal")),
+        ..config()
+    };
+    assert_eq!(problems(&old), "");
+}

@@ -1,0 +1,235 @@
+//! Checks for settings that have no effect or that produce an image that cannot boot.
+
+use formats::problem::Problems;
+
+use super::{
+    config::Config,
+    desired::{Desired, Source},
+    file::Format,
+    release,
+    schematic::Bootloader,
+};
+
+/// Adds warnings for probable mistakes, and errors for content that cannot boot.
+pub(super) fn config(config: &Config, desired: &Desired, problems: &mut Problems) {
+    if let Some(kubernetes) = &desired.kubernetes
+        && let Some(mismatch) = release::mismatch(&desired.variant.version, kubernetes)
+    {
+        problems.warning(
+            &["kubernetes_version"],
+            "Incompatible Talos and Kubernetes versions",
+            mismatch,
+        );
+    }
+    kernel_args(config, desired, problems);
+    bootloader(desired, problems);
+    ineffective_content(config, desired, problems);
+    installer(config, desired, problems);
+    unpublished_build(desired, problems);
+}
+
+/// Warns if a build could be lost, because neither a registry nor a local file keeps it.
+fn unpublished_build(desired: &Desired, problems: &mut Problems) {
+    let is_kept = desired.artifact.is_some() || desired.local_file.is_some();
+    if matches!(desired.source, Source::Imager(_)) && !desired.targets.is_empty() && !is_kept {
+        problems.warning(
+            &["artifact_repository"],
+            "The image is kept on Proxmox storages only",
+            "An image cannot be downloaded from a storage, and no two builds have the same bytes. If a file is \
+             lost or a node is added, the image is rebuilt and replaced on every storage. Set artifact_repository \
+             or local_file to keep it.",
+        );
+    }
+}
+
+/// The kernel arguments, each with its attribute path.
+fn arguments<'a>(config: &'a Config, desired: &'a Desired) -> Vec<([String; 2], &'a String)> {
+    match &desired.source {
+        Source::Factory { schematic, .. } if config.schematic.is_some() => schematic
+            .kernel_args
+            .iter()
+            .map(|argument| (["schematic".to_owned(), String::new()], argument))
+            .collect(),
+        _ => config
+            .kernel_args
+            .iter()
+            .enumerate()
+            .map(|(index, argument)| (["kernel_args".to_owned(), index.to_string()], argument))
+            .collect(),
+    }
+}
+
+fn kernel_args(config: &Config, desired: &Desired, problems: &mut Problems) {
+    let platform = &desired.variant.platform;
+    for ([attribute, index], argument) in arguments(config, desired) {
+        let whole = [attribute.as_str(), index.as_str()];
+        let place = if index.is_empty() {
+            &whole[..1]
+        } else {
+            &whole[..]
+        };
+        if let Some(other) = argument.strip_prefix("talos.platform=") {
+            if other == platform {
+                problems.warning(
+                    place,
+                    "Redundant talos.platform argument",
+                    format!("Images for platform {platform} already set this argument. Remove {argument}."),
+                );
+            } else {
+                problems.error(
+                    place,
+                    "talos.platform conflicts with platform",
+                    format!(
+                        "{argument} would override the image's platform, {platform}, so the \
+                         node would ignore that platform's metadata, such as its IP address. \
+                         Remove the argument, or change platform."
+                    ),
+                );
+            }
+        }
+        // Any other value matches the default and is harmless.
+        if argument == "talos.unified_cgroup_hierarchy=0" && desired.variant.version.at_least(1, 11)
+        {
+            problems.warning(
+                place,
+                "Kernel argument has no effect",
+                "Talos 1.11 and later always use the unified cgroup hierarchy, and only log \
+                 this argument. Removing it still changes the image ID.",
+            );
+        }
+    }
+}
+
+fn bootloader(desired: &Desired, problems: &mut Problems) {
+    let Source::Factory { schematic, .. } = &desired.source else {
+        return;
+    };
+    let chosen = schematic.bootloader;
+    let is_grub = matches!(chosen, Bootloader::Grub | Bootloader::DualBoot);
+    if desired.variant.secure_boot && is_grub {
+        problems.error(
+            &["bootloader"],
+            "Secure Boot requires sd-boot",
+            format!(
+                "Secure Boot images boot with sd-boot, because {} cannot be verified. Set \
+                 bootloader to sd-boot, or remove it.",
+                chosen.as_str()
+            ),
+        );
+    }
+    let version = &desired.variant.version;
+    let has_effect = match desired.format {
+        Format::Iso => version.at_least(1, 12),
+        Format::Qcow2 | Format::Raw => true,
+        Format::None => false,
+    };
+    if chosen != Bootloader::Automatic && !has_effect {
+        problems.warning(
+            &["bootloader"],
+            "bootloader has no effect",
+            "It applies only to disk images, and to ISOs since Talos 1.12. It still changes the \
+             schematic ID.",
+        );
+    }
+    if schematic.overlay.name.is_empty() || version.at_least(1, 7) {
+        return;
+    }
+    problems.error(
+        &["overlay"],
+        "Overlays not supported",
+        "Overlays require Talos 1.7 or later.",
+    );
+}
+
+/// Warns if kernel arguments or META values do not end up in the configured outputs.
+fn ineffective_content(config: &Config, desired: &Desired, problems: &mut Problems) {
+    let (has_arguments, has_meta) = match &desired.source {
+        Source::Factory { schematic, .. } => (
+            !schematic.kernel_args.is_empty(),
+            !schematic.meta.is_empty(),
+        ),
+        Source::Imager(inputs) => (!inputs.kernel_args.is_empty(), !inputs.meta.is_empty()),
+        Source::Copy(_) => return,
+    };
+    let at = |attribute| {
+        if config.schematic.is_some() {
+            ["schematic"]
+        } else {
+            [attribute]
+        }
+    };
+    let in_installer = desired.variant.secure_boot || desired.variant.version.at_least(1, 10);
+    if has_arguments && !in_installer {
+        let effect = if desired.has_image() {
+            "The arguments apply to the boot image but are lost after installation"
+        } else {
+            "The arguments have no effect"
+        };
+        problems.warning(
+            &at("kernel_args"),
+            "The installer ignores kernel arguments",
+            format!(
+                "{effect}. Before Talos 1.10, the installer reads them from \
+                 machine.install.extraKernelArgs in the machine configuration."
+            ),
+        );
+    }
+    if has_meta && !desired.has_image() {
+        problems.warning(
+            &at("meta"),
+            "meta has no effect",
+            "Only boot images contain META values, and image_format is \"none\".",
+        );
+    }
+}
+
+fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
+    let version = &desired.variant.version;
+    let image = &desired.variant.platform;
+    // With the imager, the user deliberately builds an installer for that platform. A factory's
+    // installer for another platform is more likely a mistake.
+    if let Some(installer) = &desired.installer
+        && matches!(desired.source, Source::Factory { .. })
+        && installer.platform != *image
+        && desired.has_image()
+        && version.at_least(1, 10)
+    {
+        problems.warning(
+            &["installer", "platform"],
+            "Image and installer have different platforms",
+            format!(
+                "Since Talos 1.10, the installer sets the platform. A node that boots the \
+                 {image} image and installs the {} installer no longer reads {image} metadata, \
+                 such as its hostname and addresses. Configure its network in the machine \
+                 configuration, or remove installer.platform.",
+                installer.platform
+            ),
+        );
+    }
+    let Source::Imager(inputs) = &desired.source else {
+        return;
+    };
+    let builder = config.builder.as_ref();
+    let has_base = builder.is_some_and(|builder| builder.base_installer.is_some());
+    if has_base && desired.installer.is_none() {
+        problems.warning(
+            &["builder", "base_installer"],
+            "base_installer has no effect",
+            "It is used only to build an installer, and there is no installer block.",
+        );
+    }
+    let tag = inputs.imager.split('@').next().unwrap_or_default();
+    let tag = tag.rsplit_once(':').map_or("", |(_, tag)| tag);
+    let is_other = release::TalosVersion::parse(tag).is_ok_and(|tagged| tagged != *version);
+    if is_other {
+        problems.warning(
+            &["builder", "imager"],
+            "Imager version differs from talos_version",
+            format!(
+                "The imager determines the kernel in the image. {} builds Talos {tag}, but \
+                 talos_version is {version}.",
+                inputs.imager
+            ),
+        );
+    }
+}
