@@ -16,6 +16,6 @@ fn main() -> ExitCode {
     if serves {
         tf_plugin::serve(provider::EtcdProvider::new(), ADDRESS)
     } else {
-        provider::command::run(&words)
+        provider::run_command(&words)
     }
 }

@@ -10,7 +10,7 @@ const PAGE: &str = "guides/cli.md";
 
 /// The text above this line is written by hand.
 const MARKER: &str =
-    "<!-- The rest of this page is generated from src/provider/command/arguments.rs. -->\n";
+    "<!-- The rest of this page is generated from src/etcd/resources/command/arguments.rs. -->\n";
 
 fn syntax(argument: &Arg) -> String {
     let names = argument.get_value_names().unwrap_or_default();

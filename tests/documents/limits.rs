@@ -23,20 +23,20 @@ The ledger | core/input/lib.rs | TEXT_FILE_BYTES
 Text of an unmanaged | etcd/planner/etcd_cluster/takeover/options/yaml.rs | MAX_BYTES
 YAML nodes of that | etcd/planner/etcd_cluster/takeover/options/yaml.rs | MAX_NODES
 Nesting of that | etcd/planner/etcd_cluster/takeover/options/yaml.rs | MAX_DEPTH
-A snapshot | provider/backup/snapshot.rs | MAX_BYTES
-The manifest of a backup | provider/restore/mod.rs | MAX_MANIFEST_BYTES
-The `.sha256` file | provider/restore/etcd_ansible.rs | MAX_CHECKSUM_FILE_BYTES
-An etcd-ansible backup | provider/restore/backup.rs | ENVELOPE
+A snapshot | etcd/resources/backup/snapshot.rs | MAX_BYTES
+The manifest of a backup | etcd/resources/restore/mod.rs | MAX_MANIFEST_BYTES
+The `.sha256` file | etcd/resources/restore/etcd_ansible.rs | MAX_CHECKSUM_FILE_BYTES
+An etcd-ansible backup | etcd/resources/restore/backup.rs | ENVELOPE
 Objects in | core/store/bucket.rs | MAX_LISTED
-A release archive | provider/download/cache.rs | ARCHIVE_MIB
+A release archive | etcd/resources/download/cache.rs | ARCHIVE_MIB
 A release archive, unpacked | node/install/archive.rs | LIMIT_MIB
-A Talos image | provider/talos_artifact/cache.rs | IMAGE_LIMIT_BYTES
+A Talos image | talos/resources/cache.rs | IMAGE_LIMIT_BYTES
 A request to the helper | core/host/node.rs | MESSAGE_LIMIT
 A response of the helper | core/host/node.rs | ANSWER_LIMIT
 A certificate response | core/provisioner/http.rs | MAX_RESPONSE_BYTES
-A checksum file | provider/download/source.rs | TEXT_MIB
+A checksum file | etcd/resources/download/source.rs | TEXT_MIB
 A manifest from | talos/registry/tag.rs | MAX_MANIFEST_BYTES
-Metadata from | provider/talos_artifact/factory.rs | MAX_RESPONSE_BYTES
+Metadata from | talos/resources/factory.rs | MAX_RESPONSE_BYTES
 A response of Proxmox | talos/proxmox/api/answer.rs | MAX_RESPONSE_BYTES";
 
 fn number(text: &str) -> u64 {

@@ -1,0 +1,8 @@
+//! Attributes and blocks that several resources have.
+
+pub mod attributes;
+pub mod change_plan;
+pub mod nodes;
+pub mod settings;
+pub mod timeouts;
+pub mod values;

@@ -1,0 +1,285 @@
+//! `nodes`: one dynamic attribute, validated here because Core silently drops attributes that an object type does not declare.
+
+use std::collections::BTreeMap;
+
+use planning::config::node::NodeConfig;
+use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
+
+/// Members of a node, with what they hold.
+pub(super) const MEMBERS: [(&str, &str); 9] = [
+    ("host", "string, required"),
+    ("address", "string"),
+    ("advertise", "string"),
+    ("port", "number"),
+    ("user", "string"),
+    ("ssh_profile", "string"),
+    ("host_key", "string"),
+    ("server_sans", "list of strings"),
+    ("machine", "string"),
+];
+
+/// The nodes that were read.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Nodes {
+    /// By key; without those that are not wholly known.
+    pub entries: BTreeMap<String, NodeConfig>,
+    /// Something in them is known only after apply.
+    pub is_unknown: bool,
+}
+
+/// Reads the attribute; what is wrong is reported at its place.
+pub fn read(value: &Value, diagnostics: &mut Diagnostics) -> Nodes {
+    let place = Path::attribute("nodes");
+    let mut nodes = Nodes::default();
+    if value.is_unknown() {
+        nodes.is_unknown = true;
+        return nodes;
+    }
+    let Some(entries) = value.as_map() else {
+        let detail =
+            "nodes must be a map of objects, such as { \"1\" = { host = \"10.0.1.10\" } }.";
+        diagnostics.push(Diagnostic::error("Wrong type", detail).at(place));
+        return nodes;
+    };
+    for (key, entry) in entries {
+        let place = place.clone().key(key);
+        if entry.is_unknown() {
+            nodes.is_unknown = true;
+            continue;
+        }
+        let Some(members) = entry.as_map() else {
+            let detail =
+                format!("Node \"{key}\" must be an object, such as {{ host = \"10.0.1.10\" }}.");
+            diagnostics.push(Diagnostic::error("Wrong type", detail).at(place));
+            continue;
+        };
+        match node(key, members, &place, diagnostics) {
+            Some(config) => {
+                nodes.entries.insert(key.clone(), config);
+            }
+            None => nodes.is_unknown = true,
+        }
+    }
+    nodes
+}
+
+/// `None` if a member is unknown. All is reported at the node: Core finds the line of an entry of an
+/// attribute, and for anything deeper it points at the whole resource.
+fn node(
+    key: &str,
+    members: &BTreeMap<String, Value>,
+    place: &Path,
+    diagnostics: &mut Diagnostics,
+) -> Option<NodeConfig> {
+    let mut config = NodeConfig::default();
+    let mut is_known = true;
+    let mut has_host = false;
+    for (name, value) in members {
+        let Some((_, expected)) = MEMBERS.iter().find(|(known, _)| known == name) else {
+            diagnostics.push(
+                Diagnostic::error(
+                    format!("Unknown attribute \"{name}\" in node \"{key}\""),
+                    format!(
+                        "A node supports these attributes: {}.{}",
+                        member_names(),
+                        near(name)
+                    ),
+                )
+                .at(place.clone()),
+            );
+            continue;
+        };
+        if value.is_null() {
+            continue;
+        }
+        has_host |= name == "host";
+        if !value.is_wholly_known() {
+            is_known = false;
+            continue;
+        }
+        if !set(&mut config, name, value) {
+            let detail = format!("{name} of node \"{key}\" must be a {expected}.");
+            diagnostics.push(Diagnostic::error("Wrong type", detail).at(place.clone()));
+        }
+    }
+    if !has_host {
+        let detail = format!(
+            "Node \"{key}\" has no host. Set host to the name or address that SSH connects to."
+        );
+        diagnostics.push(Diagnostic::error("Node without host", detail).at(place.clone()));
+    }
+    is_known.then_some(config)
+}
+
+fn member_names() -> String {
+    MEMBERS.map(|(name, _)| name).join(", ")
+}
+
+/// Suggests the attribute that was probably meant.
+fn near(name: &str) -> String {
+    let near = planning::config::suggestion::nearest(name, MEMBERS.iter().map(|(known, _)| *known));
+    near.map_or_else(String::new, |near| format!(" Did you mean {near}?"))
+}
+
+/// Stores an attribute; returns false if it has the wrong type.
+fn set(config: &mut NodeConfig, name: &str, value: &Value) -> bool {
+    let text = || match value.plain() {
+        Value::String(text) => Some(text.clone()),
+        Value::Number(number) => Some(number.as_str().to_owned()),
+        _ => None,
+    };
+    let place = match name {
+        "host" => {
+            let Some(host) = text().filter(|host| !host.is_empty()) else {
+                return false;
+            };
+            config.host = host;
+            return true;
+        }
+        "port" => {
+            config.port = value.as_i64().or_else(|| value.as_str()?.parse().ok());
+            return config.port.is_some();
+        }
+        "server_sans" => {
+            let names = value.as_list().map(|list| {
+                list.iter()
+                    .map(|name| name.as_str().map(str::to_owned))
+                    .collect::<Option<Vec<_>>>()
+            });
+            let Some(Some(names)) = names else {
+                return false;
+            };
+            config.server_sans = names;
+            return true;
+        }
+        "address" => &mut config.address,
+        "advertise" => &mut config.advertise,
+        "user" => &mut config.user,
+        "ssh_profile" => &mut config.ssh_profile,
+        "machine" => &mut config.machine,
+        _ => &mut config.host_key,
+    };
+    *place = text();
+    place.is_some()
+}
+
+/// The prior value if the new one means the same, so that form alone is never a change.
+pub fn normalize(prior: &Value, config: &Value) -> Value {
+    if prior.is_null() || config.is_null() || !config.is_wholly_known() {
+        return config.clone();
+    }
+    let mut ignored = Diagnostics::new();
+    if read(prior, &mut ignored) == read(config, &mut ignored) && !ignored.has_errors() {
+        prior.clone()
+    } else {
+        config.clone()
+    }
+}
+
+/// Prior nodes whose machines may be replaced before the provider is asked: their identity is known only after that.
+pub fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
+    let before = prior.as_map().into_iter().flatten();
+    let is_uncertain = |(key, was): &(&String, &Value)| {
+        let node = config.get(key);
+        // A node that goes, or leaves its machine: Core may destroy that first.
+        let is_other = |name| node.get(name) != was.get(name);
+        let is_destroyed = !was.get("machine").is_null() && is_other("machine") && is_other("host");
+        is_destroyed
+            || config.is_unknown()
+            || node.is_unknown()
+            || ["host", "address", "machine"]
+                .iter()
+                .any(|name| node.get(name).is_unknown())
+    };
+    let uncertain = before.filter(is_uncertain);
+    uncertain.map(|(key, _)| key.clone()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn one(members: Vec<(&str, Value)>) -> Value {
+        Value::object([("1", Value::object(members))])
+    }
+
+    fn summaries(value: &Value) -> Vec<String> {
+        let mut diagnostics = Diagnostics::new();
+        read(value, &mut diagnostics);
+        diagnostics
+            .iter()
+            .map(|diagnostic| diagnostic.summary.clone())
+            .collect()
+    }
+
+    #[test]
+    fn takes_a_number_in_any_form_and_null_for_absent() {
+        let plain = one(vec![
+            ("host", Value::string("h")),
+            ("port", Value::integer(22)),
+        ]);
+        let other = one(vec![
+            ("host", Value::string("h")),
+            ("port", Value::string("22")),
+            ("user", Value::Null),
+        ]);
+        assert_eq!(normalize(&plain, &other), plain);
+        let changed = one(vec![
+            ("host", Value::string("h")),
+            ("port", Value::integer(23)),
+        ]);
+        assert_eq!(normalize(&plain, &changed), changed);
+    }
+
+    #[test]
+    fn reports_what_core_would_drop() {
+        let misspelt = one(vec![
+            ("host", Value::string("h")),
+            ("adress", Value::string("1.2.3.4")),
+        ]);
+        let mut diagnostics = Diagnostics::new();
+        read(&misspelt, &mut diagnostics);
+        let diagnostic = diagnostics.iter().next().expect("one error");
+        assert!(
+            diagnostic.detail.contains("Did you mean address?"),
+            "{}",
+            diagnostic.detail
+        );
+        let place = diagnostic.path.as_ref().map(ToString::to_string);
+        assert_eq!(place.as_deref(), Some("nodes[\"1\"]"));
+        assert_eq!(summaries(&one(vec![])), ["Node without host"]);
+        assert_eq!(summaries(&Value::string("x")), ["Wrong type"]);
+        let port = one(vec![
+            ("host", Value::string("h")),
+            ("port", Value::string("ssh")),
+        ]);
+        assert_eq!(summaries(&port), ["Wrong type"]);
+    }
+
+    #[test]
+    fn a_machine_that_may_be_replaced_is_uncertain() {
+        let node = |host: &str, machine| {
+            Value::object([("host", Value::string(host)), ("machine", machine)])
+        };
+        let nodes = |second| Value::object([("1", node("a", Value::string("x"))), ("2", second)]);
+        let prior = nodes(node("b", Value::string("y")));
+        let uncertain = |config: &Value| uncertain(&prior, config).join(" ");
+        assert_eq!(uncertain(&prior), "");
+        assert_eq!(uncertain(&nodes(node("b", Value::Null))), "");
+        assert_eq!(uncertain(&nodes(node("c", Value::string("y")))), "");
+        // The same plan may destroy the machine that it leaves.
+        assert_eq!(uncertain(&nodes(node("c", Value::string("z")))), "2");
+        assert_eq!(uncertain(&nodes(node("c", Value::Null))), "2");
+        assert_eq!(uncertain(&nodes(node("b", Value::unknown()))), "2");
+        assert_eq!(uncertain(&nodes(Value::unknown())), "2");
+        assert_eq!(uncertain(&Value::unknown()), "1 2");
+    }
+
+    #[test]
+    fn unknown_values_are_not_errors() {
+        let mut diagnostics = Diagnostics::new();
+        let nodes = read(&one(vec![("host", Value::unknown())]), &mut diagnostics);
+        assert!(nodes.is_unknown && !diagnostics.has_errors());
+        assert!(read(&Value::unknown(), &mut diagnostics).is_unknown);
+    }
+}

@@ -1,0 +1,240 @@
+//! The hosts of one resource: their targets, and calls to them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Deref,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+
+use formats::name::NodeKey;
+use futures::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use host::{
+    Client, Node, Target,
+    proto::{Failure, ObserveRequest, ObserveResponse, failure::Kind},
+};
+use planning::config::node::NodeConfig;
+use tf_plugin::{Diagnostic, Diagnostics, Path};
+use tokio::time::{Instant, timeout_at};
+
+use crate::{diagnostics::HostError, executor::Retry, session::Session, ssh::BadTarget};
+
+/// The TCP connect timeout for a host that a resource can do without. It allows for two lost packets.
+const OPTIONAL_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long a host may be unreachable during a change before the change fails.
+const UNREACHABLE_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// How long to wait for another run's lock.
+const LOCK_TIMEOUT: Duration = Duration::from_mins(2);
+
+/// The timeout of a call that only writes a record or takes a lock. The helper waits up to a minute for a host lock.
+const RECORD_TIMEOUT: Duration = Duration::from_mins(2);
+
+/// The timeout of any other call. The slowest one removes the data of a large member.
+const CALL_LIMIT: Duration = Duration::from_mins(15);
+
+/// Longest wait for the answer to a call: an unresponsive host must not block a run forever.
+/// Builds and snapshots have their own idle timeouts.
+fn limit(call: &str) -> Duration {
+    match call {
+        "BuildImage" | "DownloadSnapshot" | "ReadSnapshot" | "KeepSnapshot" | "BackUp" => {
+            Duration::from_hours(24)
+        }
+        "Lock" | "Unlock" | "WriteJournal" | "ClearJournal" => RECORD_TIMEOUT,
+        _ => CALL_LIMIT,
+    }
+}
+
+/// The hosts of one resource by node key.
+pub struct Hosts<Context> {
+    context: Arc<Context>,
+    targets: BTreeMap<NodeKey, Target>,
+    /// Nodes with `machine`, whose hosts may have been created seconds ago.
+    managed: BTreeSet<NodeKey>,
+    /// When each host's transient errors began.
+    failing: Mutex<BTreeMap<NodeKey, Instant>>,
+}
+
+impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
+    /// Resolves the target of each node; errors are attached to the node.
+    pub fn new(
+        context: &Arc<Context>,
+        nodes: &BTreeMap<String, NodeConfig>,
+    ) -> Result<Self, Diagnostics> {
+        Self::resolve(context, nodes, |node| context.target(node))
+    }
+
+    /// Like [`Self::new`], for callers that store no pin: each host needs `host_key`, known hosts or an existing pin.
+    pub fn known(
+        context: &Arc<Context>,
+        nodes: &BTreeMap<String, NodeConfig>,
+    ) -> Result<Self, Diagnostics> {
+        Self::resolve(context, nodes, |node| context.logins.known_target(node))
+    }
+
+    fn resolve(
+        context: &Arc<Context>,
+        nodes: &BTreeMap<String, NodeConfig>,
+        route: impl Fn(&NodeConfig) -> Result<Target, BadTarget>,
+    ) -> Result<Self, Diagnostics> {
+        let mut diagnostics = Diagnostics::new();
+        let (mut targets, mut managed) = (BTreeMap::new(), BTreeSet::new());
+        for (key, config) in nodes {
+            let Ok(parsed) = NodeKey::parse(key) else {
+                continue;
+            };
+            if config.machine.is_some() {
+                managed.insert(parsed.clone());
+            }
+            match route(config) {
+                Ok(target) => {
+                    targets.insert(parsed, target);
+                }
+                Err(bad) => diagnostics.push(
+                    Diagnostic::error(
+                        format!("{} of node \"{key}\" cannot be used", bad.member),
+                        bad.why,
+                    )
+                    .at(Path::attribute("nodes").key(key)),
+                ),
+            }
+        }
+        if diagnostics.has_errors() {
+            return Err(diagnostics);
+        }
+        Ok(Self {
+            context: Arc::clone(context),
+            targets,
+            managed,
+            failing: Mutex::default(),
+        })
+    }
+
+    /// Shortens the connect timeout of nodes that a resource can do without.
+    pub fn shorten_connect_timeouts(&mut self, can_spare: impl Fn(&NodeKey) -> bool) {
+        let spared = self.targets.iter_mut().filter(|(key, _)| can_spare(key));
+        for (_, target) in spared {
+            *target = target.accepting_within(OPTIONAL_CONNECT_TIMEOUT);
+        }
+    }
+
+    /// Whether a plan must tolerate this error because the apply waits for the host. Core plans again right after it
+    /// has created a machine, and that plan is indistinguishable from the first one.
+    pub fn may_be_booting(&self, error: &HostError) -> bool {
+        error.is_unreachable()
+            || matches!(error, HostError::Connect { key, source } if self.managed.contains(key) && source.may_be_booting())
+    }
+
+    pub fn context(&self) -> &Arc<Context> {
+        &self.context
+    }
+
+    pub fn keys(&self) -> impl Iterator<Item = &NodeKey> {
+        self.targets.keys()
+    }
+
+    pub fn target(&self, key: &NodeKey) -> &Target {
+        &self.targets[key]
+    }
+
+    /// The helper on the host of a node.
+    pub async fn node(&self, key: &NodeKey) -> Result<Node, HostError> {
+        let node = self.context.pool.node(&self.targets[key]).await;
+        node.map_err(|source| HostError::Connect {
+            key: key.clone(),
+            source: Box::new(source),
+        })
+    }
+
+    /// One call to the helper on the host of a node. Boxed to reduce compile time: otherwise the compiler analyzes
+    /// this future again for every caller.
+    pub fn call<'a, T, C, F>(
+        &'a self,
+        key: &'a NodeKey,
+        name: &'static str,
+        call: C,
+    ) -> BoxFuture<'a, Result<T, HostError>>
+    where
+        T: Send + 'a,
+        C: FnOnce(Client) -> F + Send + 'a,
+        F: Future<Output = Result<tonic::Response<T>, tonic::Status>> + Send + 'a,
+    {
+        Box::pin(async move {
+            let node = self.node(key).await?;
+            tracing::debug!(node = %key, host = self.targets[key].host, call = name, "calling");
+            let answer = node.call_within(limit(name), name, call).await;
+            if answer.is_ok() {
+                self.failing
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .remove(key);
+            }
+            answer.map_err(|source| HostError::Call {
+                key: key.clone(),
+                source: Box::new(source),
+            })
+        })
+    }
+
+    /// Observes one host.
+    pub async fn observe(
+        &self,
+        key: &NodeKey,
+        request: ObserveRequest,
+    ) -> Result<ObserveResponse, HostError> {
+        self.call(key, "Observe", |mut client| async move {
+            client.observe(request).await
+        })
+        .await
+    }
+
+    /// Whether the same call can succeed soon. An unreachable host is waited for, but not forever.
+    pub fn retry(&self, error: &HostError) -> Retry {
+        let (key, patience, kind) = match error {
+            HostError::NotYet(_) => return Retry::NotYet,
+            HostError::Ca { retry, .. } => return *retry,
+            HostError::Download { .. } | HostError::Refused { .. } => return Retry::Permanent,
+            HostError::Connect { source, .. } if !source.is_transient() => return Retry::Permanent,
+            HostError::Connect { key, .. } => (key, UNREACHABLE_TIMEOUT, Retry::Transient),
+            HostError::Call { key, source } if source.is_lost() => {
+                (key, UNREACHABLE_TIMEOUT, Retry::Transient)
+            }
+            HostError::Call { key, source } => match source.failure().map(Failure::kind) {
+                Some(Kind::Locked) => (key, LOCK_TIMEOUT, Retry::Transient),
+                Some(Kind::NotYet) => (key, LOCK_TIMEOUT, Retry::NotYet),
+                Some(Kind::CaUnavailable) => (key, UNREACHABLE_TIMEOUT, Retry::Transient),
+                _ => return Retry::Permanent,
+            },
+        };
+        let mut failing = self.failing.lock().unwrap_or_else(PoisonError::into_inner);
+        let since = failing.entry(key.clone()).or_insert_with(Instant::now);
+        if since.elapsed() < patience {
+            kind
+        } else {
+            Retry::Permanent
+        }
+    }
+}
+
+/// Runs queries concurrently, and drops those that finish more than `grace` after the first result that matters.
+pub async fn join_with_grace<T>(
+    calls: impl Iterator<Item = impl Future<Output = T>>,
+    matters: impl Fn(&T) -> bool,
+    grace: Duration,
+) -> Vec<T> {
+    let mut calls: FuturesUnordered<_> = calls.collect();
+    let (mut answers, mut deadline) = (Vec::new(), None);
+    loop {
+        let next = calls.next();
+        let next = match deadline {
+            None => next.await,
+            Some(deadline) => timeout_at(deadline, next).await.unwrap_or_default(),
+        };
+        let Some(answer) = next else { return answers };
+        if matters(&answer) {
+            deadline.get_or_insert_with(|| Instant::now() + grace);
+        }
+        answers.push(answer);
+    }
+}

@@ -1,0 +1,13 @@
+//! What the resources of both products run on: the session, hosts, the executor and diagnostics.
+
+#![allow(missing_docs, reason = "some names need no explanation")]
+
+pub mod computed;
+pub mod config;
+pub mod diagnostics;
+pub mod executor;
+pub mod hosts;
+pub mod mutex;
+pub mod session;
+pub mod setup;
+pub mod ssh;

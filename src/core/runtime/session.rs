@@ -1,0 +1,106 @@
+//! What all resources of one run share: connections, logins, and who is running.
+
+use std::{
+    env,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use aws_lc_rs::rand;
+use host::{Dial, HelperSource, Pool, Target};
+use planning::config::node::NodeConfig;
+use tokio::sync::watch;
+
+use crate::ssh::{BadTarget, Logins};
+
+/// Each Configure call creates a new one, so in a process that serves several runs (`-debug`), stopping one run does not
+/// affect the next.
+pub struct Session {
+    pub pool: Pool,
+    pub logins: Logins,
+    /// Whether hosts may pass the helper to each other.
+    relays_helper: bool,
+    /// False for the simulation's model hosts, which do not boot.
+    pub waits_for_boot: bool,
+    /// Identifies this run in locks and logs on the hosts.
+    pub operator: String,
+    /// The user and working directory, for the hosts' journals.
+    pub origin: String,
+    /// Becomes `true` when Core asks the provider to stop.
+    pub stop: watch::Sender<bool>,
+}
+
+impl Session {
+    /// With `dial`, hosts are not reached by SSH.
+    pub fn new(
+        logins: Logins,
+        helpers: HelperSource,
+        relays_helper: bool,
+        dial: Option<Arc<dyn Dial>>,
+    ) -> Self {
+        let user = user();
+        let operator = operator(&user);
+        Self {
+            waits_for_boot: dial.is_none(),
+            pool: match dial {
+                Some(dial) => Pool::over(dial, &operator),
+                None => Pool::new(helpers, &operator),
+            },
+            logins,
+            relays_helper,
+            operator,
+            origin: origin(&user),
+            stop: watch::Sender::new(false),
+        }
+    }
+
+    /// Resolves a node's SSH settings.
+    pub fn target(&self, node: &NodeConfig) -> Result<Target, BadTarget> {
+        let target = self.logins.target(node)?;
+        if self.relays_helper
+            && let Ok(address) = node.address.as_ref().unwrap_or(&node.host).parse()
+        {
+            self.pool.relay_helper(&target, address);
+        }
+        Ok(target)
+    }
+}
+
+/// "root@ci": this process's user.
+fn user() -> String {
+    let user = ["LOGNAME", "USER"]
+        .iter()
+        .find_map(|name| env::var(name).ok().filter(|user| !user.is_empty()))
+        .unwrap_or_else(|| format!("uid {}", rustix::process::geteuid().as_raw()));
+    let system = rustix::system::uname();
+    format!("{user}@{}", system.nodename().to_string_lossy())
+}
+
+/// "apply by root@ci pid 4711", for runs that wait for a lock.
+fn operator(user: &str) -> String {
+    format!("apply by {user} pid {}", std::process::id())
+}
+
+/// "root@ci in /live/clusters/k8s", for runs that meet a creation that was not finished.
+fn origin(user: &str) -> String {
+    match env::current_dir() {
+        Ok(directory) => format!("{user} in {}", directory.display()),
+        Err(_) => user.to_owned(),
+    }
+}
+
+/// A new uid: 16 hexadecimal digits.
+pub fn new_id() -> String {
+    let mut bytes = [0; 8];
+    rand::fill(&mut bytes).expect("the system provides random numbers");
+    hex::encode(bytes)
+}
+
+/// `$XDG_CACHE_HOME/terraform-provider-etcd`, or the same under `~/.cache`.
+pub fn cache_directory() -> Option<PathBuf> {
+    let set = |name: &str| env::var_os(name).filter(|value| !value.is_empty());
+    set("XDG_CACHE_HOME")
+        .map(PathBuf::from)
+        .or_else(|| set("HOME").map(|home| Path::new(&home).join(".cache")))
+        .map(|base| base.join("terraform-provider-etcd"))
+}

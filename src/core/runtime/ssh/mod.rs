@@ -1,0 +1,144 @@
+//! How the provider and the CLI commands log in to hosts.
+
+mod openssh;
+#[cfg(test)]
+mod properties;
+mod schema;
+mod settings;
+
+use std::{
+    collections::BTreeMap,
+    env,
+    path::{Path as FilePath, PathBuf},
+    sync::{Arc, Mutex},
+};
+
+use host::{FirstUse, Target};
+use planning::config::node::NodeConfig;
+use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
+
+pub use self::{schema::blocks, settings::Settings};
+use crate::mutex::held;
+
+/// An invalid SSH setting of a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BadTarget {
+    /// The attribute of the node.
+    pub member: &'static str,
+    /// The reason, as a sentence.
+    pub why: String,
+}
+
+/// What identifies a machine within one run: host, port, profile and `machine`.
+type MachineKey = (String, Option<i64>, Option<String>, Option<String>);
+
+/// The `ssh` and `ssh_profile` blocks of a provider, and the host keys that are pinned in this run.
+pub struct Logins {
+    default: Settings,
+    profiles: BTreeMap<String, Settings>,
+    pins: Mutex<BTreeMap<MachineKey, FirstUse>>,
+}
+
+impl Logins {
+    /// Reads the provider's configuration, which must be wholly known.
+    pub fn read(config: &Value, diagnostics: &mut Diagnostics) -> Self {
+        let block = settings::with_environment(config.get("ssh"), |name| env::var(name).ok());
+        let default = Settings::read(&block, &Path::attribute("ssh"), diagnostics);
+        let mut profiles = BTreeMap::new();
+        for (index, block) in (0..).zip(config.get("ssh_profile").as_list().unwrap_or_default()) {
+            let path = Path::attribute("ssh_profile").index(index);
+            let name = block.get("name").as_str().unwrap_or_default().to_owned();
+            let settings = Settings::read(block, &path, diagnostics);
+            if profiles.insert(name.clone(), settings).is_some() {
+                let detail = format!("ssh_profile \"{name}\" is defined more than once.");
+                diagnostics.push(
+                    Diagnostic::error("Duplicate SSH profile", detail).at(path.member("name")),
+                );
+            }
+        }
+        Self {
+            default,
+            profiles,
+            pins: Mutex::default(),
+        }
+    }
+
+    /// How to reach a node.
+    pub fn target(&self, node: &NodeConfig) -> Result<Target, BadTarget> {
+        let mut target = self.settings(node)?.target(node)?;
+        Arc::make_mut(&mut target.profile).first_use = self.first_use(node);
+        Ok(target)
+    }
+
+    /// Like [`Self::target`], for callers that store no pin and therefore must not trust a key on first use.
+    pub fn known_target(&self, node: &NodeConfig) -> Result<Target, BadTarget> {
+        let mut target = self.settings(node)?.target(node)?;
+        Arc::make_mut(&mut target.profile).first_use = self.existing_pin(node);
+        Ok(target)
+    }
+
+    /// The key that a resource has pinned for this host. Data sources do not know `machine`, so a pin under any value of
+    /// it counts, unless such pins differ.
+    pub fn existing_pin(&self, node: &NodeConfig) -> Option<FirstUse> {
+        let own = self.first_use(node)?;
+        if own.key().is_some() {
+            return Some(own);
+        }
+        let pins: Vec<FirstUse> = held(&self.pins)
+            .iter()
+            .filter(|((host, port, profile, _), pin)| {
+                *host == node.host
+                    && *port == node.port
+                    && *profile == node.ssh_profile
+                    && pin.key().is_some()
+            })
+            .map(|(_, pin)| pin.clone())
+            .collect();
+        let first = pins.first()?;
+        pins.iter()
+            .all(|pin| pin.key() == first.key())
+            .then(|| first.clone())
+    }
+
+    fn settings(&self, node: &NodeConfig) -> Result<&Settings, BadTarget> {
+        let Some(name) = &node.ssh_profile else {
+            return Ok(&self.default);
+        };
+        self.profiles.get(name).ok_or_else(|| {
+            let names: Vec<&str> = self.profiles.keys().map(String::as_str).collect();
+            let names = if names.is_empty() {
+                "none".to_owned()
+            } else {
+                names.join(", ")
+            };
+            BadTarget {
+                member: "ssh_profile",
+                why: format!("The provider has no ssh_profile named \"{name}\" (it has: {names})."),
+            }
+        })
+    }
+
+    /// The pin of a node's machine; `None` unless its host key is trusted on first use.
+    pub fn first_use(&self, node: &NodeConfig) -> Option<FirstUse> {
+        let applies = node.host_key.is_none() && self.settings(node).ok()?.trusts_first_use;
+        applies.then(|| {
+            let node = node.clone();
+            let key = (node.host, node.port, node.ssh_profile, node.machine);
+            held(&self.pins).entry(key).or_default().clone()
+        })
+    }
+
+    pub fn any_trusts_first_use(&self) -> bool {
+        let mut all = std::iter::once(&self.default).chain(self.profiles.values());
+        all.any(|settings| settings.trusts_first_use)
+    }
+}
+
+/// Expands a leading `~/` to the home directory.
+pub fn at_home(path: &str) -> PathBuf {
+    let home = env::var_os("HOME").filter(|home| !home.is_empty());
+    match (path.strip_prefix("~/"), home) {
+        (Some(rest), Some(home)) => FilePath::new(&home).join(rest),
+        _ => PathBuf::from(path),
+    }
+}

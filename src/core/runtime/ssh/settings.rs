@@ -1,0 +1,407 @@
+//! One set of SSH settings, and the target that it gives for a node.
+//!
+//! A value of the node wins over the settings, those over the OpenSSH configuration, and that over the default.
+
+mod export;
+
+use std::{env, path::PathBuf, sync::Arc, time::Duration};
+
+use host::{Bastion, HostKey, Identity, KnownHosts, Profile, Secret, Target};
+use planning::config::{duration::milliseconds, node::NodeConfig};
+use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
+
+use super::{
+    at_home,
+    openssh::{ConfigFile, HostConfig, Query},
+};
+use crate::{config::values::integer, ssh::BadTarget};
+
+const DEFAULT_USER: &str = "root";
+
+/// The keys that are tried if no credential is configured.
+const DEFAULT_KEY_FILES: [&str; 3] = ["~/.ssh/id_ed25519", "~/.ssh/id_ecdsa", "~/.ssh/id_rsa"];
+
+/// A longer chain of `ProxyJump` lines is taken for a loop.
+const MAX_JUMP_DEPTH: usize = 8;
+
+/// Attributes of the `ssh` block and the environment variables that supply them.
+pub(super) const VARIABLES: [(&str, &str); 7] = [
+    ("user", "ETCD_SSH_USER"),
+    ("private_key", "ETCD_SSH_PRIVATE_KEY"),
+    ("private_key_file", "ETCD_SSH_PRIVATE_KEY_FILE"),
+    ("passphrase", "ETCD_SSH_PASSPHRASE"),
+    ("known_hosts", "ETCD_SSH_KNOWN_HOSTS"),
+    ("known_hosts_file", "ETCD_SSH_KNOWN_HOSTS_FILE"),
+    ("config_file", "ETCD_SSH_CONFIG_FILE"),
+];
+
+/// Fills in an `ssh` block from the environment. A value that is set in either form, such as `private_key` or
+/// `private_key_file`, hides the variables of both forms.
+pub(super) fn with_environment(block: &Value, variable: impl Fn(&str) -> Option<String>) -> Value {
+    let mut filled = Value::Map(block.as_map().cloned().unwrap_or_default());
+    for (name, variable_name) in VARIABLES {
+        let stem = name.trim_end_matches("_file");
+        let is_set = !block.get(stem).is_null() || !block.get(&format!("{stem}_file")).is_null();
+        if let Some(text) = variable(variable_name).filter(|text| !is_set && !text.is_empty()) {
+            filled.set(name, Value::string(text));
+        }
+    }
+    filled
+}
+
+/// An `ssh` or `ssh_profile` block, or the options of a command.
+#[derive(Default)]
+pub struct Settings {
+    login: Login,
+    sudo_password: Option<Secret>,
+    connect_timeout: Option<Duration>,
+    jump_hosts: Vec<JumpHost>,
+    proxy_command: Option<String>,
+    config: Option<ConfigFile>,
+    pub(super) trusts_first_use: bool,
+}
+
+/// The settings that hosts and jump hosts have in common.
+#[derive(Default)]
+struct Login {
+    user: Option<String>,
+    port: Option<u16>,
+    keys: Vec<Identity>,
+    passphrase: Option<Secret>,
+    password: Option<Secret>,
+    agent: Option<bool>,
+    known_hosts: Vec<KnownHosts>,
+}
+
+struct JumpHost {
+    host: String,
+    host_key: Option<HostKey>,
+    login: Login,
+}
+
+/// What precedes a host: the last jump host, and the command that reaches the first hop.
+type Route = (Option<Bastion>, Option<String>);
+
+impl Settings {
+    /// Reads a block; problems are reported below `path`.
+    pub(super) fn read(block: &Value, path: &Path, diagnostics: &mut Diagnostics) -> Self {
+        let mut error = |name, summary: &str, detail: String| {
+            diagnostics.push(Diagnostic::error(summary, detail).at(path.clone().member(name)));
+        };
+        let connect_timeout = block.get("connect_timeout").as_str().and_then(|text| {
+            let limit = milliseconds(text).filter(|limit| *limit > 0);
+            if limit.is_none() {
+                let detail = format!("\"{text}\" is not a duration such as \"10s\".");
+                error("connect_timeout", "Invalid timeout", detail);
+            }
+            limit.map(Duration::from_millis)
+        });
+        let proxy_command = block.get("proxy_command").as_str();
+        if let Some(Err(reason)) = proxy_command.map(check_proxy_command) {
+            error(
+                "proxy_command",
+                "Invalid proxy command",
+                format!("The command cannot be used: {reason}."),
+            );
+        }
+        let chain = block.get("jump_host").as_list().unwrap_or_default();
+        let bastion = block.get("bastion");
+        if !bastion.is_null() && !chain.is_empty() {
+            let detail = "Set either bastion or jump_host. To put the bastion into the chain, rename its block to jump_host.";
+            error("bastion", "Conflicting jump hosts", detail.to_owned());
+        }
+        let mut jump_hosts = Vec::new();
+        if !bastion.is_null() {
+            jump_hosts.push(JumpHost::read(
+                bastion,
+                &path.clone().member("bastion"),
+                diagnostics,
+            ));
+        }
+        for (index, hop) in (0..).zip(chain) {
+            let path = path.clone().member("jump_host").index(index);
+            jump_hosts.push(JumpHost::read(hop, &path, diagnostics));
+        }
+        let config = block
+            .get("config_file")
+            .as_str()
+            .filter(|file| *file != "none");
+        Self {
+            login: Login::read(block, path, diagnostics),
+            sudo_password: secret(block.get("sudo_password")),
+            connect_timeout,
+            jump_hosts,
+            proxy_command: proxy_command.map(str::to_owned),
+            config: config.map(|file| ConfigFile::new(at_home(file))),
+            trusts_first_use: block.get("trust_on_first_use").as_bool() == Some(true),
+        }
+    }
+
+    /// The settings of a command. `options` has the attributes of an `ssh` block. Unlike the provider, a command reads
+    /// `~/.ssh/config` by default, and offers the agent's keys in addition to a named one.
+    ///
+    /// # Errors
+    /// The OpenSSH configuration cannot be read.
+    pub fn of_command(options: &Value, connect_timeout: Duration) -> Result<Self, String> {
+        let mut block = with_environment(options, |name| env::var(name).ok());
+        if block.get("config_file").is_null() && at_home("~/.ssh/config").is_file() {
+            block.set("config_file", Value::string("~/.ssh/config"));
+        }
+        let mut settings = Self::read(&block, &Path::attribute("ssh"), &mut Diagnostics::new());
+        if let Some(config) = &settings.config {
+            config.text()?;
+        }
+        if !settings.login.keys.is_empty() && agent_socket().is_some() {
+            settings.login.agent = Some(true);
+        }
+        settings.connect_timeout = Some(connect_timeout);
+        Ok(settings)
+    }
+
+    /// How to reach a node. Its `ssh_profile` is the caller's concern.
+    pub fn target(&self, node: &NodeConfig) -> Result<Target, BadTarget> {
+        let bad = |member, why: String| BadTarget { member, why };
+        let port = node
+            .port
+            .map(parse_port)
+            .transpose()
+            .map_err(|why| bad("port", why))?;
+        let host_key = node
+            .host_key
+            .as_deref()
+            .map(str::parse::<HostKey>)
+            .transpose();
+        let host_key = host_key.map_err(|error| bad("host_key", format!("It is {error}.")))?;
+        let query = Query {
+            host: node.host.clone(),
+            user: node.user.clone().or_else(|| self.login.user.clone()),
+            port: port.or(self.login.port),
+            default_user: Some(DEFAULT_USER),
+            ignores_route: !self.jump_hosts.is_empty() || self.proxy_command.is_some(),
+        };
+        let config = self.resolve(&query).map_err(|why| bad("host", why))?;
+        let route = if query.ignores_route {
+            self.configured_route()
+        } else {
+            self.route_to(&config, 0)
+        };
+        let mut profile = Profile::new(&config.user);
+        (profile.bastion, profile.proxy_command) = route.map_err(|why| bad("host", why))?;
+        profile.identities = self.login.identities(&config);
+        profile.known_hosts = self.login.known_hosts(&config);
+        profile.host_key_alias = config.host_key_alias;
+        profile.sudo_password.clone_from(&self.sudo_password);
+        if let Some(limit) = self.connect_timeout.or(config.connect_timeout) {
+            profile.timing.connect = limit;
+        }
+        Ok(Target {
+            host: config.host_name,
+            port: config.port,
+            user: None,
+            host_key,
+            profile: Arc::new(profile),
+        })
+    }
+
+    fn resolve(&self, query: &Query) -> Result<HostConfig, String> {
+        match &self.config {
+            Some(config) => config.resolve(query),
+            None => Ok(HostConfig::defaults(query)),
+        }
+    }
+
+    /// The route that the block itself describes.
+    fn configured_route(&self) -> Result<Route, String> {
+        let (mut last, mut command) = (None, self.proxy_command.clone());
+        for hop in &self.jump_hosts {
+            let query = Query {
+                host: hop.host.clone(),
+                user: hop.login.user.clone(),
+                port: hop.login.port,
+                default_user: Some(DEFAULT_USER),
+                ignores_route: last.is_some() || command.is_some(),
+            };
+            let config = self.resolve(&query)?;
+            if !query.ignores_route {
+                (last, command) = self.route_to(&config, 0)?;
+            }
+            last = Some(Bastion {
+                host_key: hop.host_key.clone(),
+                ..hop.login.bastion(config, last)
+            });
+        }
+        Ok((last, command))
+    }
+
+    /// The route of `ProxyJump` and `ProxyCommand`. As in OpenSSH, only the first hop of a list has a route of its own.
+    fn route_to(&self, config: &HostConfig, depth: usize) -> Result<Route, String> {
+        if depth > MAX_JUMP_DEPTH {
+            return Err(format!(
+                "ProxyJump of {} in the SSH configuration forms a loop.",
+                config.host_name
+            ));
+        }
+        // The password and the user are those of the target; keys and known hosts serve the whole route.
+        let login = Login {
+            keys: self.login.keys.clone(),
+            passphrase: self.login.passphrase.clone(),
+            agent: self.login.agent,
+            known_hosts: self.login.known_hosts.clone(),
+            ..Login::default()
+        };
+        let (mut last, mut command) = (None, config.proxy_command.clone());
+        for (index, hop) in config.jump_hosts.iter().enumerate() {
+            let config = self.resolve(&Query {
+                ignores_route: index > 0,
+                ..hop.clone()
+            })?;
+            if index == 0 {
+                (last, command) = self.route_to(&config, depth + 1)?;
+            }
+            let own = Login::default().identities(&config);
+            let mut bastion = login.bastion(config, last);
+            for identity in own {
+                if login.agent != Some(false) && !bastion.identities.contains(&identity) {
+                    bastion.identities.push(identity);
+                }
+            }
+            last = Some(bastion);
+        }
+        Ok((last, command))
+    }
+}
+
+impl Login {
+    fn read(block: &Value, path: &Path, diagnostics: &mut Diagnostics) -> Self {
+        let text = |name: &str| block.get(name).as_str().map(str::to_owned);
+        let passphrase = secret(block.get("passphrase"));
+        let file = text("private_key_file").map(|file| Identity::KeyFile {
+            path: at_home(&file),
+            passphrase: passphrase.clone(),
+            certificate_file: text("certificate_file").map(|file| at_home(&file)),
+        });
+        let inline = secret(block.get("private_key")).map(|pem| Identity::Key {
+            pem,
+            passphrase: passphrase.clone(),
+            certificate: text("certificate"),
+        });
+        let port_path = path.clone().member("port");
+        let port = integer(block.get("port"), port_path.clone(), diagnostics).and_then(|port| {
+            let report =
+                |detail| diagnostics.push(Diagnostic::error("Invalid port", detail).at(port_path));
+            parse_port(port).map_err(report).ok()
+        });
+        let known_file = text("known_hosts_file").map(|file| KnownHosts::File(at_home(&file)));
+        let known_text = text("known_hosts").map(|text| KnownHosts::Text {
+            name: "known_hosts".to_owned(),
+            text,
+        });
+        Self {
+            user: text("user"),
+            port,
+            keys: file.into_iter().chain(inline).collect(),
+            passphrase,
+            password: secret(block.get("password")),
+            agent: block.get("agent").as_bool(),
+            known_hosts: known_file.into_iter().chain(known_text).collect(),
+        }
+    }
+
+    fn identities(&self, config: &HostConfig) -> Vec<Identity> {
+        let key_file = |path: PathBuf| Identity::KeyFile {
+            path,
+            passphrase: self.passphrase.clone(),
+            certificate_file: config.certificate_file.clone(),
+        };
+        let has_credential = !self.keys.is_empty() || self.password.is_some();
+        let mut identities = self.keys.clone();
+        if !has_credential {
+            identities.extend(config.identity_files.iter().cloned().map(key_file));
+        }
+        if !has_credential && identities.is_empty() && self.agent != Some(true) {
+            let files = DEFAULT_KEY_FILES.map(at_home).into_iter();
+            identities.extend(files.filter(|path| path.is_file()).map(key_file));
+        }
+        let socket = config.identity_agent.clone().unwrap_or_else(agent_socket);
+        let offers_all = self.agent.unwrap_or(!has_credential) && !config.identities_only;
+        identities.extend(match (self.agent, socket) {
+            // The login then reports that there is no agent.
+            (Some(true), None) => Some(Identity::Agent {
+                socket: PathBuf::new(),
+            }),
+            (Some(false), _) | (None, None) => None,
+            (_, Some(socket)) if offers_all => Some(Identity::Agent { socket }),
+            (_, Some(socket)) => Some(Identity::AgentSelection { socket }),
+        });
+        identities.extend(self.password.clone().map(Identity::Password));
+        identities
+    }
+
+    fn known_hosts(&self, config: &HostConfig) -> Vec<KnownHosts> {
+        match &config.known_hosts_files {
+            _ if !self.known_hosts.is_empty() => self.known_hosts.clone(),
+            Some(files) => files.iter().cloned().map(KnownHosts::File).collect(),
+            None => vec![KnownHosts::File(at_home("~/.ssh/known_hosts"))],
+        }
+    }
+
+    fn bastion(&self, config: HostConfig, previous: Option<Bastion>) -> Bastion {
+        Bastion {
+            identities: self.identities(&config),
+            known_hosts: self.known_hosts(&config),
+            host: config.host_name,
+            port: config.port,
+            user: config.user,
+            host_key_alias: config.host_key_alias,
+            host_key: None,
+            bastion: previous.map(Box::new),
+        }
+    }
+}
+
+impl JumpHost {
+    fn read(block: &Value, path: &Path, diagnostics: &mut Diagnostics) -> Self {
+        let host_key = block.get("host_key").as_str().and_then(|text| {
+            let report = |error| {
+                let diagnostic = Diagnostic::error("Invalid host key", format!("It is {error}."));
+                diagnostics.push(diagnostic.at(path.clone().member("host_key")));
+            };
+            text.parse::<HostKey>().map_err(report).ok()
+        });
+        Self {
+            host: block.get("host").as_str().unwrap_or_default().to_owned(),
+            host_key,
+            login: Login::read(block, path, diagnostics),
+        }
+    }
+}
+
+fn check_proxy_command(command: &str) -> Result<String, String> {
+    if command.trim().is_empty() {
+        return Err("it is empty".to_owned());
+    }
+    host::expand_tokens(command, |token| match token {
+        'h' | 'p' | 'r' => Ok(String::new()),
+        other => Err(format!(
+            "%{other} is not one of the tokens %h, %p, %r and %%"
+        )),
+    })
+}
+
+fn parse_port(port: i64) -> Result<u16, String> {
+    let parsed = u16::try_from(port).ok().filter(|port| *port > 0);
+    parsed.ok_or_else(|| format!("{port} is not a port (1 to 65535)."))
+}
+
+fn agent_socket() -> Option<PathBuf> {
+    env::var_os("SSH_AUTH_SOCK")
+        .filter(|path| !path.is_empty())
+        .map(PathBuf::from)
+}
+
+fn secret(value: &Value) -> Option<Secret> {
+    value.as_str().map(Secret::new)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,43 @@
+//! Has a host save a change of access in the buckets of its cluster (ADR 35).
+
+use std::time::Duration;
+
+use host::proto::SaveAccessRequest;
+use planner::{etcd_backup_schedule::Cluster, name::NodeKey};
+use runtime::diagnostics::sentence;
+use tf_plugin::{Diagnostic, Diagnostics};
+use tokio::time::timeout;
+
+use crate::remote::hosts::Hosts;
+
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Asks one of these hosts after another. The change is in effect already, so a failure is a warning.
+pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, cluster: &Cluster) -> Diagnostics {
+    let mut failure = None;
+    for key in keys {
+        let request = SaveAccessRequest {
+            cluster_id: cluster.id.clone(),
+        };
+        let call = hosts.call(key, "SaveAccess", |mut client| async move {
+            client.save_access(request).await
+        });
+        match timeout(TIMEOUT, call).await {
+            Ok(Ok(saved)) if saved.schedules > 0 => return Diagnostics::new(),
+            // It has no schedule, or is not known to have one.
+            Ok(Ok(_)) => {}
+            Ok(Err(error)) if error.is_unreachable() => {}
+            Ok(Err(error)) => failure = Some(error.line()),
+            Err(_) => failure = Some(format!("saving it timed out after {} s", TIMEOUT.as_secs())),
+        }
+    }
+    failure.map_or_else(Diagnostics::new, |why| {
+        let detail = format!(
+            "{} The change is in effect, but a recovery on new hosts would revert it until the next backup succeeds.\nHint: Run \
+             `terraform-provider-etcd backup {}` when the bucket is available.",
+            sentence(&why),
+            cluster.name
+        );
+        Diagnostic::warning("The change of access was not saved in the bucket", detail).into()
+    })
+}

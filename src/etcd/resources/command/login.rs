@@ -1,0 +1,53 @@
+//! The SSH login of the commands, from their flags, the environment and `~/.ssh/config`.
+
+use std::{error::Error, sync::OnceLock, time::Duration};
+
+use host::{HelperError, HelperSource, Pool};
+use planner::config::node::NodeConfig;
+use tf_plugin::Value;
+
+use super::arguments::LoginArguments;
+use crate::{config::ssh::Settings, etcd_status::HostAccess};
+
+/// The binary passes the helpers down, so that a change of the helper does not recompile this crate.
+pub(super) static HELPERS: OnceLock<fn() -> Result<HelperSource, HelperError>> = OnceLock::new();
+
+/// How long the helper may wait for a slow or hung member. The host is not unreachable meanwhile.
+const SLOW_MEMBER: Duration = Duration::from_secs(25);
+
+/// Prepares connections to hosts. `--user` overrides the user of a node in the state.
+pub(super) fn host_access(arguments: &LoginArguments) -> Result<HostAccess, Box<dyn Error>> {
+    let settings = ssh_settings(arguments)?;
+    let user = arguments.user.clone();
+    let operator = format!("the CLI with pid {}", std::process::id());
+    Ok(HostAccess {
+        pool: Pool::new(
+            HELPERS.get().ok_or("this build has no helper")?()?,
+            &operator,
+        ),
+        route: Box::new(move |node| {
+            let user = user.clone().or_else(|| node.user.clone());
+            settings.target(&NodeConfig {
+                user,
+                ..node.clone()
+            })
+        }),
+        timeout: connect_timeout(arguments) * 2 + SLOW_MEMBER,
+    })
+}
+
+/// The flags as the equivalent `ssh` block.
+pub(super) fn ssh_settings(arguments: &LoginArguments) -> Result<Settings, String> {
+    let attributes = [
+        ("user", &arguments.user),
+        ("private_key_file", &arguments.identity),
+        ("known_hosts_file", &arguments.known_hosts),
+        ("config_file", &arguments.ssh_config),
+    ];
+    let attributes = attributes.map(|(name, flag)| (name, Value::optional_string(flag.as_deref())));
+    Settings::of_command(&Value::object(attributes), connect_timeout(arguments))
+}
+
+fn connect_timeout(arguments: &LoginArguments) -> Duration {
+    Duration::from_secs(arguments.timeout.into())
+}

@@ -1,0 +1,147 @@
+//! The CLI: commands for running the provider binary directly, outside OpenTofu and Terraform.
+
+mod arguments;
+mod backups;
+mod completion;
+mod discover;
+mod doctor;
+mod go_syntax;
+mod install;
+mod login;
+mod mirror;
+mod status;
+
+use std::{
+    error::Error,
+    fs,
+    io::{self, Write},
+    os::unix::fs::PermissionsExt,
+    path::Path,
+    process::ExitCode,
+};
+
+use clap::{
+    CommandFactory as _, Parser as _,
+    error::{ContextKind, ContextValue, ErrorKind},
+};
+use planner::etcd_status::Health;
+use runtime::diagnostics::chain;
+use tempfile::NamedTempFile;
+
+use self::arguments::{Arguments, Command};
+
+const BINARY: &str = "terraform-provider-etcd";
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// `EX_USAGE` of sysexits(3).
+const EXIT_USAGE: u8 = 64;
+
+/// The standard output and exit code of a command that ran to completion.
+#[derive(Default)]
+struct Output {
+    text: String,
+    exit_code: u8,
+}
+
+impl From<String> for Output {
+    fn from(text: String) -> Self {
+        Self { text, exit_code: 0 }
+    }
+}
+
+type CommandResult = Result<Output, Box<dyn Error>>;
+
+/// The definition of all commands and flags.
+pub fn definition() -> clap::Command {
+    Arguments::command()
+}
+
+/// Runs the command in `arguments`, which exclude the name of the binary.
+pub fn run(
+    arguments: &[&str],
+    helpers: fn() -> Result<host::HelperSource, host::HelperError>,
+) -> ExitCode {
+    login::HELPERS.get_or_init(|| helpers);
+    let mut definition = definition();
+    let arguments = go_syntax::normalize(&definition, arguments);
+    let Some(name) = arguments.first() else {
+        return fail(&definition.render_long_help().to_string(), 1);
+    };
+    let line = std::iter::once(BINARY).chain(arguments.iter().map(String::as_str));
+    match Arguments::try_parse_from(line).map(|parsed| execute(parsed.command)) {
+        Ok(Ok(output)) => print(&output),
+        Ok(Err(error)) => fail(&format!("error: {}\n", chain(&*error)), failure_code(name)),
+        // `--help` and `--version`.
+        Err(error) if !error.use_stderr() => print(&error.to_string().into()),
+        Err(error) if is_bad_operand(&error, definition.find_subcommand(name)) => {
+            fail(&error.to_string(), failure_code(name))
+        }
+        Err(error) => fail(&error.to_string(), EXIT_USAGE),
+    }
+}
+
+fn execute(command: Command) -> CommandResult {
+    match command {
+        Command::Status(arguments) => status::run(&arguments),
+        Command::Doctor(arguments) => doctor::run(&arguments),
+        Command::Backup(arguments) => backups::take::run(&arguments),
+        Command::Backups(arguments) => backups::list::run(&arguments),
+        Command::Recover(arguments) => backups::recover::run(&arguments),
+        Command::Discover(arguments) => discover::run(&arguments),
+        Command::Install => Ok(install::run()?.into()),
+        Command::Mirror(arguments) => Ok(mirror::run(&arguments)?.into()),
+        Command::Completion { shell } => Ok(completion::script(shell)?.into()),
+    }
+}
+
+/// Commands that report health fail with "unknown", because monitoring systems read exit code 1 as a warning.
+fn failure_code(command: &str) -> u8 {
+    match command {
+        "status" | "doctor" | "discover" => Health::Unknown.exit_code(),
+        _ => 1,
+    }
+}
+
+/// Whether the syntax was valid, but an operand is missing, surplus or invalid. The documented exit code for that is the
+/// command's failure code, not [`EXIT_USAGE`].
+fn is_bad_operand(error: &clap::Error, command: Option<&clap::Command>) -> bool {
+    let context = |kind| match error.get(kind) {
+        Some(ContextValue::String(text)) => text.as_str(),
+        _ => "",
+    };
+    match error.kind() {
+        ErrorKind::MissingRequiredArgument | ErrorKind::ValueValidation => true,
+        // clap reports a flag without a value as one with an empty value.
+        ErrorKind::InvalidValue => !context(ContextKind::InvalidValue).is_empty(),
+        ErrorKind::UnknownArgument => {
+            !context(ContextKind::InvalidArg).starts_with('-')
+                && command.is_some_and(|command| command.get_positionals().next().is_some())
+        }
+        _ => false,
+    }
+}
+
+fn print(output: &Output) -> ExitCode {
+    // A closed pipe, as with `| head`, must not change the exit code.
+    let _ = io::stdout().write_all(output.text.as_bytes());
+    ExitCode::from(output.exit_code)
+}
+
+fn fail(text: &str, exit_code: u8) -> ExitCode {
+    // There is nowhere to report a failed write to standard error.
+    let _ = io::stderr().write_all(text.as_bytes());
+    ExitCode::from(exit_code)
+}
+
+/// Copies a file atomically, replacing the destination. `from` and `to` may be the same file.
+fn place(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
+    let directory = to.parent().unwrap_or_else(|| Path::new("."));
+    fs::create_dir_all(directory)?;
+    let mut file = NamedTempFile::new_in(directory)?;
+    io::copy(&mut fs::File::open(from)?, &mut file)?;
+    file.as_file()
+        .set_permissions(fs::Permissions::from_mode(mode))?;
+    file.persist(to)?;
+    Ok(())
+}

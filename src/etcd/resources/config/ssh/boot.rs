@@ -1,0 +1,159 @@
+//! Waiting for machines that the same apply has just created.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use futures::future::join_all;
+use host::{
+    Target,
+    proto::{FileQuery, ObserveRequest, ObserveResponse, file_fact::Kind},
+};
+use planner::config::node::NodeConfig;
+use runtime::diagnostics::chain;
+use tf_plugin::{Diagnostic, Diagnostics, Path};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::context::Context;
+
+/// cloud-init links the first file when it starts, and the second when its last stage ends.
+const STARTED: &str = "/run/cloud-init/status.json";
+const FINISHED: &str = "/run/cloud-init/result.json";
+const LAST_STAGE: &str = "cloud-final.service";
+
+/// Exists while systemd-logind has a shutdown or reboot scheduled.
+const SHUTDOWN: &str = "/run/systemd/shutdown/scheduled";
+
+const FIRST_PAUSE: Duration = Duration::from_millis(500);
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+
+/// cloud-init's `power_state` reboots only after cloud-init has exited.
+const REBOOT_GRACE: Duration = Duration::from_secs(3);
+
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Waits until each host accepts the login and has finished cloud-init. Returns a warning for each host that did not
+/// within `limit`. Errors are left to the operation that follows, which meets them again.
+pub(super) async fn wait(
+    context: &Context,
+    nodes: &BTreeMap<String, NodeConfig>,
+    limit: Duration,
+    operation: &str,
+) -> Diagnostics {
+    let waits = nodes.iter().map(|(key, node)| async move {
+        let target = context.target(node).ok()?;
+        let mut reason = "it did not answer".to_owned();
+        let mut stop = context.stop.subscribe();
+        tokio::select! {
+            _ = stop.wait_for(|is_stopped| *is_stopped) => return None,
+            ready = timeout(limit, until_ready(context, &target, &mut reason)) => ready.err()?,
+        };
+        let summary = format!("Host {} was not ready within {} s", node.host, limit.as_secs());
+        let detail = format!("The last check found: {reason}.\nHint: If it needs longer to boot, raise timeouts.{operation}.");
+        Some(Diagnostic::warning(summary, detail).at(Path::attribute("nodes").key(key)))
+    });
+    let mut diagnostics = Diagnostics::new();
+    for warning in join_all(waits).await.into_iter().flatten() {
+        diagnostics.push(warning);
+    }
+    diagnostics
+}
+
+async fn until_ready(context: &Context, target: &Target, last_reason: &mut String) {
+    let (started, mut pause) = (Instant::now(), FIRST_PAUSE);
+    let mut has_waited = false;
+    loop {
+        let mut obstacle = check(context, target, has_waited).await;
+        if obstacle.is_none() && has_waited {
+            sleep(REBOOT_GRACE).await;
+            obstacle = check(context, target, true).await;
+        }
+        let Some(reason) = obstacle else { return };
+        let elapsed_s = started.elapsed().as_secs();
+        tracing::info!(
+            host = target.host,
+            elapsed_s,
+            reason,
+            "waiting for the host to become ready"
+        );
+        (*last_reason, has_waited) = (reason, true);
+        sleep(pause).await;
+        pause = LONGEST_PAUSE.min(pause * 2);
+    }
+}
+
+/// Why the host is not ready; `None` if it is, or if waiting cannot help.
+async fn check(context: &Context, target: &Target, is_booting: bool) -> Option<String> {
+    let node = match context.pool.retry(target).await {
+        Ok(node) => node,
+        Err(error) => return error.may_be_booting().then(|| chain(&error)),
+    };
+    let query = |path: &str| FileQuery {
+        path: path.to_owned(),
+        content: false,
+    };
+    let request = ObserveRequest {
+        files: [STARTED, FINISHED, SHUTDOWN].map(query).to_vec(),
+        units: vec![LAST_STAGE.to_owned()],
+        ..ObserveRequest::default()
+    };
+    let call = node.call_within(OBSERVE_TIMEOUT, "Observe", |mut client| async move {
+        client.observe(request).await
+    });
+    match call.await {
+        Ok(facts) => obstacle(&facts, is_booting).map(str::to_owned),
+        Err(error) => (is_booting || error.is_lost()).then(|| error.to_string()),
+    }
+}
+
+fn obstacle(facts: &ObserveResponse, is_booting: bool) -> Option<&'static str> {
+    let exists = |path| {
+        facts
+            .files
+            .iter()
+            .any(|file| file.path == path && file.kind() != Kind::Absent)
+    };
+    let will_finish = facts.units.iter().any(|unit| {
+        unit.active_state == "activating"
+            || (unit.active_state == "inactive" && unit.unit_file_state.starts_with("enabled"))
+    });
+    if exists(STARTED) && !exists(FINISHED) && will_finish {
+        return Some("cloud-init is still running");
+    }
+    // On a host in service, it may be scheduled for tomorrow.
+    (is_booting && exists(SHUTDOWN)).then_some("a reboot is scheduled")
+}
+
+#[cfg(test)]
+mod tests {
+    use host::proto::{FileFact, UnitFact};
+
+    use super::*;
+
+    #[test]
+    fn waits_only_for_a_cloud_init_that_can_finish() {
+        let waits = |paths: &[&str], state: &str, file_state: &str, is_booting| {
+            let file = |path: &&str| FileFact {
+                path: (*path).to_owned(),
+                kind: Kind::Link.into(),
+                ..FileFact::default()
+            };
+            let facts = ObserveResponse {
+                files: paths.iter().map(file).collect(),
+                units: vec![UnitFact {
+                    active_state: state.to_owned(),
+                    unit_file_state: file_state.to_owned(),
+                    ..UnitFact::default()
+                }],
+                ..ObserveResponse::default()
+            };
+            obstacle(&facts, is_booting).is_some()
+        };
+        assert!(waits(&[STARTED], "inactive", "enabled", false));
+        assert!(waits(&[STARTED], "activating", "enabled", false));
+        assert!(!waits(&[STARTED], "inactive", "masked", false));
+        assert!(!waits(&[STARTED], "failed", "enabled", false));
+        assert!(!waits(&[STARTED, FINISHED], "activating", "enabled", false));
+        assert!(!waits(&[], "inactive", "enabled", true));
+        assert!(waits(&[SHUTDOWN], "active", "enabled", true));
+        assert!(!waits(&[SHUTDOWN], "active", "enabled", false));
+    }
+}

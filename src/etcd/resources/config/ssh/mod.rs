@@ -1,0 +1,14 @@
+//! What resources add to SSH logins: pinned host keys, inherited settings, and the wait for new machines.
+
+mod boot;
+mod cluster_handle;
+mod host_keys;
+mod resource;
+
+pub(crate) use runtime::ssh::{Logins, Settings};
+
+pub(crate) use self::{
+    cluster_handle::{extend_type as extend_cluster_type, member_nodes},
+    host_keys::{apply_stored as apply_stored_host_keys, enforce_all as enforce_pinned_host_keys},
+    resource::{Role, WithSsh},
+};

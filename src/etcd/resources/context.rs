@@ -1,0 +1,111 @@
+//! What the etcd resources of one run share.
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    ops::Deref,
+    sync::{Arc, Mutex},
+};
+
+use host::HostKey;
+use planner::{pki::certificate::Certificate, release::checksums::Archives};
+use runtime::{mutex::held, session::Session, setup};
+use tf_plugin::Diagnostic;
+
+use crate::{download::Downloads, lifecycle::state_index::InState, pki::external::Signers};
+
+pub(crate) struct Context {
+    pub(crate) session: Arc<Session>,
+    pub(crate) downloads: Downloads,
+    /// Expected checksums of the release archives.
+    pub(crate) archives: Archives,
+    /// The resources that this run has planned or created.
+    pub(crate) names: Names,
+    /// The objects in the state that this run has encountered.
+    pub(crate) in_state: InState,
+    /// The errors of the hosts that a refresh found with another key than their `host_key`.
+    pub(crate) wrong_keys: Mutex<HashMap<(String, HostKey), Diagnostic>>,
+    pub(crate) signers: Signers,
+    /// The certificates of the CAs that this run has planned, by their URLs.
+    pub(crate) authorities: Mutex<HashMap<Vec<String>, Vec<Certificate>>>,
+}
+
+/// The phase in which a name is reserved. They are separate because Core plans a creation again
+/// just before it applies it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum When {
+    Planned,
+    Created,
+}
+
+/// The names of new resources, by host. Two resources with the same name would own the same files.
+#[derive(Debug, Default)]
+pub(crate) struct Names(Mutex<BTreeSet<(When, String, String)>>);
+
+impl Names {
+    /// Reserves an owner name on hosts. Returns `false` if another creation in this run has it on
+    /// any of them.
+    pub(crate) fn take<'a>(
+        &self,
+        when: When,
+        owner: &str,
+        hosts: impl IntoIterator<Item = &'a str>,
+    ) -> bool {
+        let mut taken = held(&self.0);
+        let requested: BTreeSet<_> = hosts
+            .into_iter()
+            .map(|host| (when, owner.to_owned(), host.to_owned()))
+            .collect();
+        if requested.iter().any(|name| taken.contains(name)) {
+            return false;
+        }
+        taken.extend(requested);
+        true
+    }
+
+    /// Whether a creation in this run has reserved a name on any host.
+    pub(crate) fn has(&self, when: When, name: &str) -> bool {
+        let taken = held(&self.0);
+        taken.iter().any(|(at, own, _)| *at == when && own == name)
+    }
+}
+
+pub(crate) type Setup = setup::Setup<Context>;
+pub(crate) type Shared = setup::Shared<Context>;
+
+/// The known checksums of release archives; the defaults until the provider is configured.
+pub(crate) fn known_archives(setup: &Setup) -> Archives {
+    match setup {
+        Setup::Ready(context) => context.archives.clone(),
+        Setup::Missing | Setup::Unknown => Archives::default(),
+    }
+}
+
+impl Deref for Context {
+    type Target = Session;
+
+    fn deref(&self) -> &Session {
+        &self.session
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_can_be_reserved_once_per_host() {
+        let names = Names::default();
+        let owner = "etcd_cluster/k8s";
+        assert!(names.take(When::Planned, owner, ["a", "b"]));
+        assert!(names.take(When::Created, owner, ["a", "b"]));
+        assert!(names.take(When::Planned, owner, ["c", "d"]), "other hosts");
+        assert!(names.take(When::Planned, "etcd_cluster/events", ["a"]));
+        for when in [When::Planned, When::Created] {
+            assert!(!names.take(when, owner, ["b", "e"]));
+        }
+        assert!(
+            names.take(When::Planned, owner, ["e"]),
+            "a failed reservation reserves nothing"
+        );
+    }
+}

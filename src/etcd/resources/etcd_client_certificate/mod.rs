@@ -1,0 +1,186 @@
+//! The `etcd_client_certificate` resource: client certificates on hosts that use a cluster.
+
+mod config;
+mod ephemeral;
+mod schema;
+mod work;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
+use planner::{
+    etcd_client_certificate::{
+        Desired, Step, View, observed_paths, plan, reloaded, renewing, units,
+    },
+    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    name::NodeKey,
+    observation::observed::Observed,
+    release::checksums::Archives,
+};
+use runtime::{
+    diagnostics::HostError,
+    executor::{Ensure, Error, Limits},
+};
+use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
+
+use crate::{
+    context::Context,
+    on_hosts::{Job, Kind, Read, RunResult, Steps, Target, check_joining, run_steps},
+    pki::revocation,
+};
+
+pub(crate) use ephemeral::EphemeralCertificate;
+
+pub(crate) struct EtcdClientCertificate;
+
+#[async_trait]
+impl Kind for EtcdClientCertificate {
+    type Desired = Desired;
+
+    const DERIVED: &'static [&'static str] = &["apiserver_flags"];
+
+    const POSSIBLE_EFFECT: &'static str = "reissue certificates";
+
+    fn schema() -> Schema {
+        schema::schema()
+    }
+
+    fn read(values: &Value, _archives: &Archives, diagnostics: &mut Diagnostics) -> Read<Desired> {
+        config::read(values, diagnostics)
+    }
+
+    fn unknown(values: &Value) -> Vec<&'static str> {
+        config::unknown(values)
+    }
+
+    fn complete(change: &Change, planned: &mut Value, _archives: &Archives) {
+        config::complete(&change.config, planned);
+    }
+
+    fn check(values: &Value, _archives: &Archives) -> Diagnostics {
+        let mut diagnostics = config::check_roots(values);
+        diagnostics.extend(config::check_sans(values));
+        diagnostics.extend(revocation::check_cluster(values));
+        diagnostics
+    }
+
+    fn reserve(context: &Context, planned: &Value, read: &Read<Desired>) -> Diagnostics {
+        config::reserve_paths(context, planned, &read.nodes)
+    }
+
+    fn set_derived(state: &mut Value, _desired: &Desired) {
+        let flags = config::apiserver_flags(state);
+        state.set("apiserver_flags", flags);
+    }
+
+    fn request(desired: &Desired, _key: &NodeKey, _stage: Stage) -> ObserveRequest {
+        let issuer = desired.issuer.file_path();
+        let files = observed_paths(desired).into_iter().map(|path| FileQuery {
+            content: path == issuer,
+            path,
+        });
+        let issuer = &desired.issuer;
+        ObserveRequest {
+            files: files.collect(),
+            certificates: vec![
+                CertificateQuery {
+                    path: desired.ca_file.clone(),
+                    ..CertificateQuery::default()
+                },
+                CertificateQuery {
+                    path: desired.certificate_file.clone(),
+                    key_path: desired.key_file.clone(),
+                    root_path: issuer.root_path(),
+                    root_fingerprint: issuer.fingerprint.clone().unwrap_or_default(),
+                },
+            ],
+            units: units(desired),
+            users: vec![desired.user.clone()],
+            owners: vec![desired.owner()],
+            ..ObserveRequest::default()
+        }
+    }
+
+    async fn query(
+        target: &Target<Desired>,
+        stage: Stage,
+        view: &mut View,
+        config: &Value,
+        diagnostics: &mut Diagnostics,
+    ) {
+        if stage == Stage::PlanCreation {
+            diagnostics.extend(config::check_password(&view.desired, config));
+        }
+        check_joining::<Self>(target, view, diagnostics).await;
+    }
+
+    async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
+        let desired = &Desired {
+            replaced: renewing(&job.view).replaced,
+            ..job.desired.clone()
+        };
+        let (hosts, reloads) = (&job.target.hosts, reloaded(&job.view).is_some());
+        let (steps, _) = plan(desired, &job.view.observed);
+        let mut ran = run_steps::<Self>(Job { desired, ..job }, limits).await;
+        let is_due = |key: &&NodeKey| match &ran.result {
+            Ok(()) => true,
+            // An unreachable host does not delay the others. Only hosts that this apply changed are
+            // reloaded, so repeated failing applies do not reload them again.
+            Err(Error::Observe(_)) => steps.contains(&Step::Install {
+                node: (*key).clone(),
+            }),
+            Err(_) => false,
+        };
+        if reloads {
+            let due = hosts.keys().filter(is_due).collect();
+            let reloaded = work::reload(hosts, desired, due)
+                .await
+                .map_err(Error::Observe);
+            ran.result = reloaded.and(ran.result);
+        }
+        ran
+    }
+
+    fn check_removal(state: &Value) -> Diagnostics {
+        revocation::announce(state)
+    }
+
+    /// Revokes first, because a compromised host may no longer be reachable.
+    async fn before_removal(
+        context: &Arc<Context>,
+        _target: &Target<Desired>,
+        state: &Value,
+    ) -> Result<Diagnostics, Diagnostics> {
+        revocation::revoke(context, state).await
+    }
+
+    fn after_failed_removal(state: &Value) -> Diagnostics {
+        revocation::warn_already_revoked(state)
+    }
+}
+
+#[async_trait]
+impl Steps for EtcdClientCertificate {
+    type Step = Step;
+
+    fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
+        plan(desired, observed)
+    }
+
+    fn node(step: &Step) -> &NodeKey {
+        step.node()
+    }
+
+    fn is_claim(step: &Step) -> bool {
+        matches!(step, Step::ClaimCreation { .. })
+    }
+
+    async fn take(job: &Job<'_, Desired>, step: &Step) -> Result<Ensure, HostError> {
+        match step {
+            Step::Install { node } => work::install(job, node).await,
+            Step::Issue { node } => work::issue(job, node).await,
+            Step::ClaimCreation { node } => job.claim(node).await,
+        }
+    }
+}

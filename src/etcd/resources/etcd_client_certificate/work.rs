@@ -1,0 +1,101 @@
+//! Performs a client certificate's steps through the helper on each host.
+
+use host::proto::{Consumer, EnsureRequest, control_unit_request::Verb};
+use planner::{
+    etcd_client_certificate::{Desired, Manifest, installed, reload_stem, subject, units},
+    lifecycle::on_hosts::OnHosts as _,
+    name::NodeKey,
+};
+use runtime::{diagnostics::HostError, executor::Ensure};
+
+use crate::{
+    on_hosts::{Job, Target},
+    pki::{
+        external::Provisioner,
+        issuance::{self, Order},
+    },
+    remote::{
+        hosts::Hosts,
+        requests::{self, control, ensure},
+    },
+};
+
+/// Writes the root certificates and the renewal units.
+pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensure, HostError> {
+    let (Target { hosts, ca, .. }, desired) = (job.target, job.desired);
+    let issuer = &desired.issuer;
+    // Prefer a copy on the hosts, because the CA may be down and is needed only for signing.
+    let root = match issuance::known_root(hosts, issuer, key).await {
+        Some(root) => root,
+        None => issuance::root(hosts, ca, issuer).await?,
+    };
+    let manifest = Manifest {
+        format: 1,
+        id: desired.id.clone(),
+        node: key.clone(),
+        record: desired.record.clone(),
+    };
+    let owner = desired.owner();
+    let request = EnsureRequest {
+        owner: owner.clone(),
+        id: desired.id.clone(),
+        manifest: Some(manifest.to_json()),
+        items: requests::items(installed(desired, &root)),
+        ..EnsureRequest::default()
+    };
+    ensure(hosts, key, request).await?;
+    for unit in units(desired) {
+        for verb in [Verb::Enable, Verb::Start] {
+            control(hosts, key, &owner, &unit, verb, true).await?;
+        }
+    }
+    Ok(Ensure::Updated)
+}
+
+/// Generates the key and has the CA sign the certificate.
+pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensure, HostError> {
+    let desired = job.desired;
+    let order = Order {
+        owner: (desired.owner(), &desired.id),
+        path: desired.certificate_file.clone(),
+        key_path: desired.key_file.clone(),
+        user: &desired.user,
+        group: &desired.group,
+        key_mode: desired.key_mode,
+        subject: subject(desired),
+        lifetime_s: desired.lifetime_s,
+        issuer: &desired.issuer,
+        // The CA issues a cluster's names only to the consumer with that cluster's ID.
+        consumer: Consumer {
+            name: desired.cluster.name.to_string(),
+            id: desired.cluster.id.clone(),
+            ..Consumer::default()
+        },
+        serial: planner::revocation::serial(&desired.id).filter(|_| desired.is_revocable),
+        external_ca: Provisioner::of(
+            &desired.issuer,
+            job.config.get("cluster").get("issuer"),
+            job.config,
+        )?,
+    };
+    issuance::issue(&job.target.hosts, &job.target.ca, key, order).await
+}
+
+/// Reloads `reload_unit`, one host at a time.
+pub(super) async fn reload(
+    hosts: &Hosts,
+    desired: &Desired,
+    nodes: Vec<&NodeKey>,
+) -> Result<(), HostError> {
+    let unit = format!("{}.service", reload_stem(desired));
+    let mut unreachable = Ok(());
+    for key in nodes {
+        match control(hosts, key, &desired.owner(), &unit, Verb::Start, true).await {
+            // Continue past an unreachable host. Stop at a failed reload, which may fail on every
+            // host.
+            Err(error) if error.is_unreachable() => unreachable = Err(error),
+            other => drop(other?),
+        }
+    }
+    unreachable
+}

@@ -1,0 +1,88 @@
+//! Clusters whose creation failed. They are in no state, so no destroy reaches them, and they would block the removal
+//! of their CA.
+
+use std::sync::Arc;
+
+use host::proto::Consumer;
+use planner::etcd_cluster::{self, Desired, Observed, names};
+use runtime::config::timeouts;
+use tf_plugin::{Diagnostics, Value, json};
+
+use super::{EtcdCluster, certify, observe, schema};
+use crate::{
+    context::Context,
+    lifecycle::{deletion, import},
+    on_hosts::Target,
+    remote::{hosts::Hosts, session},
+};
+
+/// Reconstructs a cluster's configuration and hosts from its registration at the CA.
+fn registered(context: &Arc<Context>, consumer: &Consumer) -> Option<(Value, Target<Desired>)> {
+    let record = serde_json::from_str(&consumer.record).ok()?;
+    let mut state = json::from_json(&record, &schema::schema().block.ty()).ok()?;
+    state.set("id", Value::string(&consumer.id));
+    import::reset_ssh_settings(&mut state);
+    let target = Target::read::<EtcdCluster>(context, &state).ok()?;
+    Some((state, target))
+}
+
+/// Whether a cluster's creation is unfinished and never reached quorum, so that it does not need the CA.
+pub(crate) async fn is_abandoned(context: &Arc<Context>, consumer: &Consumer) -> bool {
+    let Some((state, target)) = registered(context, consumer) else {
+        return false;
+    };
+    let left = abandoned(&target.hosts, &target.desired, &state).await;
+    left.is_some()
+}
+
+/// Whether a cluster has moved to another CA without deregistering from this one.
+pub(crate) async fn has_left(context: &Arc<Context>, consumer: &Consumer) -> bool {
+    let Some((state, target)) = registered(context, consumer) else {
+        return false;
+    };
+    let limit = timeouts::limit(&state, "read");
+    let (facts, _) = observe::all(&target.hosts, &target.desired, limit, false).await;
+    etcd_cluster::has_left(&target.desired, &Observed::of(facts))
+}
+
+/// Removes an unfinished cluster that never reached quorum from its hosts. Returns `None` if another state may own it,
+/// an apply is in progress, or a host is unreachable.
+pub(crate) async fn remove_unfinished(
+    context: &Arc<Context>,
+    ca: &Hosts,
+    consumer: &Consumer,
+) -> Option<Diagnostics> {
+    let (mut state, target) = registered(context, consumer)?;
+    // Members that are down may have had quorum without recording it, so their data is only ever moved aside.
+    state.set("delete_data", Value::Bool(false));
+    let Target { hosts, desired, .. } = &target;
+    let observed = abandoned(hosts, desired, &state).await?;
+    let owner = names::owner(&desired.name);
+    let (locked, _) = session::lock_reached(hosts, &owner, &observed.hosts)
+        .await
+        .ok()?;
+    // An apply that held the lock may have completed the cluster meanwhile.
+    if abandoned(hosts, desired, &state).await.is_none() {
+        locked.release().await;
+        return None;
+    }
+    let limit = timeouts::limit(&state, "delete");
+    let mut diagnostics = deletion::remove(hosts, &state, &owner, limit, "").await;
+    locked.release().await;
+    if !diagnostics.has_errors() {
+        diagnostics.extend(certify::forget(ca, desired).await);
+        diagnostics.warning(
+            format!("Cluster {} was also removed", desired.name),
+            "Its creation had failed after the CA issued its certificates, so it was not recorded in any state.",
+        );
+    }
+    Some(diagnostics)
+}
+
+/// The observed state of a cluster, if all hosts responded and its creation is unfinished and never reached quorum.
+async fn abandoned(hosts: &Hosts, desired: &Desired, state: &Value) -> Option<Observed> {
+    let limit = timeouts::limit(state, "read");
+    let (facts, _) = observe::all(hosts, desired, limit, false).await;
+    let observed = Observed::of(facts);
+    etcd_cluster::is_abandoned(desired, &observed).then_some(observed)
+}

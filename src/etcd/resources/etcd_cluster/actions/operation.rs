@@ -1,0 +1,297 @@
+//! The actions that run a planner [`Operation`], in the loop and under the lock of an update.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use planner::{
+    etcd_cluster::{Desired, Observed, Operation, View},
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts as _, Outlook},
+    },
+};
+use runtime::{
+    config::timeouts,
+    diagnostics::{self, ToDiagnostic, errors},
+    setup::ready,
+};
+use tf_plugin::{
+    Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value,
+    provider::{Action, Progress},
+};
+
+use super::argument;
+use crate::{
+    config::ssh,
+    context::{Context, Shared},
+    etcd_cluster::{EtcdCluster, certify, work},
+    on_hosts::{Job, Kind as _, Target, observe::unobserved},
+    remote::{hosts::Hosts, session},
+};
+
+const PASSWORD: &str = "issuer_password";
+
+const NOTHING_CHANGED: &str = "Nothing was changed.\nHint: An action repairs nothing. Resolve this, usually with \
+    `tofu apply`, and invoke the action again.";
+
+const START_OVER: &str =
+    "Completed steps are kept. Invoking the action again repeats all of its steps.";
+
+/// The wording of one action.
+struct Text {
+    type_name: &'static str,
+    /// Starts the summaries of diagnostics, followed by the cluster.
+    noun: &'static str,
+    summary: &'static str,
+    /// What clients notice.
+    effect: &'static str,
+}
+
+fn text(operation: Operation) -> Text {
+    match operation {
+        Operation::Compact => Text {
+            type_name: "etcd_compact",
+            noun: "Compaction",
+            summary: "Compacts the key history of a cluster to its current revision. To shrink the database \
+                 files afterwards, use [`etcd_defragment`](defragment.md).",
+            effect: "All earlier revisions are discarded. Clients that watch or read them must resynchronize, and \
+                 point-in-time recovery cannot restore those that it has not saved yet.",
+        },
+        Operation::Defragment => Text {
+            type_name: "etcd_defragment",
+            noun: "Defragmentation",
+            summary: "Defragments the database of every member of a cluster, one at a time and the leader last. \
+                 It does not disarm a `NOSPACE` alarm; an apply does.",
+            effect: "A member serves no requests while it is defragmented. A single-member cluster is \
+                 unavailable meanwhile.",
+        },
+        Operation::ReissueCertificates => Text {
+            type_name: "etcd_reissue_certificates",
+            noun: "Certificate reissue",
+            summary: "Reissues the peer, server and client certificates of every member of a cluster, as a change \
+                 of `renew_trigger` does.",
+            effect: "No member restarts, and new connections use the new certificates. The private keys do not \
+                 change, and the previous certificates are not revoked.",
+        },
+        Operation::Restart => Text {
+            type_name: "etcd_restart",
+            noun: "Rolling restart",
+            summary: "Restarts every member of a cluster, one at a time and the leader last, as a change of \
+                 `restart_trigger` does.",
+            effect: "Clients of a member must reconnect when it restarts. A single-member cluster is unavailable \
+                 meanwhile.",
+        },
+    }
+}
+
+pub(super) struct OperationAction {
+    operation: Operation,
+    shared: Arc<Shared>,
+}
+
+/// An operation that the cluster allows, according to a fresh observation.
+struct Admitted {
+    target: Target<Desired>,
+    view: View,
+    outlook: Outlook,
+}
+
+impl OperationAction {
+    pub(super) fn new(operation: Operation, shared: &Arc<Shared>) -> Self {
+        Self {
+            operation,
+            shared: Arc::clone(shared),
+        }
+    }
+
+    /// Such as `Compaction of cluster k8s`.
+    fn title(&self, cluster: &Value) -> String {
+        let noun = text(self.operation).noun;
+        match cluster.get("name").as_str() {
+            Some(name) => format!("{noun} of cluster {name}"),
+            None => format!("{noun} of a cluster"),
+        }
+    }
+
+    /// Observes the cluster, and runs the checks and the preview of an update.
+    async fn admit(
+        &self,
+        context: &Arc<Context>,
+        cluster: &Value,
+    ) -> Result<Admitted, Diagnostics> {
+        let mut found = Diagnostics::new();
+        let read = EtcdCluster::read(cluster, &context.archives, &mut found);
+        let before = read.desired.ok_or_else(|| errors(&found))?;
+        let ca_nodes = read.issuer.map(|handle| handle.nodes).unwrap_or_default();
+        ssh::enforce_pinned_host_keys(&context.logins, cluster);
+        let target = Target {
+            // An action could not store a key that it trusted on first use.
+            hosts: Hosts::known(context, &read.nodes.entries)?,
+            ca: Hosts::known(context, &ca_nodes)?,
+            desired: before.performing(self.operation),
+        };
+        let limit = timeouts::limit(cluster, "read");
+        let (facts, failures) = EtcdCluster::observe(&target, Stage::Change, limit).await;
+        if facts.values().all(|fact| fact.known().is_none()) {
+            return Err(unobserved(&target.hosts, &facts, &failures));
+        }
+        let view = View {
+            before: Some(before),
+            ..View::of(target.desired.clone(), Observed::of(facts))
+        };
+        let problems = Desired::check(Stage::Change, &view);
+        if problems.has_errors() {
+            return Err(diagnostics::problems(problems));
+        }
+        let outlook = Desired::outlook(&view);
+        if !outlook.blocked.is_empty() {
+            let what = self.title(cluster);
+            return Err(diagnostics::blocked(&what, &outlook.blocked, NOTHING_CHANGED).into());
+        }
+        Ok(Admitted {
+            target,
+            view,
+            outlook,
+        })
+    }
+
+    /// The steps as a paragraph of the plan.
+    async fn preview(&self, cluster: &Value) -> Result<String, Diagnostics> {
+        let context = ready(&self.shared.get()).ok();
+        let Some(context) = context.filter(|_| cluster.is_wholly_known()) else {
+            return Ok("The steps cannot be listed, because this run first changes the cluster or the provider's \
+                 configuration."
+                .to_owned());
+        };
+        let Admitted {
+            target, outlook, ..
+        } = Box::pin(self.admit(&context, cluster)).await?;
+        if self.operation == Operation::ReissueCertificates
+            && let Err(why) = certify::registered(&target.ca, &target.desired).await
+        {
+            let reason = format!(
+                "the CA {} is unavailable: {why}",
+                target.desired.issuer.name
+            );
+            let what = self.title(cluster);
+            return Err(diagnostics::blocked(&what, &[reason], NOTHING_CHANGED).into());
+        }
+        Ok(format!("Steps:\n  - {}", outlook.steps.join("\n  - ")))
+    }
+
+    async fn perform(&self, config: &Value, progress: &Progress) -> Result<(), Diagnostics> {
+        let context = ready(&self.shared.get())?;
+        let mut cluster = config.get(argument::NAME).clone();
+        let what = self.title(&cluster);
+        let Admitted {
+            target,
+            view,
+            outlook,
+        } = Box::pin(self.admit(&context, &cluster)).await?;
+        cluster.set(PASSWORD, config.get(PASSWORD).clone());
+        let owner = target.desired.owner();
+        let locked = session::lock(&target.hosts, &owner, &view.observed.hosts)
+            .await
+            .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
+        let job = Job {
+            target: &target,
+            desired: &target.desired,
+            locked: &locked,
+            view,
+            config: &cluster,
+            announced: Some(outlook.consent),
+            is_partial: false,
+        };
+        let limits = timeouts::limits(&context, &cluster, "update");
+        let ran = Box::pin(work::run(job, limits, Some(progress))).await;
+        locked.release().await;
+        ran.result
+            .map_err(|error| diagnostics::run(&what, &error, START_OVER).into())
+    }
+}
+
+/// Rejects a reissue from an unmanaged CA without its password.
+fn check_password(config: &Value) -> Diagnostics {
+    let issuer = config.get(argument::NAME).get("issuer");
+    let is_unmanaged = issuer
+        .get("nodes")
+        .as_list()
+        .is_some_and(<[Value]>::is_empty);
+    if !is_unmanaged || !config.get(PASSWORD).is_null() {
+        return Diagnostics::new();
+    }
+    let detail = "The cluster's CA is not managed by this provider, and signs certificates only with its \
+         provisioner password. Set issuer_password in this action.";
+    Diagnostic::error("Missing provisioner password", detail)
+        .at(Path::attribute(PASSWORD))
+        .into()
+}
+
+#[async_trait]
+impl Action for OperationAction {
+    fn type_name(&self) -> &'static str {
+        text(self.operation).type_name
+    }
+
+    fn schema(&self) -> Schema {
+        let Text {
+            summary, effect, ..
+        } = text(self.operation);
+        let mut attributes = vec![argument::attribute(argument::definition())];
+        if self.operation == Operation::ReissueCertificates {
+            let password = Attribute::optional(
+                PASSWORD,
+                Type::String,
+                "Provisioner password of a step-ca that this provider does not manage. Use an ephemeral value, \
+                 because Terraform stores any other in a saved plan.",
+            );
+            attributes.push(password.sensitive().write_only());
+        }
+        Schema {
+            version: 0,
+            block: Block {
+                description: format!(
+                    "{summary}\n\n~> **Note:** {effect}\n\nThe action repairs no drift, and uses the cluster's \
+                     `timeouts.update`. It needs Terraform 1.14 or later; see \
+                     [Run a one-off operation](../guides/on-call.md#run-a-one-off-operation)."
+                ),
+                attributes,
+                blocks: Vec::new(),
+            },
+        }
+    }
+
+    async fn validate(&self, config: &Value) -> Diagnostics {
+        argument::check(config, "nodes")
+    }
+
+    async fn plan(&self, config: &Value) -> Diagnostics {
+        let mut found = argument::check(config, "nodes");
+        if self.operation == Operation::ReissueCertificates {
+            found.extend(check_password(config));
+        }
+        if found.has_errors() {
+            return found;
+        }
+        let cluster = config.get(argument::NAME);
+        // A warning is the only text that an action can add to a plan.
+        match self.preview(cluster).await {
+            Ok(steps) => {
+                let effect = text(self.operation).effect;
+                found.warning(self.title(cluster), format!("{effect}\n{steps}"));
+            }
+            Err(refusal) => found.extend(refusal),
+        }
+        argument::blame(&found)
+    }
+
+    async fn invoke(&self, config: Value, progress: &Progress) -> Diagnostics {
+        // A value that was unknown in the plan has not been checked.
+        let found = argument::check(&config, "nodes");
+        if found.has_errors() {
+            return found;
+        }
+        let result = Box::pin(self.perform(&config, progress)).await;
+        argument::blame(&result.err().unwrap_or_default())
+    }
+}

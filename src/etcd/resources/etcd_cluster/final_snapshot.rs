@@ -1,0 +1,123 @@
+//! The `final_snapshot` block: a last backup before a cluster is destroyed.
+
+use planner::{
+    backup::{Destination, FINAL_NAME, instant},
+    etcd_cluster::{Desired, earlier_final_snapshot, needs_new_final_snapshot},
+    lifecycle::on_hosts::OnHosts as _,
+    observation::observed::Observed,
+    problem::Problems,
+};
+use runtime::{
+    config::{attributes::AWS_CREDENTIALS, timeouts},
+    diagnostics::{self, ToDiagnostic},
+};
+use tf_plugin::{Block, Diagnostics, NestedBlock, Nesting, Value};
+
+use super::observe;
+use crate::{
+    backup::{
+        bucket, kms, local_directory,
+        snapshot::{self, Store},
+    },
+    clock::now_ms,
+    config::cluster_handle,
+    on_hosts::Target,
+};
+
+const NAME: &str = "final_snapshot";
+
+pub(super) fn block() -> NestedBlock {
+    NestedBlock {
+        name: NAME,
+        nesting: Nesting::Single,
+        block: Block {
+            description: format!(
+                "Takes a snapshot before the cluster is destroyed. If the snapshot fails, nothing \
+                 is removed. A destroy reads this block from the state, which holds no secrets, \
+                 so credentials come from {AWS_CREDENTIALS}."
+            ),
+            attributes: snapshot::attributes(),
+            blocks: vec![bucket::for_uploads(bucket::place())],
+        },
+    }
+}
+
+/// Validates the block, if it is fully known.
+pub(super) fn check(values: &Value) -> Problems {
+    let (mut problems, block) = (Problems::default(), values.get(NAME));
+    if !block.is_null()
+        && block.is_wholly_known()
+        && let Err(found) = snapshot::destination(block)
+    {
+        problems.extend_in(NAME, found);
+    }
+    problems.extend_in(NAME, kms::check(block));
+    problems.extend_in(NAME, local_directory::check(block));
+    problems
+}
+
+/// Refuses a removal that would leave the only copy of the data in a cache.
+pub(super) fn check_removal(state: &Value) -> Problems {
+    let (mut problems, block) = (Problems::default(), state.get(NAME));
+    problems.extend_in(NAME, local_directory::check(block));
+    if block.get("s3").is_null() {
+        for problem in &mut problems.0 {
+            problem.is_error = true;
+            problem.detail.push_str(
+                " Apply that change before the destroy, which reads final_snapshot from the state. Nothing was removed.",
+            );
+        }
+    }
+    problems
+}
+
+/// Takes the snapshot, if one is configured, and reports its location.
+///
+/// # Errors
+/// The snapshot failed, so the cluster must not be removed.
+pub(super) async fn take(
+    target: &Target<Desired>,
+    state: &Value,
+) -> Result<Diagnostics, Diagnostics> {
+    let (mut diagnostics, block) = (Diagnostics::new(), state.get(NAME));
+    if block.is_null() {
+        return Ok(diagnostics);
+    }
+    let to = snapshot::destination(block).map_err(diagnostics::problems)?;
+    let (handle, name) = (state.get("cluster"), target.desired.name());
+    let taken = snapshot::take(&target.hosts, handle, &to, None, None, FINAL_NAME).await;
+    let location = match taken {
+        Ok(taken) => taken.location,
+        Err(error) => earlier(target, &to, state).await.ok_or_else(|| {
+            let summary = format!("Cluster {name} was not destroyed: the final snapshot failed");
+            let mut failed = error.diagnostic(summary);
+            failed.detail.push_str(
+                "\nNothing was removed. To destroy the cluster without a snapshot, remove the final_snapshot \
+                 block and apply first.",
+            );
+            Diagnostics::from(failed)
+        })?,
+    };
+    diagnostics.warning(
+        format!("The final snapshot of cluster {name} was saved"),
+        format!("It is stored in {location}. Delete it when you no longer need it."),
+    );
+    Ok(diagnostics)
+}
+
+/// The location of the snapshot of an interrupted destroy, if the planner accepts one.
+async fn earlier(target: &Target<Desired>, to: &Destination, state: &Value) -> Option<String> {
+    let limit = timeouts::limit(state, "read");
+    let (facts, _) = observe::all(&target.hosts, &target.desired, limit, false).await;
+    if needs_new_final_snapshot(&Observed::of(facts)) {
+        return None;
+    }
+    let cluster = cluster_handle::identify(state.get("cluster"), &mut Diagnostics::new())?;
+    let store = Store::open(to, None, &cluster).await.ok()?;
+    let files = store.list().await.ok()?;
+    let name = earlier_final_snapshot(&files, &cluster.id, now_ms() / 1000)?;
+    let (path, taken) = (store.places().path(&name), instant(name.taken_s * 1000));
+    Some(format!(
+        "{path} (taken at {taken}; no member could provide a newer one)"
+    ))
+}

@@ -1,0 +1,231 @@
+//! Migration by joining: observes the old members, and withdraws from them before a destroy.
+
+use std::{sync::Arc, time::Duration};
+
+use futures::future::join_all;
+use host::proto::{EtcdQuery, ObserveRequest};
+use planner::{
+    etcd_cluster::{Desired, Observed, Plan, Role, View, may_have_old_members, plan},
+    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    name::NodeKey,
+    observation::facts::{EtcdFact, Fact},
+};
+use runtime::{
+    config::timeouts,
+    diagnostics::{self, ToDiagnostic},
+};
+use tf_plugin::{Diagnostics, Value};
+
+use super::{observe, work};
+use crate::{
+    context::{Context, When},
+    on_hosts::{Job, Target},
+    remote::{facts, hosts::Hosts, session},
+};
+
+/// The timeout for observing the hosts during a plan.
+const PLAN_TIMEOUT: Duration = Duration::from_mins(1);
+
+const NOTHING_DESTROYED: &str =
+    "The hosts were not changed, and the next destroy continues from here.";
+
+/// How the helper on a node's host reaches an old member, whose certificate has none of this cluster's names.
+pub(super) fn old_member(desired: &Desired, key: &NodeKey, endpoint: String) -> EtcdQuery {
+    if desired.migration.is_plaintext() {
+        return EtcdQuery {
+            endpoint,
+            ..EtcdQuery::default()
+        };
+    }
+    EtcdQuery {
+        server_name: String::new(),
+        ..observe::remote_member(desired, key, endpoint)
+    }
+}
+
+/// Queries the old members from every observed host, unless they are known to have left.
+pub(super) async fn add_old_members(
+    hosts: &Hosts,
+    desired: &Desired,
+    observed: &mut Observed,
+    limit: Duration,
+) {
+    if !may_have_old_members(desired, observed) {
+        return;
+    }
+    let keys = desired.nodes.keys();
+    let keys: Vec<&NodeKey> = keys.filter(|key| observed.host(key).is_some()).collect();
+    let queries = keys.into_iter().map(|key| async move {
+        let endpoints = desired.migration.endpoints.iter();
+        let request = ObserveRequest {
+            etcd: endpoints
+                .map(|endpoint| old_member(desired, key, endpoint.clone()))
+                .collect(),
+            ..ObserveRequest::default()
+        };
+        let response = tokio::time::timeout(limit, hosts.observe(key, request)).await;
+        (key, response)
+    });
+    let queries: Vec<_> = queries.collect();
+    for (key, response) in join_all(queries).await {
+        if let (Ok(Ok(response)), Some(Fact::Known(host))) = (response, observed.hosts.get_mut(key))
+        {
+            let endpoints = desired.migration.endpoints.iter().cloned();
+            let responses = response.etcd.into_iter().map(facts::etcd);
+            host.old_members = endpoints.zip(responses).collect();
+        }
+    }
+    if !observed.bootstrapped() && !desired.migration.is_plaintext() {
+        add_peer_responses(hosts, desired, observed, limit).await;
+    }
+}
+
+/// Presents a new member's peer certificate to the old members, whose peers may have another CA than their clients.
+async fn add_peer_responses(
+    hosts: &Hosts,
+    desired: &Desired,
+    observed: &mut Observed,
+    limit: Duration,
+) {
+    let Some((key, Fact::Known(host))) = observed.hosts.iter_mut().next() else {
+        return;
+    };
+    let stem = desired.certificate_stem(key, Role::Peer.as_str());
+    let (members, etcd): (Vec<_>, Vec<_>) = host
+        .old_members
+        .values_mut()
+        .filter_map(|etcd| {
+            let own = etcd
+                .members
+                .iter()
+                .find(|member| member.id == etcd.member_id)?;
+            let query = EtcdQuery {
+                certificate_path: format!("{stem}.crt"),
+                key_path: format!("{stem}.key"),
+                is_peer_url: true,
+                ..old_member(desired, key, own.peer_urls.first()?.clone())
+            };
+            Some((etcd, query))
+        })
+        .unzip();
+    if members.is_empty() {
+        return;
+    }
+    let request = ObserveRequest {
+        etcd,
+        ..ObserveRequest::default()
+    };
+    let response = tokio::time::timeout(limit, hosts.observe(key, request)).await;
+    let mut peers = response
+        .into_iter()
+        .flatten()
+        .flat_map(|response| response.etcd);
+    for member in members {
+        let unanswered = || EtcdFact {
+            error: "its host did not answer".to_owned(),
+            ..EtcdFact::default()
+        };
+        member.peer = Some(Box::new(peers.next().map_or_else(unanswered, facts::etcd)));
+    }
+}
+
+/// Queries the old members before a creation, if that needs no certificate.
+pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut View) {
+    let is_creation = matches!(stage, Stage::PlanCreation | Stage::Creation);
+    if is_creation && target.desired.migration.is_plaintext() {
+        let observed = &mut view.observed;
+        add_old_members(&target.hosts, &target.desired, observed, PLAN_TIMEOUT).await;
+    }
+}
+
+/// Records for the other resources of this run that it removes the old members.
+pub(super) fn note_cutover(context: &Context, desired: &Desired) {
+    if desired.change.is_cutover {
+        context
+            .names
+            .take(When::Planned, &cutover(&desired.id), [""]);
+    }
+}
+
+/// Whether this run removes the old members of the cluster in another resource's `cluster` argument.
+pub(crate) fn is_cutover_planned(context: &Context, cluster: &Value) -> bool {
+    let id = cluster.get("id").as_str();
+    id.is_some_and(|id| context.names.has(When::Planned, &cutover(id)))
+}
+
+fn cutover(id: &str) -> String {
+    format!("cutover of cluster {id}")
+}
+
+/// The configuration that withdraws the members, the current facts, and the steps.
+async fn withdrawal(
+    target: &Target<Desired>,
+    limit: Duration,
+) -> Result<(Desired, Observed, Plan), Diagnostics> {
+    let desired = target.desired.with(|next| next.change.is_withdrawal = true);
+    let observed = Observed::of(observe::all(&target.hosts, &desired, limit, false).await.0);
+    let plan = plan(&desired, &observed);
+    if plan.blocked.is_empty() {
+        return Ok((desired, observed, plan));
+    }
+    let reasons: Vec<String> = plan.blocked.iter().map(ToString::to_string).collect();
+    Err(diagnostics::blocked(&title(&desired), &reasons, NOTHING_DESTROYED).into())
+}
+
+fn title(desired: &Desired) -> String {
+    format!("Rollback of the migration to cluster {}", desired.name)
+}
+
+/// Announces what a destroy does while the old members remain, or refuses it.
+pub(super) async fn plan_withdrawal(target: &Target<Desired>) -> Diagnostics {
+    if let Err(refusal) = withdrawal(target, PLAN_TIMEOUT).await {
+        return refusal;
+    }
+    let mut diagnostics = Diagnostics::new();
+    diagnostics.warning(
+        format!(
+            "Destroying cluster {} rolls its migration back",
+            target.desired.name
+        ),
+        format!(
+            "Its members are removed from the member list one at a time, and the old members keep \
+             all data.\nHint: Before you apply, make sure that all clients use these endpoints \
+             again:\n  {}",
+            target.desired.migration.endpoints.join(",")
+        ),
+    );
+    diagnostics
+}
+
+/// Removes the members from the old cluster's member list.
+///
+/// # Errors
+/// A member may still be in the list, so none must be stopped.
+pub(super) async fn withdraw(
+    context: &Arc<Context>,
+    target: &Target<Desired>,
+    state: &Value,
+) -> Result<Diagnostics, Diagnostics> {
+    let (desired, observed, plan) = withdrawal(target, timeouts::limit(state, "read")).await?;
+    if plan.steps.is_empty() {
+        return Ok(Diagnostics::new());
+    }
+    let (what, owner) = (title(&desired), desired.owner());
+    let (locked, _) = session::lock_reached(&target.hosts, &owner, &observed.hosts)
+        .await
+        .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
+    let job = Job {
+        target,
+        desired: &desired,
+        locked: &locked,
+        view: View::of(desired.clone(), observed),
+        config: state,
+        announced: Some(plan.consent()),
+        is_partial: false,
+    };
+    let limits = timeouts::limits(context, state, "delete");
+    let result = Box::pin(work::converge_once(&job, limits)).await;
+    locked.release().await;
+    result.map_err(|error| diagnostics::run(&what, &error, NOTHING_DESTROYED))?;
+    Ok(Diagnostics::new())
+}

@@ -1,0 +1,258 @@
+//! `etcd_cluster`: a cluster on one or more hosts.
+
+mod abandoned;
+pub(crate) mod actions;
+mod ca_firewalls;
+mod certify;
+mod config;
+mod final_snapshot;
+pub(crate) mod migration;
+mod observe;
+mod peer_probe;
+mod questions;
+mod restore_plan;
+pub(crate) mod restored;
+mod schema;
+mod state;
+mod takeover;
+pub(crate) mod unused;
+mod work;
+
+use std::{sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use host::proto::ObserveRequest;
+use planner::{
+    etcd_cluster::{Answers, Desired, View, names},
+    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    name::NodeKey,
+    observation::observed::Observed,
+    release::checksums::Archives,
+};
+use runtime::{
+    diagnostics::{self, HostError},
+    executor::Limits,
+};
+use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
+
+pub(crate) use abandoned::{has_left, is_abandoned, remove_unfinished};
+pub(crate) use schema::cluster_argument as handle_type;
+
+use crate::{
+    config::issuer_handle,
+    context::Context,
+    on_hosts::{Job, Kind, Read, RunResult, Target},
+    remote::{facts::Facts, hosts::Hosts},
+    restore,
+};
+
+pub(crate) struct EtcdCluster;
+
+#[async_trait]
+impl Kind for EtcdCluster {
+    type Desired = Desired;
+
+    const DERIVED: &'static [&'static str] = &[
+        "members",
+        "endpoints",
+        "endpoints_joined",
+        "client_certificate",
+        "cluster",
+    ];
+
+    const POSSIBLE_EFFECT: &'static str = "restart the members, one at a time";
+
+    fn schema() -> Schema {
+        schema::schema()
+    }
+
+    fn read(values: &Value, archives: &Archives, diagnostics: &mut Diagnostics) -> Read<Desired> {
+        config::read(values, archives, diagnostics)
+    }
+
+    fn unknown(values: &Value) -> Vec<&'static str> {
+        config::unknown(values)
+    }
+
+    fn complete(change: &Change, planned: &mut Value, archives: &Archives) {
+        config::complete(change, planned, archives);
+    }
+
+    fn check(values: &Value, archives: &Archives) -> Diagnostics {
+        let mut problems = config::check_pins(values, archives);
+        problems.0.extend(final_snapshot::check(values).0);
+        problems.0.extend(restore::point_in_time::check(values).0);
+        diagnostics::problems(problems)
+    }
+
+    fn check_change(prior: &Value, planned: &Value) -> Diagnostics {
+        diagnostics::problems(restore::check_change(prior, planned))
+    }
+
+    fn reserve(context: &Context, planned: &Value, _read: &Read<Desired>) -> Diagnostics {
+        unused::note(context, planned);
+        restored::note(context, planned);
+        Diagnostics::new()
+    }
+
+    fn set_derived(state: &mut Value, desired: &Desired) {
+        state::set_derived(state, desired);
+    }
+
+    fn drop_outdated(state: &mut Value) {
+        if state::is_outdated(state) {
+            state.set("cluster", Value::Null);
+        }
+    }
+
+    fn set_observed(state: &mut Value, desired: &Desired, observed: &Observed) {
+        state::set_observed(state, desired, observed);
+    }
+
+    fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
+        match stage {
+            Stage::PlanCreation | Stage::Creation | Stage::PlanJoin => observe::first(desired, key),
+            _ => observe::request(desired, key),
+        }
+    }
+
+    async fn observe(
+        target: &Target<Desired>,
+        stage: Stage,
+        limit: Duration,
+    ) -> (Facts, Vec<HostError>) {
+        let (mut facts, failures) = if stage == Stage::Read {
+            observe::refresh(&target.hosts, &target.desired, limit).await
+        } else {
+            observe::all(&target.hosts, &target.desired, limit, false).await
+        };
+        if stage == Stage::Change {
+            peer_probe::add(&target.hosts, &target.desired, &mut facts).await;
+        }
+        ca_firewalls::add(&target.ca, &mut facts).await;
+        (facts, failures)
+    }
+
+    async fn query_early(target: &Target<Desired>, stage: Stage) -> (Answers, Diagnostics) {
+        questions::query_ca(target, stage).await
+    }
+
+    async fn query(
+        target: &Target<Desired>,
+        stage: Stage,
+        view: &mut View,
+        config: &Value,
+        diagnostics: &mut Diagnostics,
+    ) {
+        questions::query(target, stage, view, diagnostics).await;
+        takeover::query(target, stage, view).await;
+        migration::query(target, stage, view).await;
+        migration::note_cutover(target.hosts.context(), &view.desired);
+        restore_plan::query(stage, view, config, diagnostics).await;
+        let is_forced = view
+            .desired
+            .restore
+            .as_ref()
+            .is_some_and(|restore| restore.source_member().is_some());
+        if view.answers.backup.is_some() && !is_forced {
+            restored::note(target.hosts.context(), config);
+        }
+    }
+
+    fn set_answered(planned: &mut Value, view: &View) {
+        if let Some((name, _)) = &view.answers.backup
+            && !view.answers.is_backup_moving
+        {
+            planned.set(config::RESTORED, Value::string(name));
+        }
+    }
+
+    async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
+        work::run(job, limits, None).await
+    }
+
+    fn failed_creation_hint(desired: &Desired) -> String {
+        if desired.issuer.is_external() {
+            return format!(
+                "What was created stays on the hosts, and the next apply continues from there. To abandon the \
+                 cluster, run on each host\n  {}",
+                names::leave_command(&desired.owner(), &desired.id)
+            );
+        }
+        format!(
+            "What was created stays on the hosts, and the next apply continues from there. To abandon the \
+             cluster, destroy its CA if no other cluster uses it, which also removes this unfinished cluster. \
+             Otherwise, run on each host\n  {}\nand remove {} from {}/consumers.json on the CA host.",
+            names::leave_command(&desired.owner(), &desired.id),
+            desired.name,
+            desired.issuer.directory
+        )
+    }
+
+    /// The name may still be registered to a creation that was just removed, and the CA would then refuse to sign.
+    async fn release_registration(target: &Target<Desired>, view: &View, id: &str) {
+        let registered = view.answers.registered.as_ref();
+        let Some(former) = registered.filter(|known| known.id != id) else {
+            return;
+        };
+        let former = target.desired.with(|next| next.id.clone_from(&former.id));
+        for kept in certify::forget(&target.ca, &former).await.iter() {
+            tracing::warn!(
+                error = kept.detail,
+                "the CA still lists an earlier cluster with this name"
+            );
+        }
+    }
+
+    fn check_removal(state: &Value) -> Diagnostics {
+        diagnostics::problems(final_snapshot::check_removal(state))
+    }
+
+    async fn plan_removal(_context: &Arc<Context>, target: &Target<Desired>) -> Diagnostics {
+        if !target.desired.is_migrating() {
+            return Diagnostics::new();
+        }
+        migration::plan_withdrawal(target).await
+    }
+
+    async fn before_removal(
+        context: &Arc<Context>,
+        target: &Target<Desired>,
+        state: &Value,
+    ) -> Result<Diagnostics, Diagnostics> {
+        if target.desired.is_migrating() {
+            // The old members keep the data, so no final snapshot is needed.
+            return migration::withdraw(context, target, state).await;
+        }
+        final_snapshot::take(target, state).await
+    }
+
+    /// A previous CA must forget the cluster's name. A CA on new hosts may have been restored from a backup that lacks
+    /// it.
+    async fn after_change(
+        context: &Arc<Context>,
+        target: &Target<Desired>,
+        prior: &Value,
+    ) -> Diagnostics {
+        let Some(handle) = issuer_handle::read(prior.get("issuer"), &mut Diagnostics::new()) else {
+            return Diagnostics::new();
+        };
+        if handle.issuer == target.desired.issuer {
+            return Diagnostics::new();
+        }
+        if target.desired.change.former_issuer.is_none() {
+            return certify::enter(&target.ca, &target.desired).await;
+        }
+        match Hosts::known(context, &handle.nodes) {
+            Ok(ca) => {
+                let desired = target.desired.with(|next| next.issuer = handle.issuer);
+                certify::forget(&ca, &desired).await
+            }
+            Err(diagnostics) => diagnostics,
+        }
+    }
+
+    async fn after_removal(target: &Target<Desired>) -> Diagnostics {
+        certify::forget(&target.ca, &target.desired).await
+    }
+}

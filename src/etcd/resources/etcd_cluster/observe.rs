@@ -1,0 +1,521 @@
+//! The observation requests for the hosts of members.
+
+use std::{net::SocketAddr, time::Duration};
+
+use futures::future::join_all;
+use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, ObserveRequest};
+use planner::{
+    config::address,
+    etcd_cluster::{
+        Desired, GatewayFiles, InitialState, Observed, Reach, Role, Trust, added, admitted,
+        defragmentation_units, election_wait, files, kept_stem, names, old_data_paths,
+        other_trusted_roots, peer_ports, revocation_timer, without_data,
+    },
+    host::disk_space,
+    name::NodeKey,
+    observation::facts::Fact,
+    release::version,
+    revocation,
+};
+use runtime::diagnostics::HostError;
+use tokio::time::{Instant, sleep};
+
+use crate::remote::{
+    facts::{Facts, from_response},
+    hosts::{Hosts, observe_hosts},
+};
+
+/// What an observation tests in addition.
+#[derive(Clone, Copy)]
+struct Probes {
+    /// Whether each host reaches the CA.
+    ca: bool,
+    /// Whether each member commits a raft entry.
+    commits: bool,
+}
+
+/// Observes all hosts concurrently, and again those whose data appears lost: it may have been created during the first
+/// round, or be in other directories than configured. With `tries_ca`, each host also probes the CA.
+pub(super) async fn all(
+    hosts: &Hosts,
+    desired: &Desired,
+    limit: Duration,
+    tries_ca: bool,
+) -> (Facts, Vec<HostError>) {
+    let probes = Probes {
+        ca: tries_ca,
+        commits: true,
+    };
+    Box::pin(with_probes(hosts, desired, limit, probes)).await
+}
+
+/// Like [`all`], for a refresh, which disrupts no member and so need not make them write to disk.
+pub(super) async fn refresh(
+    hosts: &Hosts,
+    desired: &Desired,
+    limit: Duration,
+) -> (Facts, Vec<HostError>) {
+    let probes = Probes {
+        ca: true,
+        commits: false,
+    };
+    let started = Instant::now();
+    let (facts, troubles) = loop {
+        // An unreachable host delays the result, so what counts is when the members were queried.
+        let waited = started.elapsed();
+        let (facts, troubles) = Box::pin(with_probes(hosts, desired, limit, probes)).await;
+        let observed = Observed::of(facts);
+        if waited >= election_wait(desired, &observed).min(limit) {
+            break (observed.hosts, troubles);
+        }
+        sleep(Duration::from_secs(1)).await;
+    };
+    (
+        add_members_in_rotation(hosts, desired, facts, limit).await,
+        troubles,
+    )
+}
+
+async fn with_probes(
+    hosts: &Hosts,
+    desired: &Desired,
+    limit: Duration,
+    probes: Probes,
+) -> (Facts, Vec<HostError>) {
+    let (facts, troubles) = of_nodes(hosts, desired, limit, probes).await;
+    let observed = Observed::of(facts);
+    let added = added(desired, &observed);
+    if added.is_empty() {
+        return (observed.hosts, troubles);
+    }
+    // Their removal depends on their health, which the first round did not query.
+    let mut desired = desired.clone();
+    desired.change.former.extend(added);
+    Box::pin(of_nodes(hosts, &desired, limit, probes)).await
+}
+
+async fn of_nodes(
+    hosts: &Hosts,
+    desired: &Desired,
+    limit: Duration,
+    probes: Probes,
+) -> (Facts, Vec<HostError>) {
+    let owner = names::owner(&desired.name);
+    // Probing an unreachable CA takes seconds, and steps that need no certificate must not wait for that.
+    let issuers = if probes.ca {
+        vec![desired.issuer.file_path()]
+    } else {
+        Vec::new()
+    };
+    let request = |key: &NodeKey| {
+        let mut request = request(desired, key);
+        request.issuers.clone_from(&issuers);
+        for query in &mut request.etcd {
+            query.lazy_alarms = !probes.commits;
+        }
+        request
+    };
+    let (facts, troubles) = observe_hosts(hosts, &owner, limit, request).await;
+    let mut observed = Observed::of(facts);
+    let again = |observed: &Observed, key: &NodeKey| {
+        let mut request = request(key);
+        request
+            .files
+            .extend(data(&observed.located(desired, key), key));
+        let (key, owner) = (key.clone(), &owner);
+        async move {
+            let response = tokio::time::timeout(limit, hosts.observe(&key, request)).await;
+            Some(Fact::Known(from_response(response.ok()?.ok()?, owner)))
+        }
+    };
+    for key in desired.nodes.keys() {
+        if observed.is_on_other_disks(desired, key) {
+            // Data that was not checked must not count as lost.
+            let fact = again(&observed, key)
+                .await
+                .unwrap_or_else(|| Fact::Unknown("it stopped responding".to_owned()));
+            observed.hosts.insert(key.clone(), fact);
+        }
+    }
+    super::migration::add_old_members(hosts, desired, &mut observed, limit).await;
+    // Last, so that no member list is newer than this observation.
+    for key in without_data(desired, &observed) {
+        if let Some(mut fact) = again(&observed, key).await {
+            if let (Fact::Known(now), Some(before)) = (&mut fact, observed.host(key)) {
+                now.old_members.clone_from(&before.old_members);
+            }
+            observed.hosts.insert(key.clone(), fact);
+        }
+    }
+    super::takeover::add_originals(hosts, desired, &mut observed, limit).await;
+    (observed.hosts, troubles)
+}
+
+/// Queries members again that an unfinished CA rotation has moved to other roots. The plan that resumes the rotation needs
+/// their member list.
+async fn add_members_in_rotation(
+    hosts: &Hosts,
+    desired: &Desired,
+    facts: Facts,
+    limit: Duration,
+) -> Facts {
+    let mut observed = Observed::of(facts);
+    let queries = desired.nodes.keys().filter_map(|key| {
+        let query = EtcdQuery {
+            ca_path: other_trusted_roots(desired, &observed, key)?.to_owned(),
+            ..member(desired, key)
+        };
+        let request = ObserveRequest {
+            etcd: vec![query],
+            ..ObserveRequest::default()
+        };
+        Some(async move {
+            (
+                key,
+                tokio::time::timeout(limit, hosts.observe(key, request)).await,
+            )
+        })
+    });
+    let queries: Vec<_> = queries.collect();
+    for (key, response) in join_all(queries).await {
+        if let (Ok(Ok(response)), Some(Fact::Known(host))) = (response, observed.hosts.get_mut(key))
+        {
+            host.etcd_in_rotation = from_response(response, "")
+                .etcd
+                .filter(|etcd| etcd.reachable);
+        }
+    }
+    observed.hosts
+}
+
+/// How the helper on a node's host reaches its member.
+pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
+    if desired.change.was_kept {
+        let before = desired.with(|next| {
+            next.trust = Trust::Kept;
+            next.change.was_kept = false;
+        });
+        return member(&before, key);
+    }
+    let stem = match desired.trust {
+        // Members that have not converged yet accept no other certificate.
+        Trust::Kept => kept_stem(&desired.name, key, Role::Server),
+        Trust::Issuer | Trust::Both => desired.certificate_stem(key, Role::Client.as_str()),
+    };
+    if desired.trust != Trust::Issuer {
+        // The previous tool's certificates are only certain to be valid for the name that clients use.
+        return EtcdQuery {
+            endpoint: desired.client_url(&desired.nodes[key]),
+            ca_path: desired.trusted_path(),
+            certificate_path: format!("{stem}.crt"),
+            key_path: format!("{stem}.key"),
+            // This copy exists only where the member rejects its server certificate, or another one was named.
+            preferred_stem: if desired.trust == Trust::Kept {
+                kept_stem(&desired.name, key, Role::Client)
+            } else {
+                String::new()
+            },
+            ..EtcdQuery::default()
+        };
+    }
+    EtcdQuery {
+        endpoint: desired.local_endpoint(&desired.nodes[key]),
+        ca_path: desired.verification_path(),
+        certificate_path: format!("{stem}.crt"),
+        key_path: format!("{stem}.key"),
+        server_name: admitted(desired, Role::Server),
+        configuration_path: desired.configuration_path(key),
+        former_endpoint: desired
+            .change
+            .former_places
+            .get(key)
+            .map(|former| former.endpoint.clone())
+            .unwrap_or_default(),
+        ..EtcdQuery::default()
+    }
+}
+
+/// Like [`member`], for a member on another host.
+pub(super) fn remote_member(desired: &Desired, key: &NodeKey, endpoint: String) -> EtcdQuery {
+    EtcdQuery {
+        endpoint,
+        configuration_path: String::new(),
+        former_endpoint: String::new(),
+        ..member(desired, key)
+    }
+}
+
+/// How the helper on a node's host reaches departing members, and those that a forced new cluster would exclude.
+fn other_member_queries(desired: &Desired, key: &NodeKey) -> Vec<EtcdQuery> {
+    let former = desired
+        .change
+        .former
+        .iter()
+        .map(|former| former.client_url.clone());
+    let exceptions = desired
+        .change
+        .exceptions
+        .iter()
+        .flat_map(|exceptions| &exceptions.without);
+    let left = exceptions.filter(|other| *other != key);
+    let left = left.map(|other| desired.client_url(&desired.nodes[other]));
+    let query = |endpoint| remote_member(desired, key, endpoint);
+    former.chain(left).map(query).collect()
+}
+
+/// Queries whether the member left by an earlier creation was started and has a leader.
+pub(super) fn leftover(reach: &Reach) -> ObserveRequest {
+    ObserveRequest {
+        files: vec![FileQuery {
+            path: reach.wal.clone(),
+            content: false,
+        }],
+        etcd: vec![EtcdQuery {
+            endpoint: reach.endpoint.clone(),
+            ca_path: reach.ca_path.clone(),
+            certificate_path: format!("{}.crt", reach.client_stem),
+            key_path: format!("{}.key", reach.client_stem),
+            ..EtcdQuery::default()
+        }],
+        ..ObserveRequest::default()
+    }
+}
+
+/// The request before a creation. It also probes peer connectivity, since no member is listening yet that the probe
+/// could disturb.
+pub(super) fn first(desired: &Desired, key: &NodeKey) -> ObserveRequest {
+    ObserveRequest {
+        dials: peer_ports(desired, key),
+        firewall_address: desired.nodes[key].address.to_string(),
+        ..request(desired, key)
+    }
+}
+
+/// Diagnoses a member that does not start: its log, and whether its host can reach the peers.
+pub(super) fn diagnose_start(desired: &Desired, key: &NodeKey) -> ObserveRequest {
+    let unit = names::unit(&desired.name, key);
+    ObserveRequest {
+        units: vec![unit.clone()],
+        reasons: vec![unit],
+        names: desired.peer_names(key),
+        dials: peer_ports(desired, key),
+        firewall_address: desired.nodes[key].address.to_string(),
+        ..ObserveRequest::default()
+    }
+}
+
+/// Queries whether a member that is starting serves its peers yet.
+pub(super) fn peer_port(desired: &Desired, key: &NodeKey) -> ObserveRequest {
+    let own = SocketAddr::from((desired.nodes[key].address, desired.peer_port));
+    let stem = match desired.trust {
+        Trust::Kept => kept_stem(&desired.name, key, Role::Peer),
+        Trust::Issuer | Trust::Both => desired.certificate_stem(key, Role::Peer.as_str()),
+    };
+    ObserveRequest {
+        units: vec![names::unit(&desired.name, key)],
+        peer_ports: vec![EtcdQuery {
+            endpoint: format!("https://{own}"),
+            ca_path: desired.trusted_path(),
+            certificate_path: format!("{stem}.crt"),
+            key_path: format!("{stem}.key"),
+            timeout_ms: 1000,
+            ..EtcdQuery::default()
+        }],
+        ..ObserveRequest::default()
+    }
+}
+
+/// Queries the existence and permissions of files, and a user's account.
+pub(super) fn access(paths: Vec<String>, user: &str) -> ObserveRequest {
+    let query = |path| FileQuery {
+        path,
+        content: false,
+    };
+    ObserveRequest {
+        files: paths.into_iter().map(query).collect(),
+        users: vec![user.to_owned()],
+        ..ObserveRequest::default()
+    }
+}
+
+/// Queries whether the members' new ports are free, and whether their names resolve.
+pub(super) fn places(desired: &Desired, key: &NodeKey) -> ObserveRequest {
+    ObserveRequest {
+        ports: desired.ports().into_iter().map(u32::from).collect(),
+        names: desired.peer_names(key),
+        firewall_address: desired.nodes[key].address.to_string(),
+        ..ObserveRequest::default()
+    }
+}
+
+/// Queries whether a member's directories exist and contain its data.
+pub(super) fn data(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
+    let paths = desired.paths(key);
+    let all = paths.contents().into_iter().chain(paths.directories());
+    all.map(|path| FileQuery {
+        path,
+        content: false,
+    })
+    .collect()
+}
+
+/// Where the member of a node listens for clients and peers.
+fn listeners(desired: &Desired, key: &NodeKey) -> ListenerQuery {
+    let own = desired.nodes[key].address;
+    let addresses = [
+        (own, desired.client_port),
+        (address::loopback(own), desired.client_port),
+        (own, desired.peer_port),
+    ];
+    ListenerQuery {
+        owner: names::owner(&desired.name),
+        unit: names::unit(&desired.name, key),
+        addresses: addresses
+            .map(|address| SocketAddr::from(address).to_string())
+            .into(),
+    }
+}
+
+/// Queries everything that drift, plan and status are derived from.
+pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
+    let renewals = Role::ALL.map(|role| names::renewal(&desired.name, role.as_str()));
+    let renewals = renewals
+        .iter()
+        .flat_map(|stem| [format!("{stem}.timer"), format!("{stem}.service")]);
+    let [defragmentation, _] = defragmentation_units(&desired.name);
+    let others = desired.nodes.iter().filter(|(other, _)| *other != key);
+    let (dials, firewall_address) = if desired.change.former_places.is_empty() {
+        (Vec::new(), String::new())
+    } else {
+        (
+            peer_ports(desired, key),
+            desired.nodes[key].address.to_string(),
+        )
+    };
+    ObserveRequest {
+        dials,
+        firewall_address,
+        names: desired.peer_names(key),
+        reasons: vec![names::unit(&desired.name, key)],
+        listeners: vec![listeners(desired, key)],
+        files: file_queries(desired, key),
+        peers: others.map(|(_, node)| node.address.to_string()).collect(),
+        units: std::iter::once(names::unit(&desired.name, key))
+            .chain(renewals)
+            .chain(revocation_timer(desired))
+            .chain(desired.defragmentation_hour.map(|_| defragmentation))
+            .collect(),
+        certificates: certificate_queries(desired, key),
+        etcd: std::iter::once(member(desired, key))
+            .chain(other_member_queries(desired, key))
+            .collect(),
+        all_processes: desired.trust == Trust::Kept,
+        ports: desired.ports().into_iter().map(u32::from).collect(),
+        users: vec![desired.user.clone()],
+        owners: vec![names::owner(&desired.name)],
+        space: desired
+            .disks
+            .by_attribute()
+            .map(|(_, path)| path)
+            .chain([disk_space::BINARIES.0, disk_space::DATA.0])
+            .map(str::to_owned)
+            .collect(),
+        ..ObserveRequest::default()
+    }
+}
+
+fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
+    let plain = |path: String| FileQuery {
+        path,
+        content: false,
+    };
+
+    let binaries = names::binaries(&desired.version);
+    let mut queries = vec![
+        plain(desired.issuer.root_path()),
+        FileQuery {
+            path: desired.issuer.file_path(),
+            content: true,
+        },
+        plain(format!("/opt/step/{}/step", version::STEP)),
+        plain(names::kept(&desired.name, &desired.version)),
+        plain(names::tmpfiles_rule(&desired.name)),
+        plain(names::VENDOR_TMPFILES.to_owned()),
+    ];
+    queries.extend(data(desired, key));
+    queries.extend(
+        desired
+            .disks
+            .ancestors()
+            .map(|(_, path)| plain(path.to_owned())),
+    );
+    queries.extend(["etcd", "etcdctl", "etcdutl"].map(|name| plain(format!("{binaries}/{name}"))));
+    let directories = desired
+        .shared_directories()
+        .into_iter()
+        .map(|(path, _)| path.to_owned());
+    let mut of_binaries = names::binary_directories(&desired.version);
+    of_binaries.push(desired.binary_link().0);
+    queries.extend(directories.chain(of_binaries).map(plain));
+    if desired.migration.joins() {
+        queries.extend(old_data_paths().map(plain));
+    }
+    queries.push(plain(names::joining(&desired.name, key)));
+    queries.extend(desired.trusted_roots.path(&desired.name).map(plain));
+    // Even without the gateway, because an interrupted apply may have enabled it.
+    let gateway = GatewayFiles::paths(desired, key);
+    queries.extend([gateway.anchors, gateway.identity].map(plain));
+    queries.push(plain(desired.token_key_path(key)));
+    if desired.checks_revocation {
+        let name = &desired.name;
+        queries.extend([revocation::crl_path(name), revocation::copy_path(name)].map(plain));
+        queries.push(FileQuery {
+            path: revocation::list_path(name),
+            content: true,
+        });
+    }
+    let written = files(desired, key, &desired.nodes[key], InitialState::Existing);
+    queries.extend(written.into_iter().map(|file| FileQuery {
+        path: file.path,
+        content: true,
+    }));
+    let [defragmentation, _] = defragmentation_units(&desired.name);
+    if desired.defragmentation_hour.is_none() {
+        // It may remain from an earlier configuration.
+        queries.push(plain(format!("/etc/systemd/system/{defragmentation}")));
+    }
+    queries
+}
+
+fn certificate_queries(desired: &Desired, key: &NodeKey) -> Vec<CertificateQuery> {
+    let mut certificates = Role::ALL
+        .map(|role| {
+            let stem = desired.certificate_stem(key, role.as_str());
+            CertificateQuery {
+                path: format!("{stem}.crt"),
+                key_path: format!("{stem}.key"),
+                root_path: desired.issuer.root_path(),
+                root_fingerprint: desired.issuer.fingerprint.clone().unwrap_or_default(),
+            }
+        })
+        .to_vec();
+    certificates.push(CertificateQuery {
+        path: desired.issuer.root_path(),
+        ..CertificateQuery::default()
+    });
+    if desired.trust != Trust::Issuer {
+        certificates.push(CertificateQuery {
+            path: desired.trusted_path(),
+            ..CertificateQuery::default()
+        });
+        certificates.extend(Role::ALL.map(|role| {
+            let stem = kept_stem(&desired.name, key, role);
+            CertificateQuery {
+                path: format!("{stem}.crt"),
+                key_path: format!("{stem}.key"),
+                ..CertificateQuery::default()
+            }
+        }));
+    }
+    certificates
+}

@@ -1,0 +1,247 @@
+//! Additional queries before a cluster is created or changed.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use host::proto::ObserveRequest;
+use planner::{
+    etcd_cluster::{
+        self as cluster, Answers, Desired, Observed, Registered, View, leftovers, names,
+    },
+    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    name::NodeKey,
+    observation::facts::Fact,
+};
+use runtime::diagnostics;
+use semver::Version;
+use tf_plugin::{Diagnostic, Diagnostics, Path};
+
+use super::{EtcdCluster, certify, observe, peer_probe};
+use crate::{
+    download::{self, Project, Release},
+    on_hosts::{Target, check_joining, observe::probe},
+    pki::authorities,
+    remote::facts::{Facts, architectures, from_response},
+};
+
+/// Timeout for observing a new host of a cluster.
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(20);
+
+pub(super) async fn query(
+    target: &Target<Desired>,
+    stage: Stage,
+    view: &mut View,
+    diagnostics: &mut Diagnostics,
+) {
+    if let Some(planned) = authorities::planned(target.hosts.context(), &target.desired.issuer) {
+        view.answers.authorities = planned;
+    }
+    match stage {
+        Stage::PlanCreation => {
+            offered(target, &view.observed.hosts, diagnostics).await;
+            query_leftovers(target, view).await;
+            query_access(target, view).await;
+        }
+        Stage::Creation => query_leftovers(target, view).await,
+        Stage::PlanChange => {
+            query_joining(target, view, diagnostics).await;
+            let before = view.before.as_ref();
+            let is_upgrade = before.is_some_and(|before| before.version != target.desired.version);
+            // A new host may have another architecture.
+            if is_upgrade || !view.joining.is_empty() {
+                offered(target, &view.observed.hosts, diagnostics).await;
+            }
+            query_access(target, view).await;
+            query_sizes(target, view).await;
+            query_addresses(target, view).await;
+            query_disks(target, view).await;
+        }
+        _ => {}
+    }
+}
+
+/// Queries the CA's register before a creation. If the CA does not respond, signing fails too and reports the cause.
+pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers, Diagnostics) {
+    let (mut answers, mut warnings) = (Answers::default(), Diagnostics::new());
+    // A CA that does not exist yet has no consumers.
+    if stage == Stage::Creation || target.desired.issuer.fingerprint.is_some() {
+        answers.registered = registered(target, &mut warnings).await;
+        let issuer = &target.desired.issuer;
+        if stage == Stage::PlanCreation
+            && warnings.iter().next().is_none()
+            && authorities::planned(target.hosts.context(), issuer).is_none()
+        {
+            answers.authorities = authorities::installed(&target.ca, issuer)
+                .await
+                .unwrap_or_default();
+        }
+    }
+    (answers, warnings)
+}
+
+/// The consumer that holds the cluster's name at its CA. Warns if a CA that should exist is unreachable, because the
+/// issuer may be a placeholder.
+async fn registered(target: &Target<Desired>, diagnostics: &mut Diagnostics) -> Option<Registered> {
+    let desired = &target.desired;
+    certify::registered(&target.ca, desired)
+        .await
+        .unwrap_or_else(|why| {
+            let warning = Diagnostic::warning(
+                format!("The CA {} is unreachable", desired.issuer.name),
+                format!(
+                    "{} Until it responds, no certificate can be issued and the apply will fail.\nHint: Check \
+                     that issuer refers to a CA that has been applied, and is not a placeholder such as \
+                     mock_outputs.",
+                    diagnostics::sentence(&why)
+                ),
+            );
+            diagnostics.push(warning.at(Path::attribute("issuer")));
+            None
+        })
+}
+
+/// Queries the members left by an earlier creation, on the ports that it used.
+async fn query_leftovers(target: &Target<Desired>, view: &mut View) {
+    let left = leftovers(&target.desired, &view.observed);
+    let queries = left.iter().filter_map(|left| {
+        let reach = left.reach(&target.desired)?;
+        let request = observe::leftover(&reach);
+        Some(async move {
+            let fact = match target.hosts.observe(&left.key, request).await {
+                Ok(response) => Fact::Known(from_response(response, "")),
+                Err(error) => Fact::Unknown(error.line()),
+            };
+            (left.key.clone(), fact)
+        })
+    });
+    view.answers.left = join_all(queries).await.into_iter().collect();
+}
+
+/// Observes the directories that the data will move to.
+async fn query_disks(target: &Target<Desired>, view: &mut View) {
+    if view
+        .before
+        .as_ref()
+        .is_some_and(|before| before.disks != target.desired.disks)
+    {
+        let (facts, _) = observe::all(&target.hosts, &target.desired, OBSERVE_TIMEOUT, false).await;
+        view.answers.disks = Observed::of(facts);
+    }
+}
+
+/// Adds the facts of the hosts that the change adds. The steps of the plan depend on them.
+async fn query_joining(target: &Target<Desired>, view: &mut View, diagnostics: &mut Diagnostics) {
+    let facts = check_joining::<EtcdCluster>(target, view, diagnostics).await;
+    view.joining.extend(facts.keys().cloned());
+    view.observed.hosts.extend(facts);
+}
+
+/// Observes the files that a new `auth-token` names or a new user must read, and that user. For a creation, the user
+/// is part of the main observation.
+async fn query_access(target: &Target<Desired>, view: &mut View) {
+    let files = |desired: &Desired| desired.options.token_files();
+    let (before, desired) = (view.before.as_ref(), &target.desired);
+    let has_new_files = !files(desired).is_empty() && before.map(files) != Some(files(desired));
+    let is_moved = before.is_some_and(|before| before.user != desired.user);
+    if has_new_files || is_moved {
+        let request = |_: &_| observe::access(files(desired), &desired.user);
+        view.answers.access = answers(target, request).await;
+    }
+}
+
+/// Queries the current database sizes when their limit may shrink. The sizes that the refresh stored may date from the
+/// last change.
+async fn query_sizes(target: &Target<Desired>, view: &mut View) {
+    let desired = &target.desired;
+    let before = view.before.as_ref();
+    if before.is_some_and(|before| desired.quota_bytes() < before.quota_bytes()) {
+        view.answers.sizes = answers(target, |key| observe::request(desired, key)).await;
+    }
+}
+
+/// Checks the new ports and addresses of members that stay on their hosts.
+async fn query_addresses(target: &Target<Desired>, view: &mut View) {
+    let desired = &target.desired;
+    let before = view.before.as_ref();
+    let has_other_ports = before.is_some_and(|before| before.ports() != desired.ports());
+    if has_other_ports || !desired.change.former_places.is_empty() {
+        view.answers.places = answers(target, |key| observe::places(desired, key)).await;
+        peer_probe::add(&target.hosts, desired, &mut view.answers.places.hosts).await;
+    }
+}
+
+/// The responses of the hosts that are reachable.
+async fn answers(
+    target: &Target<Desired>,
+    request: impl Fn(&NodeKey) -> ObserveRequest,
+) -> Observed {
+    let (owner, mut ignored) = (target.desired.owner(), Diagnostics::new());
+    let mut facts = probe(&target.hosts, &owner, request, &mut ignored).await;
+    facts.retain(|_, fact| fact.known().is_some());
+    Observed::of(facts)
+}
+
+/// Checks that the version is available for the architectures of the observed hosts.
+async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diagnostics) {
+    let (desired, context) = (&target.desired, target.hosts.context());
+    let observed = architectures(facts);
+    let path = cluster::version_path(desired, &Observed::of(facts.clone()));
+    let path = path.unwrap_or_else(|_| vec![desired.version.clone()]);
+    // An unhealthy cluster is first repaired on its current version.
+    let is_needed = |version: &Version| {
+        let binary = format!("{}/etcd", names::binaries(version));
+        let mut hosts = facts.values().filter_map(Fact::known);
+        *version == desired.version || hosts.any(|host| !host.files.contains_key(&binary))
+    };
+    let mut releases = Vec::new();
+    for version in path.into_iter().filter(is_needed) {
+        releases.extend(observed.iter().map(|architecture| Release {
+            project: Project::Etcd,
+            version: version.clone(),
+            architecture: *architecture,
+        }));
+    }
+    for release in releases {
+        let version = &release.version;
+        let configured = desired.archives.expected(&release);
+        let Err(error) = context
+            .downloads
+            .offers(&release, configured.as_ref())
+            .await
+        else {
+            if configured.is_none() && context.downloads.trusts_mirror_checksums() {
+                let file = release.file_name();
+                let warning = Diagnostic::warning(
+                    format!("Only the mirror's checksum verifies {file}"),
+                    format!(
+                        "This provider version does not know the SHA-256 of the archive, so it trusts the \
+                         mirror's checksum file.\nHint: Write a line with the SHA-256 that the project \
+                         publishes and {file} to a file, and set download {{ sha256sums = … }} to it."
+                    ),
+                );
+                diagnostics.push(warning.at(Path::attribute("version")));
+            }
+            continue;
+        };
+        let detail = format!(
+            "{}{}",
+            diagnostics::sentence(&diagnostics::chain(&error)),
+            diagnostics::hint(&error.hint())
+        );
+        let diagnostic = match error {
+            download::Error::NoSuchRelease { .. } => Diagnostic::error(
+                format!("No release archive was found for etcd {version}"),
+                detail,
+            ),
+            download::Error::Unverified { .. } => {
+                let what = format!("etcd {version} cannot be verified");
+                Diagnostic::error(what, detail)
+            }
+            _ => Diagnostic::warning(
+                format!("Could not check whether etcd {version} exists"),
+                detail,
+            ),
+        };
+        diagnostics.push(diagnostic.at(Path::attribute("version")));
+    }
+}

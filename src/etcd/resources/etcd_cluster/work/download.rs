@@ -1,0 +1,81 @@
+//! Lets a host download the backup and its deltas, so that they do not pass through the controller.
+
+use futures::future::try_join_all;
+use host::proto::{DownloadSnapshotRequest, StageHeader, StageSnapshotResponse, failure::Kind};
+use planner::name::NodeKey;
+use runtime::diagnostics::HostError;
+
+use super::ClusterWork;
+use crate::restore::{Backup, point_in_time::CONCURRENT_CHECKS};
+
+/// The most deltas whose presigned URLs fit in one message, each with a session token of 2 kB.
+const MAX_DELTAS: usize = 1500;
+
+impl ClusterWork<'_> {
+    /// What a host needs to download an object. Returns `None` if it must be streamed.
+    async fn link(&self, backup: &Backup) -> Result<Option<DownloadSnapshotRequest>, HostError> {
+        let streams = self.config.get("restore").get("stream_through_controller");
+        if streams.as_bool() == Some(true) {
+            return Ok(None);
+        }
+        Ok(Box::pin(backup.access())
+            .await?
+            .map(|(link, file_key)| DownloadSnapshotRequest {
+                header: None,
+                url: link.url,
+                ca_pem: link.ca_pem.unwrap_or_default(),
+                file_key: file_key.expose().to_vec(),
+            }))
+    }
+
+    /// Stages the snapshot on a host. Returns `None` if it must be streamed instead.
+    pub(super) async fn download(
+        &self,
+        key: &NodeKey,
+        backup: &Backup,
+        header: StageHeader,
+    ) -> Result<Option<StageSnapshotResponse>, HostError> {
+        let Some(mut request) = self.link(backup).await? else {
+            return Ok(None);
+        };
+        request.header = Some(header);
+        let staged = self
+            .hosts
+            .call(key, "DownloadSnapshot", |mut client| async move {
+                client.download_snapshot(request).await
+            });
+        unless_download_failed(staged.await)
+    }
+
+    /// The downloads of all deltas, or none if they must be streamed.
+    pub(super) async fn delta_links(
+        &self,
+        deltas: &[Backup],
+    ) -> Result<Vec<DownloadSnapshotRequest>, HostError> {
+        if deltas.len() > MAX_DELTAS {
+            return Ok(Vec::new());
+        }
+        let mut links = Vec::new();
+        for deltas in deltas.chunks(CONCURRENT_CHECKS) {
+            links.extend(try_join_all(deltas.iter().map(|delta| self.link(delta))).await?);
+        }
+        for link in links.iter_mut().flatten().skip(1) {
+            link.ca_pem.clear();
+        }
+        Ok(links.into_iter().collect::<Option<_>>().unwrap_or_default())
+    }
+}
+
+/// Turns the failure of a host's download into `None`.
+pub(super) fn unless_download_failed<T>(
+    result: Result<T, HostError>,
+) -> Result<Option<T>, HostError> {
+    if let Err(HostError::Call { key, source }) = &result
+        && let Some(failure) = source.failure()
+        && failure.kind() == Kind::DownloadFailed
+    {
+        tracing::warn!(node = %key, why = failure.message, "streaming the backup through the controller");
+        return Ok(None);
+    }
+    result.map(Some)
+}

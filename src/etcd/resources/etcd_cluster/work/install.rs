@@ -1,0 +1,130 @@
+//! Installs a member's user, directories, binaries, files and units.
+
+use futures::future::join_all;
+use host::proto::{control_unit_request::Verb, failure::Kind};
+use planner::{
+    etcd_cluster::{self as cluster, Desired, InitialState, Note},
+    name::NodeKey,
+};
+use runtime::{diagnostics::HostError, executor::Ensure};
+
+use super::{ClusterWork, held};
+use crate::{
+    download::Project,
+    remote::{binaries, requests::control},
+};
+
+impl ClusterWork<'_> {
+    pub(super) async fn prepare(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let root = self.root.get_or_try_init(|| self.find_root()).await?;
+        let desired = &*self.current_configuration(key);
+        let mut items = cluster::prepared(desired, key, root);
+        cluster::spare_old_directory(desired, &held(&self.last), key, &mut items);
+        let revoked = &self.revoked | &held(&self.last).revoked();
+        items.extend(cluster::revocation_list(desired, revoked));
+        items.extend(cluster::next_disks(self.desired, &held(&self.last), key));
+        let mut request = self.request(items);
+        request.claims_ports = true;
+        request.ports = desired.ports().into_iter().map(u32::from).collect();
+        self.write_with_note(key, Note::Nothing, request).await?;
+        self.ensure_token_key(key).await?;
+        Ok(Ensure::Added)
+    }
+
+    pub(super) async fn install_tmpfiles_rule(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let request = self.request(vec![cluster::tmpfiles_rule(self.desired)]);
+        self.write_with_note(key, Note::Nothing, request).await?;
+        Ok(Ensure::Added)
+    }
+
+    pub(super) async fn install(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let machine = held(&self.last)
+            .host(key)
+            .map(|host| host.architecture.clone());
+        let machine = machine.unwrap_or_default();
+        let installation = binaries::Installation {
+            owner: &self.owner(),
+            id: &self.desired.id,
+            project: Project::Etcd,
+            version: &self.desired.version,
+            unit_link: &self.desired.binary_link().0,
+            machine: &machine,
+            address: self.desired.nodes.get(key).map(|node| node.address),
+            archives: &self.desired.archives,
+        };
+        let installed = binaries::install(self.hosts, key, &installation).await?;
+        held(&self.archives).extend([installed.archive]);
+        Ok(installed.ensure)
+    }
+
+    /// The configuration that a node's host should have at this point of the change.
+    pub(super) fn current_configuration(&self, key: &NodeKey) -> std::borrow::Cow<'_, Desired> {
+        cluster::as_it_runs(self.desired, &held(&self.last), key)
+    }
+
+    /// Stops a member and transfers its data, keys and unit to the configured user. If interrupted, the next apply
+    /// finds a stopped member and reinstalls all of it.
+    pub(super) async fn change_user(&self, key: &NodeKey) -> Result<(), HostError> {
+        // Do this while the member still runs, so that a failure causes no outage.
+        self.ensure(key, vec![cluster::user(self.desired)]).await?;
+        self.control_member(key, Verb::Stop).await?;
+        let located = held(&self.last).located(self.desired, key);
+        self.ensure(key, cluster::ownership_transfer(&located, key))
+            .await?;
+        Ok(())
+    }
+
+    /// The manifest names the new directories only after the former data was moved aside.
+    pub(super) async fn change_disks(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        match self.set_aside(key).await {
+            // A full or read-only disk may be the reason for the move. What remains there no longer belongs to a
+            // member.
+            Err(error)
+                if error.failed_with(Kind::DiskFull)
+                    || error.failed_with(Kind::PermissionDenied) =>
+            {
+                tracing::warn!(%error, "the previous data directory was left in place");
+            }
+            other => drop(other?),
+        }
+        let mut items = vec![cluster::user(self.desired)];
+        items.extend(cluster::ownership_transfer(self.desired, key));
+        self.write_with_note(key, Note::Relocated, self.request(items))
+            .await
+    }
+
+    /// Writes files for this phase of the cluster.
+    pub(super) async fn write(
+        &self,
+        key: &NodeKey,
+        phase: InitialState,
+        note: Note,
+    ) -> Result<Ensure, HostError> {
+        let items = cluster::written(&self.current_configuration(key), key, phase);
+        self.write_with_note(key, note, self.request(items)).await
+    }
+
+    pub(super) async fn enable(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let desired = cluster::units(self.desired, key)
+            .into_iter()
+            .map(|(unit, target)| match target {
+                "timers.target" => (unit, &[Verb::Enable, Verb::Start][..]),
+                _ => (unit, &[Verb::Enable][..]),
+            });
+        let idle = cluster::idle_timers(self.desired)
+            .into_iter()
+            .map(|timer| (timer, &[Verb::Disable, Verb::Stop][..]));
+        let all: Vec<_> = desired.chain(idle).collect();
+        let orders = all.iter().map(|(unit, verbs)| self.order(key, unit, verbs));
+        let mut done = join_all(orders).await.into_iter();
+        done.try_fold(Ensure::NotNeeded, |all, one| Ok(all.or(one?)))
+    }
+
+    async fn order(&self, key: &NodeKey, unit: &str, verbs: &[Verb]) -> Result<Ensure, HostError> {
+        let mut done = Ensure::NotNeeded;
+        for verb in verbs {
+            done = done.or(control(self.hosts, key, &self.owner(), unit, *verb, true).await?);
+        }
+        Ok(done)
+    }
+}

@@ -1,0 +1,524 @@
+//! Starts, restarts and awaits members, and changes the member list.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use host::proto::{
+    AddLearnerRequest, ControlUnitRequest, EtcdQuery, MemberRequest, ObserveRequest,
+    SetDataAsideRequest, UnitFact, control_unit_request::Verb, failure::Kind,
+    maintain_request::Work,
+};
+use planner::{
+    etcd_cluster::{self as cluster, Note, Observed, names},
+    lifecycle::on_hosts::OnHosts as _,
+    name::NodeKey,
+    observation::facts::Fact,
+};
+use runtime::{
+    diagnostics::{HostError, sentence},
+    executor::{Ensure, Retry},
+};
+
+use super::{ClusterWork, OBSERVE_TIMEOUT, Waiting, held};
+use crate::{
+    etcd_cluster::observe,
+    remote::{
+        hosts::observe_hosts,
+        requests::{self, control, ensured},
+    },
+};
+
+/// How long members may take to become voters with a quorum. Elections take seconds, and replaying a large database
+/// takes a minute.
+const HEALTH_TIMEOUT: Duration = Duration::from_mins(3);
+
+/// After this delay, peer connectivity is checked once. Members are usually healthy in a third of it.
+const DIAGNOSE_AFTER: Duration = Duration::from_secs(10);
+
+/// How often the peer ports are probed while a promotion keeps failing.
+const PROMOTION_PROBE_INTERVAL: Duration = Duration::from_mins(1);
+/// How long to wait for systemd when a member starts. An immediate crash shows by then, and a slow start is polled
+/// instead.
+const START_TIMEOUT_MS: u32 = 20_000;
+
+/// Timeout of one health query while waiting for a member, in milliseconds.
+const QUERY_TIMEOUT_MS: u32 = 400;
+
+/// The timeout once the member is late. A busy host or a slow disk cannot respond within the short one.
+const LATE_QUERY_TIMEOUT_MS: u32 = 10_000;
+
+/// A member that systemd has restarted this often will not recover by itself.
+const MAX_CRASHES: u32 = 3;
+
+/// etcd's error for a learner that has not caught up (`ErrGRPCLearnerNotReady`).
+const LEARNER_NOT_READY: &str = "in sync with leader";
+
+/// systemd restarts a member that exited, but not one that it refused to start.
+fn is_down(unit: &UnitFact) -> bool {
+    unit.active_state == "inactive"
+        || (unit.restarts >= MAX_CRASHES && unit.active_state != "active")
+}
+
+impl ClusterWork<'_> {
+    /// A stopped member starts with the content of its files, so record that first.
+    pub(super) async fn start(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        if cluster::downgrade_blocks_start(self.desired, &held(&self.last), key) {
+            self.maintain(&self.healthy_peer(key)?, Work::CancelDowngrade, "")
+                .await?;
+        }
+        let items = cluster::to_start(self.desired, &held(&self.last), key);
+        self.write_with_note(key, Note::Started, self.request(items))
+            .await?;
+        let unit = names::unit(&self.desired.name, key);
+        control(self.hosts, key, &self.owner(), &unit, Verb::Start, false).await
+    }
+
+    pub(super) async fn healthy(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
+        // Query only the members, with a short timeout: a read would block until there is a leader.
+        let is_late = held(&self.waiting).is_some_and(|waiting| waiting.is_diagnosed);
+        let queries = join_all(nodes.iter().map(|key| async move {
+            let query = EtcdQuery {
+                timeout_ms: if is_late {
+                    LATE_QUERY_TIMEOUT_MS
+                } else {
+                    QUERY_TIMEOUT_MS
+                },
+                ..observe::member(self.desired, key)
+            };
+            let request = ObserveRequest {
+                etcd: vec![query],
+                units: vec![names::unit(&self.desired.name, key)],
+                ..ObserveRequest::default()
+            };
+            (key, self.hosts.observe(key, request).await)
+        }));
+        let mut observed = held(&self.last).clone();
+        let mut down = Vec::new();
+        for (key, response) in queries.await {
+            let response = response?;
+            down.extend(response.units.iter().any(is_down).then_some(key));
+            let facts = crate::remote::facts::from_response(response, &self.owner());
+            if let Some(Fact::Known(host)) = observed.hosts.get_mut(key) {
+                host.etcd = facts.etcd;
+            }
+        }
+        for key in down {
+            // Only the restored quorum can report that the member was removed. The next plan rejoins it.
+            if self.desired.trust != cluster::Trust::Kept
+                && cluster::absent(self.desired, &observed).contains(&key)
+            {
+                *held(&self.waiting) = None;
+                return Ok(Ensure::NotNeeded);
+            }
+            // Start it again and wait, to learn why it exits.
+            self.start_and_check(key, Verb::Start)
+                .await
+                .map_err(|error| self.crashed(key, error))?;
+        }
+        let sick: Vec<&NodeKey> = nodes
+            .iter()
+            .filter(|key| !observed.is_healthy(key))
+            .collect();
+        let why = self.desired.status(&observed);
+        let first = sick.first().map(|key| (*key).clone());
+        // Always keep the observation: the meaning of a failure depends on whether there was a quorum.
+        *held(&self.last) = observed;
+        let Some(first) = first else {
+            *held(&self.waiting) = None;
+            return Ok(Ensure::NotNeeded);
+        };
+        Err(self.not_healthy_error(&first, why).await)
+    }
+
+    /// Starts, stops or restarts one member while clients use the others.
+    pub(super) async fn control_member(
+        &self,
+        key: &NodeKey,
+        verb: Verb,
+    ) -> Result<Ensure, HostError> {
+        let request = ControlUnitRequest {
+            owner: self.owner(),
+            unit: names::unit(&self.desired.name, key),
+            verb: verb.into(),
+            no_block: false,
+            timeout_ms: START_TIMEOUT_MS,
+            limits_drain: cluster::limits_drain(&held(&self.last), key),
+        };
+        requests::control_unit(self.hosts, key, request).await
+    }
+
+    /// Starts a member through systemd, and detects an immediate exit.
+    async fn start_and_check(&self, key: &NodeKey, verb: Verb) -> Result<(), HostError> {
+        match self.control_member(key, verb).await {
+            Err(error) if error.failed_with(Kind::Deadline) => Ok(()),
+            other => other.map(|_| ()),
+        }
+    }
+
+    /// The error for a started member that is not healthy yet. It is retried until a timeout, unless the member cannot
+    /// reach its peers.
+    async fn not_healthy_error(&self, key: &NodeKey, lacks: String) -> HostError {
+        let Waiting {
+            since,
+            is_diagnosed,
+        } = *held(&self.waiting).get_or_insert_with(Waiting::new);
+        let is_over = since.elapsed() >= HEALTH_TIMEOUT;
+        if since.elapsed() < DIAGNOSE_AFTER || (is_diagnosed && !is_over) {
+            return HostError::NotYet(lacks);
+        }
+        if let Some(waiting) = &mut *held(&self.waiting) {
+            waiting.is_diagnosed = true;
+        }
+        let observed = self.diagnose().await;
+        let unit = names::unit(&self.desired.name, key);
+        let unit_fact = observed.host(key).and_then(|host| host.units.get(&unit));
+        if let Some(fact) = unit_fact.filter(|fact| !fact.setup_error.is_empty()) {
+            *held(&self.waiting) = None;
+            let host = &self.hosts.target(key).host;
+            return HostError::Refused {
+                why: format!("{}; {lacks}", fact.setup_error),
+                hint: format!(
+                    "correct the setting that `systemctl cat {unit}` shows on {host}, and apply again."
+                ),
+            };
+        }
+        // A DNS record that the same apply creates may still appear.
+        if is_over && let Some(refusal) = self.desired.unresolved_refusal(&observed, key) {
+            *held(&self.waiting) = None;
+            return refusal.into();
+        }
+        // A member that started listening between two probes looks like a firewall, so probe again.
+        if !cluster::cut_off(self.desired, &observed, &[key]).is_empty()
+            && let Some(error) = self.blocked_port(&[key], &lacks).await
+        {
+            *held(&self.waiting) = None;
+            return error;
+        }
+        if !is_over {
+            return HostError::NotYet(lacks);
+        }
+        *held(&self.waiting) = None;
+        let reason = unit_fact.map_or("", |unit| &unit.reason);
+        let log_excerpt = match reason {
+            "" => String::new(),
+            reason => format!(". etcd logged:{}", host::indented(reason)),
+        };
+        let mut hint = requests::journal(&unit, &self.hosts.target(key).host);
+        if !self.desired.change.former.is_empty() && held(&self.last).members().is_none() {
+            hint.push_str(" An apply does not repair a member that is being removed. If the quorum needs it, revert nodes \
+             and apply first.");
+        }
+        for key in cluster::halfway_moved(self.desired, &held(&self.last)) {
+            hint = format!(
+                "{hint} The member of {} still runs at its previous address, and an apply restarts no member \
+                 without quorum. First bring back any other member that is down. If there is still no quorum, run \
+                 `systemctl stop {}` on its host and apply again, which starts it at the new address.",
+                self.desired.label(key),
+                names::unit(&self.desired.name, key)
+            );
+        }
+        if !held(&self.notes).is_bootstrapped() {
+            // etcd creates its WAL before it has parsed all options, and writes the member list to it later.
+            let paths = self.current_configuration(key).paths(key);
+            let moves = paths.move_aside_command();
+            hint = format!(
+                "{hint} If an earlier start of this new cluster failed, its data has no member list. On each \
+                 host, stop the unit and move the data aside (on this host: `systemctl stop {unit} && \
+                 {moves}`), then apply again."
+            );
+        }
+        HostError::Refused {
+            why: format!(
+                "{lacks} {} s after the start{log_excerpt}",
+                HEALTH_TIMEOUT.as_secs()
+            ),
+            hint,
+        }
+    }
+
+    async fn diagnose(&self) -> Observed {
+        let request = |key: &_| observe::diagnose_start(self.desired, key);
+        Observed::of(
+            observe_hosts(self.hosts, &self.owner(), OBSERVE_TIMEOUT, request)
+                .await
+                .0,
+        )
+    }
+
+    /// The error for `symptom`, if peer connections to or from these nodes are blocked.
+    async fn blocked_port(&self, keys: &[&NodeKey], symptom: &str) -> Option<HostError> {
+        let observed = self.diagnose().await;
+        let cut_off = cluster::cut_off(self.desired, &observed, keys);
+        (!cut_off.is_empty()).then(|| HostError::Refused {
+            why: format!("{}; {symptom}", cut_off.join("; ")),
+            hint: cluster::firewall_hint_for_peers(self.desired, &observed),
+        })
+    }
+
+    /// Adds a hint for a member that crashes repeatedly, whose data may be corrupt.
+    fn crashed(&self, key: &NodeKey, error: HostError) -> HostError {
+        if !error.failed_with(Kind::UnitFailed) || self.healthy_peer(key).is_err() {
+            return error;
+        }
+        let moves = self
+            .current_configuration(key)
+            .paths(key)
+            .move_aside_command();
+        let unit = names::unit(&self.desired.name, key);
+        let host = &self.hosts.target(key).host;
+        HostError::Refused {
+            why: error.line(),
+            hint: format!(
+                "{} If the data is corrupt, run `systemctl stop {unit} && {moves}` on {host} as root and apply: the \
+                 member rejoins and gets its data from the other members.",
+                sentence(&error.hint())
+            ),
+        }
+    }
+
+    /// `moves` is whether the member changes its system user.
+    pub(super) async fn restart(&self, key: &NodeKey, moves: bool) -> Result<Ensure, HostError> {
+        if moves {
+            self.change_user(key).await?;
+        }
+        self.start_and_check(key, Verb::Restart).await?;
+        self.write_with_note(key, Note::Started, self.request(Vec::new()))
+            .await?;
+        Ok(Ensure::Updated)
+    }
+
+    /// Stops all given members before starting any, because their old certificates keep them from reaching each other.
+    ///
+    /// If a host fails, the other members still start. A retry leaves them running, because they may have quorum by then.
+    pub(super) async fn restart_all(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
+        let is_stopped = |key: &NodeKey| held(&self.stopped_together).contains(key);
+        let stops = nodes.iter().map(|key| async move {
+            if !is_stopped(key) {
+                let unit = names::unit(&self.desired.name, key);
+                control(self.hosts, key, &self.owner(), &unit, Verb::Stop, true).await?;
+                held(&self.stopped_together).insert(key.clone());
+            }
+            Ok::<_, HostError>(())
+        });
+        let stops = join_all(stops).await;
+        let mut stopped = nodes.to_vec();
+        stopped.retain(is_stopped);
+        let started = self.start_all(&stopped).await;
+        stops.into_iter().collect::<Result<(), _>>().and(started)?;
+        held(&self.stopped_together).clear();
+        Ok(Ensure::Updated)
+    }
+
+    /// The node whose member receives membership changes.
+    fn healthy_peer(&self, key: &NodeKey) -> Result<NodeKey, HostError> {
+        let via = cluster::healthy_peer(self.desired, &held(&self.last), key);
+        Ok(via?.clone())
+    }
+
+    pub(super) async fn move_leader(
+        &self,
+        from: &NodeKey,
+        to: &NodeKey,
+    ) -> Result<Ensure, HostError> {
+        let member_id = held(&self.last).member(to).map_or(0, |etcd| etcd.member_id);
+        let request = MemberRequest {
+            etcd: Some(observe::member(self.desired, from)),
+            member_id,
+            peer_urls: Vec::new(),
+        };
+        let response = self
+            .hosts
+            .call(from, "MoveLeader", |mut client| async move {
+                client.move_leader(request).await
+            })
+            .await?;
+        Ok(ensured(response.outcome()))
+    }
+
+    pub(super) async fn set_aside(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        self.move_aside(key).await.map(|_| Ensure::Updated)
+    }
+
+    /// Returns where each of the member's directories has gone.
+    pub(super) async fn move_aside(&self, key: &NodeKey) -> Result<Vec<String>, HostError> {
+        let mut moved_to = Vec::new();
+        let now_ms = held(&self.last).host(key).map_or(0, |host| host.now_ms);
+        // Move the WAL first: without it, the unit does not start.
+        for path in self
+            .current_configuration(key)
+            .paths(key)
+            .directories()
+            .into_iter()
+            .rev()
+        {
+            let request = SetDataAsideRequest {
+                owner: self.owner(),
+                path,
+                unit: names::unit(&self.desired.name, key),
+                now_ms,
+            };
+            let response = self
+                .hosts
+                .call(key, "SetDataAside", |mut client| async move {
+                    client.set_data_aside(request).await
+                })
+                .await?;
+            tracing::info!(
+                host = self.hosts.target(key).host,
+                path = response.moved_to,
+                "data moved aside"
+            );
+            moved_to.insert(0, response.moved_to);
+        }
+        Ok(moved_to)
+    }
+
+    pub(super) async fn remove_member(
+        &self,
+        key: &NodeKey,
+        member_id: u64,
+    ) -> Result<Ensure, HostError> {
+        self.remove_through(self.membership_route(key)?, member_id)
+            .await
+    }
+
+    /// Removes a departing member. A leader transfers leadership first, to avoid waiting for an election.
+    pub(super) async fn retire(&self, key: &NodeKey, member_id: u64) -> Result<Ensure, HostError> {
+        let via = self.healthy_peer(key)?;
+        let (successor, leader) = {
+            let last = held(&self.last);
+            let observed = last.member(&via);
+            observed.map_or((0, 0), |etcd| (etcd.member_id, etcd.leader_id))
+        };
+        // A node that has moved twice has two departing members, and only the leader accepts the request.
+        let leads = |former: &&cluster::Former| former.key == *key && leader == member_id;
+        let leaders: Vec<_> = self.desired.change.former.iter().filter(leads).collect();
+        for former in leaders {
+            let query = observe::remote_member(self.desired, &via, former.client_url.clone());
+            self.hand_over((via.clone(), query), successor).await;
+        }
+        self.remove_member(key, member_id).await
+    }
+
+    /// Updates a member's peer URL.
+    pub(super) async fn update_member(
+        &self,
+        key: &NodeKey,
+        member_id: u64,
+        peer_url: &str,
+    ) -> Result<Ensure, HostError> {
+        let via = cluster::healthy_peer_or_self(self.desired, &held(&self.last), key)?.clone();
+        let request = MemberRequest {
+            etcd: Some(observe::member(self.desired, &via)),
+            member_id,
+            peer_urls: vec![peer_url.to_owned()],
+        };
+        let response = self
+            .hosts
+            .call(&via, "UpdateMember", |mut client| async move {
+                client.update_member(request).await
+            })
+            .await?;
+        Ok(ensured(response.outcome()))
+    }
+
+    /// Records on the hosts the peer URL that this step adds or removes. One host is enough.
+    pub(super) async fn note_before(&self, step: &cluster::Step) -> Result<(), HostError> {
+        let is_new = |key: &NodeKey| self.joining.contains(key);
+        let notes = cluster::notes_before(step, self.desired, &held(&self.last), is_new);
+        let writes = notes.into_iter().map(|(key, manifest)| async move {
+            let mut request = self.request(Vec::new());
+            request.manifest = Some(manifest.to_json());
+            requests::ensure(self.hosts, key, request).await?;
+            held(&self.notes).wrote(key, &manifest);
+            Ok(())
+        });
+        let written = join_all(writes).await;
+        written.into_iter().reduce(Result::or).unwrap_or(Ok(()))
+    }
+
+    pub(super) async fn add_learner(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let (via, query) = self.membership_route(key)?;
+        let request = AddLearnerRequest {
+            etcd: Some(query),
+            peer_urls: vec![self.desired.peer_url(&self.desired.nodes[key])],
+        };
+        self.hosts
+            .call(&via, "AddLearner", |mut client| async move {
+                client.add_learner(request).await
+            })
+            .await
+            .map_err(|error| {
+                if !error.failed_with(Kind::NotYet) || self.hosts.retry(&error) != Retry::Permanent {
+                    return error;
+                }
+                HostError::Refused {
+                    why: format!("{}; {}", error.line(), self.desired.status(&held(&self.last))),
+                    hint: "etcd adds a member only if the running members form a quorum of the enlarged cluster. \
+                     Recover or replace the other members first."
+                        .to_owned(),
+                }
+            })?;
+        Ok(Ensure::Added)
+    }
+
+    pub(super) async fn promote(&self, key: &NodeKey, member_id: u64) -> Result<Ensure, HostError> {
+        let (via, query) = self.membership_route(key)?;
+        let (has_data, runs) = self.learner(key).await?;
+        if !has_data {
+            let lacks = format!("{} has no data yet", self.desired.label(key));
+            return Err(self.not_healthy_error(key, lacks).await);
+        }
+        self.ensure(key, cluster::before_promotion(self.desired, key))
+            .await?;
+        let request = MemberRequest {
+            etcd: Some(query),
+            member_id,
+            peer_urls: Vec::new(),
+        };
+        let call = self
+            .hosts
+            .call(&via, "PromoteLearner", |mut client| async move {
+                client.promote_learner(request).await
+            });
+        let Err(error) = call.await else {
+            *held(&self.waiting) = None;
+            return Ok(Ensure::Updated);
+        };
+        // Transferring a large database takes longer than the usual wait for a "not yet" response.
+        let is_behind = runs && error.line().contains(LEARNER_NOT_READY);
+        let since = held(&self.waiting).get_or_insert_with(Waiting::new).since;
+        if since.elapsed() >= PROMOTION_PROBE_INTERVAL
+            || (!is_behind && self.hosts.retry(&error) == Retry::Permanent)
+        {
+            *held(&self.waiting) = None;
+            // A follower forwards the request to the leader's peer port.
+            let involved = [key, &via];
+            if let Some(blocked) = self
+                .blocked_port(&involved[..if is_behind { 1 } else { 2 }], &error.line())
+                .await
+            {
+                return Err(blocked);
+            }
+        }
+        Err(if is_behind {
+            HostError::NotYet(error.line())
+        } else {
+            error
+        })
+    }
+
+    /// Whether a joining member has its own data yet, and whether it is running.
+    async fn learner(&self, key: &NodeKey) -> Result<(bool, bool), HostError> {
+        let desired = self.current_configuration(key);
+        let request = ObserveRequest {
+            files: observe::data(&desired, key),
+            units: vec![names::unit(&self.desired.name, key)],
+            ..ObserveRequest::default()
+        };
+        let response = self.hosts.observe(key, request).await?;
+        let runs = !response.units.iter().any(is_down);
+        let facts = crate::remote::facts::from_response(response, &self.owner());
+        Ok((desired.paths(key).missing(&facts).is_none(), runs))
+    }
+}

@@ -1,0 +1,371 @@
+//! Performs the steps of a cluster through the helpers on its hosts.
+
+mod download;
+mod force_new_cluster;
+mod install;
+mod maintenance;
+mod members;
+mod migration;
+mod reconnect;
+mod replay;
+mod restore;
+mod rollout;
+mod roots;
+mod rules;
+mod signing;
+mod start_order;
+mod step_log;
+mod takeover;
+mod token_key;
+mod upgrade;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Mutex,
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::Work as Care};
+use planner::{
+    etcd_cluster::{
+        Blocker, Desired, InitialState, Note, Notes, Observed, Removal, Run, Step, may_hold_data,
+        names, remaining_after,
+    },
+    host::item::Item,
+    name::NodeKey,
+};
+use runtime::{
+    diagnostics::HostError,
+    executor::{Ensure, Next, Retry, Work},
+    mutex::held,
+};
+use semver::Version;
+use tf_plugin::Value;
+use tokio::{sync::OnceCell, time::Instant};
+
+pub(super) use rollout::{converge_once, run};
+use step_log::StepLog;
+
+use crate::{
+    etcd_cluster::{ca_firewalls, observe},
+    on_hosts::Job,
+    remote::{
+        facts::Facts,
+        hosts::Hosts,
+        requests::{self, control},
+        session::{self, Locked},
+    },
+};
+
+/// Timeout for observing a host.
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long members may be without a leader after a step of the change itself. Elections take seconds.
+const ELECTION: Duration = Duration::from_secs(30);
+
+/// The wait for members to become healthy.
+#[derive(Clone, Copy, Debug)]
+struct Waiting {
+    since: Instant,
+    /// Whether peer connectivity has been checked.
+    is_diagnosed: bool,
+}
+
+impl Waiting {
+    fn new() -> Self {
+        Self {
+            since: Instant::now(),
+            is_diagnosed: false,
+        }
+    }
+}
+
+/// A cluster change in progress.
+struct ClusterWork<'a> {
+    /// Includes the write-only values that decrypt a backup.
+    config: &'a Value,
+    hosts: &'a Hosts,
+    ca: &'a Hosts,
+    desired: &'a Desired,
+    locked: &'a Locked<'a>,
+    /// Nodes that are new, or on a new host.
+    joining: &'a BTreeSet<NodeKey>,
+    /// The certificates that were known to be revoked when the change began.
+    revoked: BTreeSet<u64>,
+    run: Run,
+    steps: StepLog<'a>,
+    last: Mutex<Observed>,
+    notes: Mutex<Notes>,
+    archives: Mutex<BTreeMap<String, String>>,
+    waiting: Mutex<Option<Waiting>>,
+    /// When a step last changed something.
+    changed: Mutex<Option<Instant>>,
+    /// Signing failed, so it is retried only when no other step is left.
+    signs_last: Mutex<bool>,
+    /// This apply has compacted the history.
+    has_compacted: Mutex<bool>,
+    /// The members that the current full restart has stopped, and may have started again.
+    stopped_together: Mutex<BTreeSet<NodeKey>>,
+    /// The version that all members must reach before any step runs.
+    awaits: Mutex<Option<Version>>,
+    root: OnceCell<String>,
+    /// The node on whose host this apply has generated the token key.
+    token_key_source: OnceCell<NodeKey>,
+}
+
+impl<'a> ClusterWork<'a> {
+    fn new(job: &'a Job<'_, Desired>, desired: &'a Desired, run: Run, observed: &Observed) -> Self {
+        let work = Self {
+            config: job.config,
+            hosts: &job.target.hosts,
+            ca: &job.target.ca,
+            desired,
+            locked: job.locked,
+            joining: &job.view.joining,
+            revoked: &job.view.known.revoked() | &job.view.observed.revoked(),
+            run,
+            steps: StepLog::default(),
+            awaits: Mutex::default(),
+            archives: Mutex::default(),
+            last: Mutex::default(),
+            notes: Mutex::default(),
+            waiting: Mutex::default(),
+            changed: Mutex::default(),
+            signs_last: Mutex::default(),
+            has_compacted: Mutex::default(),
+            stopped_together: Mutex::default(),
+            root: OnceCell::new(),
+            token_key_source: OnceCell::new(),
+        };
+        work.take(observed.clone());
+        work
+    }
+
+    /// Whether the cluster may already hold data.
+    fn exists(&self) -> bool {
+        may_hold_data(self.desired, &held(&self.last), &held(&self.notes))
+    }
+
+    fn take(&self, observed: Observed) {
+        held(&self.notes).take(&observed);
+        *held(&self.last) = observed;
+    }
+
+    fn owner(&self) -> String {
+        names::owner(&self.desired.name)
+    }
+
+    fn request(&self, items: Vec<Item>) -> EnsureRequest {
+        EnsureRequest {
+            owner: self.owner(),
+            id: self.desired.id.clone(),
+            items: requests::items(items),
+            ..EnsureRequest::default()
+        }
+    }
+
+    async fn ensure(&self, key: &NodeKey, items: Vec<Item>) -> Result<Ensure, HostError> {
+        requests::ensure(self.hosts, key, self.request(items)).await
+    }
+
+    /// Writes items together with a journal note, which is written first.
+    async fn write_with_note(
+        &self,
+        key: &NodeKey,
+        note: Note,
+        mut request: EnsureRequest,
+    ) -> Result<Ensure, HostError> {
+        let manifest = held(&self.notes).manifest(self.desired, key, note);
+        request.manifest = Some(manifest.to_json());
+        let done = requests::ensure(self.hosts, key, request).await?;
+        held(&self.notes).wrote(key, &manifest);
+        Ok(done)
+    }
+
+    async fn observe_hosts(&self) -> Result<(Facts, Vec<HostError>), HostError> {
+        self.await_cluster_version().await?;
+        let is_creation = self.run.announced.is_none();
+        Ok(observe::all(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation).await)
+    }
+
+    /// The error for a host that became unreachable during this run, while it is still being waited for.
+    fn became_unreachable(&self, troubles: Vec<HostError>) -> Option<HostError> {
+        let last = held(&self.last);
+        troubles.into_iter().find(|error| {
+            let key = error.key();
+            let was_observed = key.is_some_and(|key| last.host(key).is_some());
+            was_observed && error.is_unreachable() && self.retry(error) != Retry::Permanent
+        })
+    }
+
+    /// Detects what a restart causes for a moment: an election, or a port that opens between the probes of two hosts.
+    fn transient_fault(&self, observed: &Observed, blocked: &[Blocker]) -> Option<HostError> {
+        let is_recent = (*held(&self.changed))?.elapsed() < ELECTION;
+        let why = match blocked {
+            _ if observed.members().is_none() => "no member reports a quorum yet",
+            [Blocker::PeerPortRejected { .. }] => "a restarted member is not reachable yet",
+            _ => return None,
+        };
+        is_recent.then(|| HostError::NotYet(why.to_owned()))
+    }
+}
+
+#[async_trait]
+impl Work for ClusterWork<'_> {
+    type Step = Step;
+    type Error = HostError;
+
+    async fn next(&self) -> Result<Next<Step>, HostError> {
+        let (mut facts, mut troubles) = self.locked.observe(|| self.observe_hosts()).await??;
+        ca_firewalls::add(self.ca, &mut facts).await;
+        let observed = Observed::of(facts).with_revoked(&self.revoked);
+        let is_observed = observed.hosts.values().any(|fact| fact.known().is_some());
+        if (self.run.needs_every_host(&observed) || !is_observed) && !troubles.is_empty() {
+            return Err(troubles.swap_remove(0));
+        }
+        if !is_observed {
+            return Err(HostError::NotYet("no host responds".to_owned()));
+        }
+        let is_ca_unreachable = *held(&self.signs_last);
+        let remaining = remaining_after(self.desired, &self.steps.completed());
+        let plan = if *held(&self.has_compacted) {
+            self.run
+                .after_compaction()
+                .next(&remaining, &observed, is_ca_unreachable)?
+        } else {
+            self.run.next(&remaining, &observed, is_ca_unreachable)?
+        };
+        let wave = plan.wave();
+        if wave.is_empty()
+            && !plan.blocked.is_empty()
+            && let Some(error) = self
+                .became_unreachable(troubles)
+                .or_else(|| self.transient_fault(&observed, &plan.blocked))
+        {
+            return Err(error);
+        }
+        self.take(observed);
+        // Before the wave, whose steps write manifests concurrently.
+        for step in &wave {
+            self.note_before(step).await?;
+        }
+        Ok(Next {
+            wave,
+            left: plan.steps,
+            blocked: plan.blocked.iter().map(ToString::to_string).collect(),
+        })
+    }
+
+    async fn apply(&self, step: &Step) -> Result<Ensure, HostError> {
+        self.steps.start(step);
+        let ensure = self.run_step(step).await?;
+        self.steps.complete(step);
+        if ensure != Ensure::NotNeeded {
+            *held(&self.changed) = Some(Instant::now());
+        }
+        Ok(ensure)
+    }
+
+    fn lane(&self, step: &Step) -> String {
+        step.node()
+            .map_or_else(|| "all".to_owned(), ToString::to_string)
+    }
+
+    fn may_overlap(&self, running: &Step, next: &Step) -> bool {
+        self.run.may_overlap(&held(&self.last), running, next)
+    }
+
+    fn retry(&self, error: &HostError) -> Retry {
+        self.hosts.retry(error)
+    }
+
+    fn log_hint(&self, step: &Step) -> Option<String> {
+        let key = step.member()?;
+        Some(requests::journal(
+            &names::unit(&self.desired.name, key),
+            &self.hosts.target(key).host,
+        ))
+    }
+}
+
+impl ClusterWork<'_> {
+    async fn run_step(&self, step: &Step) -> Result<Ensure, HostError> {
+        match step {
+            Step::PrepareHost { node } => self.prepare(node).await,
+            Step::InstallTmpfilesRule { node } => self.install_tmpfiles_rule(node).await,
+            Step::InstallBinaries { node, .. } => self.install(node).await,
+            Step::IssueCertificate { node, role } => self.issue(node, *role).await,
+            Step::WriteFiles {
+                node,
+                requires_restart,
+            } => {
+                let note = if *requires_restart {
+                    Note::NeedsRestart
+                } else {
+                    Note::Nothing
+                };
+                let phase = held(&self.notes).phase();
+                self.write(node, phase, note).await
+            }
+            Step::EnableUnits { node } => self.enable(node).await,
+            Step::KeepSnapshot { node, .. } => self.keep_snapshot(node).await,
+            Step::ChangeFormat {
+                node,
+                line,
+                is_older,
+            } => self.change_format(node, line, *is_older).await,
+            Step::Defragment { node, .. } => self.maintain(node, Care::Defragment, "").await,
+            Step::Compact { node } => self.compact(node).await,
+            Step::Disarm { node } => self.maintain(node, Care::Disarm, "").await,
+            Step::DisarmCorrupt { node } => self.maintain(node, Care::DisarmCorrupt, "").await,
+            Step::RestoreMembers { nodes, stops, .. } => self.restore(nodes, *stops).await,
+            Step::ForceNewCluster { node } => self.force_new_cluster(node).await,
+            Step::KeepCertificates { node, .. } => self.keep_certificates(node).await,
+            Step::Adopt { node } => self.adopt(node).await,
+            Step::RetireJob { node, job } => self.retire_job(node, job).await,
+            Step::TakeOver { node, .. } => self.take_over(node).await,
+            Step::StartMembers { nodes } => {
+                self.start_all(nodes).await?;
+                Ok(Ensure::Updated)
+            }
+            Step::AwaitHealthy { nodes } => self.healthy(nodes).await,
+            Step::FinishBootstrap { node } => {
+                self.write(node, InitialState::Existing, Note::Bootstrapped)
+                    .await
+            }
+            Step::MoveLeader { node, to } => self.move_leader(node, to).await,
+            Step::UpdateMember {
+                node,
+                member_id,
+                peer_url,
+            } => self.update_member(node, *member_id, peer_url).await,
+            Step::RestartMember { node, user, .. } => self.restart(node, user.is_some()).await,
+            Step::Reconnect { nodes } => self.reconnect(nodes).await,
+            Step::RestartTogether { nodes } => self.restart_all(nodes).await,
+            Step::StopMember { node } => {
+                let unit = names::unit(&self.desired.name, node);
+                control(self.hosts, node, &self.owner(), &unit, Verb::Stop, true).await
+            }
+            Step::SetDataAside { node } => self.set_aside(node).await,
+            Step::ChangeDisks { node, .. } => self.change_disks(node).await,
+            Step::RemoveMember {
+                node,
+                member_id,
+                why: Removal::Withdrawn,
+            } => self.withdraw(node, *member_id).await,
+            Step::RemoveOldMember { member_id, .. } => self.remove_old_member(*member_id).await,
+            Step::RemoveMember {
+                node, member_id, ..
+            } => self.remove_member(node, *member_id).await,
+            Step::RetireMember {
+                node, member_id, ..
+            } => self.retire(node, *member_id).await,
+            Step::AddLearner { node } => self.add_learner(node).await,
+            Step::PromoteLearner { node, member_id } => self.promote(node, *member_id).await,
+            Step::ClaimCreation { node } => {
+                session::clear(self.hosts, node, &self.owner(), &self.desired.id).await
+            }
+        }
+    }
+}

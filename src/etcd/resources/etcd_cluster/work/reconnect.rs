@@ -1,0 +1,36 @@
+//! Starts members at new addresses without a quorum (ADR 34).
+
+use futures::future::join_all;
+use host::proto::control_unit_request::Verb;
+use planner::{
+    etcd_cluster::{Note, names, written_with_proxy},
+    name::NodeKey,
+};
+use runtime::{diagnostics::HostError, executor::Ensure};
+
+use super::{ClusterWork, held};
+use crate::remote::requests::control;
+
+impl ClusterWork<'_> {
+    /// A member stops before it gets the proxy, so one that has the proxy and runs is done. A retry leaves such members
+    /// running, because they may have quorum by then.
+    pub(super) async fn reconnect(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
+        let starts = nodes.iter().map(|key| async move {
+            let (owner, unit) = (self.owner(), names::unit(&self.desired.name, key));
+            if !held(&self.stopped_together).contains(key) {
+                control(self.hosts, key, &owner, &unit, Verb::Stop, true).await?;
+                held(&self.stopped_together).insert(key.clone());
+            }
+            let items = written_with_proxy(self.desired, &held(&self.last), key);
+            self.write_with_note(key, Note::NeedsRestart, self.request(items))
+                .await?;
+            control(self.hosts, key, &owner, &unit, Verb::Start, false).await
+        });
+        join_all(starts)
+            .await
+            .into_iter()
+            .try_for_each(|result| result.map(drop))?;
+        held(&self.stopped_together).clear();
+        Ok(Ensure::Updated)
+    }
+}

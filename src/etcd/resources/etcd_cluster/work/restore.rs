@@ -1,0 +1,259 @@
+//! Restores the members' data from a backup.
+
+use futures::future::try_join_all;
+use host::proto::{
+    RestoreDataRequest, StageHeader, StageSnapshotResponse, control_unit_request::Verb,
+};
+use planner::{
+    etcd_cluster::{self as cluster, InitialState, Note, Restoration, Restored, Shutdown, names},
+    host::item::Item,
+    name::NodeKey,
+};
+use runtime::{diagnostics::HostError, executor::Ensure};
+
+use super::{ClusterWork, held};
+use crate::{
+    remote::requests::control,
+    restore::{self, Backup},
+};
+
+impl ClusterWork<'_> {
+    /// Nothing is stopped before every host has built its new data.
+    pub(super) async fn restore(
+        &self,
+        nodes: &[NodeKey],
+        stops: bool,
+    ) -> Result<Ensure, HostError> {
+        let from = cluster::backup_to_restore(self.desired, &held(&self.last));
+        let backup =
+            restore::find(self.config, restore::Subject::cluster(self.desired), &from).await;
+        let backup = backup.map_err(|error| HostError::Refused {
+            hint: error.hint(),
+            why: error.to_string(),
+        })?;
+        let unsuitable = match &backup.manifest {
+            Some(manifest) => cluster::check_backup(self.desired, manifest),
+            None => cluster::too_large(self.desired, backup.size()),
+        };
+        if let Some(refusal) = unsuitable {
+            return Err(refusal.into());
+        }
+        let bump =
+            cluster::revision_bump(self.desired, &held(&self.last), backup.manifest.as_ref());
+        let in_progress = Restored::begin(self.desired.restore.as_ref(), backup.name.clone(), bump);
+        let rules = Box::pin(self.keep_rules(nodes, &backup)).await?;
+        let downloaded =
+            try_join_all(nodes.iter().map(|key| self.stage(key, &backup, &rules))).await?;
+        Box::pin(self.replay(nodes, &downloaded, &backup, &rules)).await?;
+        let prepared: Vec<&NodeKey> = nodes
+            .iter()
+            .filter(|key| stops && self.can_prepare(key))
+            .collect();
+        let prepare = |key| {
+            self.restore_data(
+                key,
+                RestoreDataRequest {
+                    prepares: true,
+                    ..self.data_request(key, &in_progress)
+                },
+            )
+        };
+        try_join_all(prepared.iter().copied().map(prepare)).await?;
+        if stops {
+            try_join_all(nodes.iter().map(|key| self.mark(key, &in_progress, false))).await?;
+            let shutdown = cluster::shutdown(self.desired, &held(&self.last));
+            for (action, nodes) in shutdown {
+                let verb = match action {
+                    Shutdown::Disable => Verb::Disable,
+                    Shutdown::Stop => Verb::Stop,
+                };
+                self.control_all(&nodes, verb).await?;
+            }
+        }
+        try_join_all(
+            nodes
+                .iter()
+                .map(|key| self.replace_data(key, &in_progress, stops, prepared.contains(&key))),
+        )
+        .await?;
+        Ok(Ensure::Updated)
+    }
+
+    /// Whether the member's directories exist, and the user of the restored member can write to them.
+    fn can_prepare(&self, key: &NodeKey) -> bool {
+        let has_data = held(&self.last).has_data(self.desired, key);
+        has_data && !self.gets_another_user(key)
+    }
+
+    fn data_request(&self, key: &NodeKey, in_progress: &Restored) -> RestoreDataRequest {
+        let paths = held(&self.last).located(self.desired, key).paths(key);
+        let restoration = Restoration::new(self.desired, key, &in_progress.backup);
+        RestoreDataRequest {
+            owner: self.owner(),
+            wal_path: paths.separate_wal().unwrap_or_default(),
+            path: paths.data,
+            unit: names::unit(&self.desired.name, key),
+            snapshot: restoration.snapshot,
+            binary: restoration.binary,
+            user: self.desired.user.clone(),
+            group: names::GROUP.to_owned(),
+            member: restoration.member,
+            initial_cluster: restoration.initial_cluster,
+            token: restoration.token,
+            peer_url: restoration.peer_url,
+            revision_bump: in_progress.revision_bump,
+            ..RestoreDataRequest::default()
+        }
+    }
+
+    async fn restore_data(
+        &self,
+        key: &NodeKey,
+        request: RestoreDataRequest,
+    ) -> Result<(), HostError> {
+        let restored = self
+            .hosts
+            .call(key, "RestoreData", |mut client| async move {
+                client.restore_data(request).await
+            });
+        restored.await.map(|_| ())
+    }
+
+    fn gets_another_user(&self, key: &NodeKey) -> bool {
+        self.current_configuration(key).user != self.desired.user
+    }
+
+    async fn control_all(&self, nodes: &[&NodeKey], verb: Verb) -> Result<(), HostError> {
+        let controls = nodes.iter().map(|key| async move {
+            let unit = names::unit(&self.desired.name, key);
+            control(self.hosts, key, &self.owner(), &unit, verb, true).await
+        });
+        try_join_all(controls).await.map(|_| ())
+    }
+
+    pub(super) async fn mark(
+        &self,
+        key: &NodeKey,
+        in_progress: &Restored,
+        is_done: bool,
+    ) -> Result<(), HostError> {
+        let restored = Restored {
+            is_done,
+            ..in_progress.clone()
+        };
+        self.write_with_note(key, Note::Restored(restored), self.request(Vec::new()))
+            .await?;
+        Ok(())
+    }
+
+    /// Returns whether the host has downloaded the snapshot by itself.
+    pub(super) async fn stage(
+        &self,
+        key: &NodeKey,
+        backup: &Backup,
+        rules: &str,
+    ) -> Result<bool, HostError> {
+        if self.gets_another_user(key) {
+            self.ensure(key, vec![cluster::user(self.desired)]).await?;
+        }
+        let restoration = Restoration::new(self.desired, key, &backup.name);
+        let header = StageHeader {
+            owner: self.owner(),
+            id: self.desired.id.clone(),
+            path: restoration.snapshot.clone(),
+            binary: restoration.binary,
+            rules: rules.to_owned(),
+            sha256: backup.sha256(),
+            user: self.desired.user.clone(),
+            group: names::GROUP.to_owned(),
+            data_path: self.current_configuration(key).paths(key).data,
+        };
+        let (staged, is_downloaded) = match self.download(key, backup, header.clone()).await? {
+            Some(staged) => (staged, true),
+            None => (self.stream(key, backup, header).await?, false),
+        };
+        // A plain file has no manifest, so the plan could not check its version.
+        let refusal = cluster::too_new(self.desired, &staged.storage_version)
+            .or_else(|| cluster::check_snapshot(self.desired, staged.has_authentication));
+        let Some(refusal) = refusal else {
+            return Ok(is_downloaded);
+        };
+        self.ensure(key, vec![Item::Absent(restoration.snapshot)])
+            .await?;
+        Err(refusal.into())
+    }
+
+    /// Decrypts the backup on the controller, and sends the snapshot to a host.
+    async fn stream(
+        &self,
+        key: &NodeKey,
+        backup: &Backup,
+        header: StageHeader,
+    ) -> Result<StageSnapshotResponse, HostError> {
+        let refused = |why: String, hint: String| HostError::Refused { why, hint };
+        let (snapshot, feeding) = backup.read().await?;
+        let node = self.hosts.node(key).await?;
+        let staged = node.stage_snapshot(header, snapshot).await;
+        if let Ok(Err(why)) = feeding.await {
+            let hint = "Nothing was changed. Choose another backup, or set restore.identity to the key of this one.";
+            return Err(refused(
+                format!("backup {} cannot be read: {why}", backup.name),
+                hint.to_owned(),
+            ));
+        }
+        staged.map_err(|source| HostError::Call {
+            key: key.clone(),
+            source: Box::new(source),
+        })
+    }
+
+    /// Moves a member's data aside and replaces it with the backup. A creation records the restore first, because the
+    /// record must exist from the first quorum on. After an interruption, the missing data is detected.
+    async fn replace_data(
+        &self,
+        key: &NodeKey,
+        in_progress: &Restored,
+        replaces: bool,
+        is_prepared: bool,
+    ) -> Result<(), HostError> {
+        let located = held(&self.last).located(self.desired, key);
+        let mut request = self.data_request(key, in_progress);
+        if replaces {
+            // The member may have been a learner, and is a voter from now on.
+            self.ensure(key, cluster::before_promotion(self.desired, key))
+                .await?;
+            let moved_to = self.move_aside(key).await?;
+            if is_prepared {
+                request.prepared_in = moved_to;
+            }
+            // A member left with `force-new-cluster` after a failed start would drop the others.
+            self.write(key, InitialState::Existing, Note::Nothing)
+                .await?;
+            if self.gets_another_user(key) {
+                self.change_user(key).await?;
+            }
+            self.ensure(key, cluster::data(&located, key)).await?;
+        } else {
+            let is_up = cluster::is_up_without_data(self.desired, &held(&self.last), key);
+            if is_up {
+                self.control_all(&[key], Verb::Stop).await?;
+            }
+            self.mark(key, in_progress, true).await?;
+        }
+        let snapshot = request.snapshot.clone();
+        self.restore_data(key, request).await?;
+        if replaces {
+            self.mark(key, in_progress, true).await?;
+        }
+        self.ensure(
+            key,
+            vec![
+                Item::Absent(format!("{snapshot}.part")),
+                Item::Absent(snapshot),
+                cluster::kept_rules(self.desired, key, None),
+            ],
+        )
+        .await?;
+        Ok(())
+    }
+}

@@ -1,0 +1,230 @@
+//! The loop of an apply: asks the planner for the next task, and performs it.
+
+use std::collections::BTreeMap;
+
+use futures::future::{join_all, try_join_all};
+use host::proto::EnsureRequest;
+use planner::etcd_cluster::{
+    Desired, Failure, Halt, Observed, Rollout, Run, Target, Task, names, updated_records,
+};
+use runtime::{
+    diagnostics::{HostError, chain},
+    executor::{self, Limits},
+    mutex::held,
+};
+use semver::Version;
+use tf_plugin::{Value, provider::Progress};
+use tokio::time::Instant;
+
+use super::{ClusterWork, OBSERVE_TIMEOUT, roots, signing};
+use crate::{
+    etcd_cluster::observe,
+    on_hosts::{self, Job, RunResult},
+    remote::requests,
+};
+
+type Error = executor::Error<String, HostError>;
+
+/// Performs tasks until the planner has none left. After a failure, those are its rollbacks.
+pub(crate) async fn run(
+    job: Job<'_, Desired>,
+    limits: Limits,
+    progress: Option<&Progress>,
+) -> RunResult {
+    let mut rollout = Rollout::new(&job.view, job.desired, job.announced.clone());
+    let mut apply = Apply::new(&job, limits, progress);
+    let mut result = Ok(());
+    while let Some(task) = rollout.next_task(&apply.observed) {
+        let outcome = match task {
+            Ok(task) => Box::pin(apply.perform(task, rollout.guards())).await,
+            Err(Halt::Refused(refusal) | Halt::NoVersionPath(refusal)) => {
+                Err(Error::Observe(refusal.into()))
+            }
+            Err(Halt::Blocked(blocker)) => Err(Error::Blocked(vec![blocker.to_string()])),
+        };
+        if let Err(error) = &outcome {
+            rollout.fail(failure(error), &apply.observed);
+        }
+        match (&mut result, rollout.rollback_version()) {
+            (Ok(()), _) => result = outcome,
+            (Err(error), Some(version)) => apply.report_rollback(error, &version, &outcome),
+            (Err(_), None) => {
+                if let Err(error) = outcome {
+                    tracing::warn!(error = chain(&error), "a rollback failed");
+                }
+            }
+        }
+    }
+    if result.is_ok() && !job.is_partial {
+        Box::pin(update_records(&job, &apply.observed)).await;
+    }
+    apply.finish(result)
+}
+
+/// Records a changed configuration on the hosts that no step has written it to. The cluster does not depend on that
+/// record, so a failure is only logged.
+async fn update_records(job: &Job<'_, Desired>, observed: &Observed) {
+    let Some(before) = &job.view.before else {
+        return;
+    };
+    let manifests = updated_records(before, job.desired, observed);
+    let writes = manifests.into_iter().map(|(key, manifest)| async move {
+        let request = EnsureRequest {
+            owner: names::owner(&job.desired.name),
+            id: job.desired.id.clone(),
+            manifest: Some(manifest.to_json()),
+            ..EnsureRequest::default()
+        };
+        if let Err(error) = requests::ensure(&job.target.hosts, &key, request).await {
+            tracing::warn!(
+                error = chain(&error),
+                "node {key} still records the previous configuration"
+            );
+        }
+    });
+    join_all(writes).await;
+}
+
+/// Walks the phases for the job's configuration as it is, without stages or rollbacks.
+pub(crate) async fn converge_once(job: &Job<'_, Desired>, limits: Limits) -> Result<(), Error> {
+    let guards = Run {
+        machines: job.view.observed.clone(),
+        announced: job.announced.clone(),
+    };
+    let work = ClusterWork::new(job, job.desired, guards, &job.view.observed);
+    on_hosts::run(&work, limits).await
+}
+
+fn failure(error: &Error) -> Failure {
+    match error {
+        Error::Step { .. } => Failure::Step,
+        Error::Deadline { .. } => Failure::Deadline,
+        Error::Observe(_) | Error::Blocked(_) | Error::Stuck(_) | Error::Cancelled(_) => {
+            Failure::Other
+        }
+    }
+}
+
+/// What the tasks of an apply share.
+struct Apply<'a, 'b> {
+    job: &'a Job<'b, Desired>,
+    limits: Limits,
+    progress: Option<&'a Progress>,
+    started: Instant,
+    /// The latest observation.
+    observed: Observed,
+    /// What the latest steps were based on. The state stores it.
+    converged: Observed,
+    exists: bool,
+    has_compacted: bool,
+    /// The checksums of the installed archives, by version and architecture.
+    archives: BTreeMap<Version, BTreeMap<String, String>>,
+}
+
+impl<'a, 'b> Apply<'a, 'b> {
+    fn new(job: &'a Job<'b, Desired>, limits: Limits, progress: Option<&'a Progress>) -> Self {
+        Self {
+            job,
+            limits,
+            progress,
+            started: Instant::now(),
+            observed: job.view.observed.clone(),
+            converged: job.view.observed.clone(),
+            exists: job.announced.is_some(),
+            has_compacted: false,
+            archives: BTreeMap::new(),
+        }
+    }
+
+    async fn perform(&mut self, task: Task, guards: Run) -> Result<(), Error> {
+        let (job, hosts) = (self.job, &self.job.target.hosts);
+        let result = match task {
+            Task::Converge(target) => return Box::pin(self.converge(&target, guards)).await,
+            Task::Observe(desired) => {
+                self.observed = Observed::of(
+                    observe::all(hosts, &desired, OBSERVE_TIMEOUT, false)
+                        .await
+                        .0,
+                );
+                Ok(())
+            }
+            Task::Run(desired, steps) => {
+                job.locked.keep().await.map_err(Error::Observe)?;
+                let work = ClusterWork::new(job, &desired, guards, &self.observed);
+                for step in &steps {
+                    Box::pin(work.run_step(step))
+                        .await
+                        .map_err(Error::Observe)?;
+                }
+                Ok(())
+            }
+            Task::InstallRoots(overlap) => roots::install_both(job, &self.observed, &overlap).await,
+            Task::VerifyCertificates(desired) => {
+                signing::verify_served(hosts, &desired, &self.observed).await
+            }
+            Task::CleanUp(items) => {
+                let calls = items
+                    .iter()
+                    .map(|(key, items)| roots::ensure(job, key, items.clone()));
+                try_join_all(calls).await.map(|_| ())
+            }
+        };
+        result.map_err(Error::Observe)
+    }
+
+    async fn converge(&mut self, target: &Target, guards: Run) -> Result<(), Error> {
+        let mut work = ClusterWork::new(self.job, &target.desired, guards, &self.observed);
+        work.steps.progress = self.progress;
+        held(&work.awaits).clone_from(&target.awaits);
+        *held(&work.has_compacted) = self.has_compacted;
+        let limits = Limits {
+            timeout: self.limits.timeout.saturating_sub(self.started.elapsed()),
+            ..self.limits.clone()
+        };
+        let result = on_hosts::run(&work, limits).await;
+        self.exists |= work.exists();
+        self.has_compacted = *held(&work.has_compacted);
+        let archives = self
+            .archives
+            .entry(target.desired.version.clone())
+            .or_default();
+        archives.append(&mut held(&work.archives));
+        self.observed = work.last.into_inner().unwrap_or_default();
+        self.converged.clone_from(&self.observed);
+        result
+    }
+
+    /// Adds to the error of a failed upgrade what the rollback to `version` has achieved.
+    fn report_rollback(&self, error: &mut Error, version: &Version, rollback: &Result<(), Error>) {
+        let Error::Step { source, .. } = error else {
+            return;
+        };
+        let mut keys = self.job.desired.nodes.keys();
+        let state = match rollback {
+            _ if keys.all(|key| self.observed.is_healthy(key)) => {
+                format!("all members were rolled back to etcd {version} and are healthy")
+            }
+            Err(error) => format!("the rollback to etcd {version} failed: {}", chain(error)),
+            Ok(()) => format!("it is not yet healthy on etcd {version}"),
+        };
+        *source = HostError::Refused {
+            why: format!("{}; {state}", source.line()),
+            hint: source.hint(),
+        };
+    }
+
+    fn finish(mut self, result: Result<(), Error>) -> RunResult {
+        let archives = self
+            .archives
+            .remove(&self.job.desired.version)
+            .into_iter()
+            .flatten();
+        let archives = archives.map(|(architecture, sha256)| (architecture, Value::string(sha256)));
+        RunResult {
+            result,
+            observed: self.converged,
+            exists: self.exists,
+            found: vec![("release_sha256", Value::Map(archives.collect()))],
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! Certificate issuance. The CA may be down for a long time, so only steps that need a signature wait for it.
+
+use futures::future::try_join_all;
+use host::proto::ObserveRequest;
+use planner::{
+    etcd_cluster::{self as cluster, Desired, Observed, Role, names},
+    name::NodeKey,
+};
+use runtime::{diagnostics::HostError, executor::Ensure};
+
+use super::{ClusterWork, held};
+use crate::{
+    etcd_cluster::certify::order,
+    pki::{
+        external::Provisioner,
+        issuance::{self, Order, issue},
+    },
+    remote::{hosts::Hosts, requests},
+};
+
+/// Verifies that members serve the certificates in their files. etcd reloads the files at each handshake.
+///
+/// # Errors
+/// A member serves an old certificate, or none.
+pub(super) async fn verify_served(
+    hosts: &Hosts,
+    desired: &Desired,
+    observed: &Observed,
+) -> Result<(), HostError> {
+    let keys = desired
+        .nodes
+        .keys()
+        .filter(|key| observed.host(key).is_some());
+    let shown = keys.map(|key| async move {
+        let request = ObserveRequest {
+            shown: cluster::tls_ports(desired, key).to_vec(),
+            ..ObserveRequest::default()
+        };
+        Ok::<_, HostError>((key, hosts.observe(key, request).await?.shown))
+    });
+    for (key, shown) in try_join_all(shown).await? {
+        let shown = shown.into_iter().collect();
+        if let Some(port) = cluster::stale_port(desired, observed, key, &shown) {
+            let unit = names::unit(&desired.name, key);
+            return Err(HostError::Refused {
+                why: format!(
+                    "{} does not serve its new certificate at {port}",
+                    desired.label(key)
+                ),
+                hint: requests::journal(&unit, &hosts.target(key).host),
+            });
+        }
+    }
+    Ok(())
+}
+
+impl ClusterWork<'_> {
+    /// Issues a certificate. If the CA fails and other steps can run without it, the step is deferred.
+    pub(super) async fn issue(&self, key: &NodeKey, role: Role) -> Result<Ensure, HostError> {
+        let last = held(&self.last).clone();
+        if self.can_wait(&last) {
+            return Ok(Ensure::NotNeeded);
+        }
+        let sources = last.host(key).map(|host| host.sources.clone());
+        let sources = sources.unwrap_or_default();
+        let desired = self.current_configuration(key);
+        let order = Order {
+            external_ca: Provisioner::of(
+                &self.desired.issuer,
+                self.config.get("issuer"),
+                self.config,
+            )?,
+            ..order(&desired, key, role, &sources)
+        };
+        let issued = issue(self.hosts, self.ca, key, order).await;
+        if let Err(error @ HostError::Ca { .. }) = &issued {
+            *held(&self.signs_last) = true;
+            if self.can_wait(&last) {
+                tracing::warn!(node = %key, error = %error.line(), "certificate issuance is waiting for the CA");
+                return Ok(Ensure::NotNeeded);
+            }
+        }
+        issued
+    }
+
+    /// Whether signing failed and other steps can run without the CA.
+    fn can_wait(&self, observed: &Observed) -> bool {
+        *held(&self.signs_last) && cluster::has_work_without_ca(self.desired, observed)
+    }
+
+    /// Reads the root certificate from a member, so that the CA is needed only for signing.
+    pub(super) async fn find_root(&self) -> Result<String, HostError> {
+        let path = self.desired.issuer.root_path();
+        let last = held(&self.last).clone();
+        let has_root = |key: &&NodeKey| {
+            let host = last.host(key);
+            host.is_some_and(|host| host.files.contains_key(&path))
+        };
+        for key in self.desired.nodes.keys().filter(has_root) {
+            if let Some(root) = issuance::known_root(self.hosts, &self.desired.issuer, key).await {
+                return Ok(root);
+            }
+        }
+        issuance::root(self.hosts, self.ca, &self.desired.issuer).await
+    }
+}

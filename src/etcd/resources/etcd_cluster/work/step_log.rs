@@ -1,0 +1,37 @@
+//! The steps that a run has started and completed.
+
+use std::sync::Mutex;
+
+use planner::etcd_cluster::Step;
+use runtime::{diagnostics::sentence, mutex::held};
+use tf_plugin::provider::Progress;
+
+#[derive(Default)]
+pub(super) struct StepLog<'a> {
+    /// Only an action can report progress.
+    pub(super) progress: Option<&'a Progress>,
+    running: Mutex<Vec<Step>>,
+    completed: Mutex<Vec<Step>>,
+}
+
+impl StepLog<'_> {
+    /// Reports the first attempt of a step.
+    pub(super) fn start(&self, step: &Step) {
+        let mut running = held(&self.running);
+        if !running.contains(step) {
+            running.push(step.clone());
+            if let Some(progress) = self.progress {
+                progress.report(sentence(&step.to_string()));
+            }
+        }
+    }
+
+    pub(super) fn complete(&self, step: &Step) {
+        held(&self.running).retain(|other| other != step);
+        held(&self.completed).push(step.clone());
+    }
+
+    pub(super) fn completed(&self) -> Vec<Step> {
+        held(&self.completed).clone()
+    }
+}

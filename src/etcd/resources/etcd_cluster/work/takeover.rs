@@ -1,0 +1,212 @@
+//! Adopts members that another tool runs.
+
+use std::collections::BTreeSet;
+
+use futures::future::join_all;
+use host::proto::{
+    CertificateQuery, CopiedFile, ObserveRequest, RetireJobRequest, TakeOverRequest,
+    control_unit_request::Verb,
+};
+use planner::{
+    etcd_cluster::{self as cluster, Credentials, InitialState, Note, Origin, Pair, names},
+    host::item::Item,
+    name::NodeKey,
+    observation::facts::HostFacts,
+    pin::Pin,
+};
+use runtime::{diagnostics::HostError, executor::Ensure};
+
+use super::{ClusterWork, held};
+use crate::{
+    etcd_cluster::takeover::{read_roots, try_credentials},
+    remote::requests::{control, ensured},
+};
+
+impl ClusterWork<'_> {
+    /// Copies a member's certificates and records how it is run. The member keeps serving, and anything that would
+    /// block its migration fails here.
+    pub(super) async fn keep_certificates(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let host = held(&self.last).host(key).cloned().unwrap_or_default();
+        let known = Origin::of_copies(self.desired, &held(&self.last), key);
+        let mut origin = known.map_or_else(|| Origin::find(self.desired, key, &host), Ok)?;
+        let noted = held(&self.last).origin(key).map(|noted| noted.client);
+        if origin.is_untouched && noted.as_ref() != Some(&origin.client) {
+            origin.client = self.accepted_client(key, &origin, &host).await?;
+        }
+        let root = self.root.get_or_try_init(|| self.find_root()).await?;
+        self.ensure(key, cluster::before_takeover(self.desired))
+            .await?;
+        let needs_copies = cluster::needs_copies(self.desired, &held(&self.last), key, &origin);
+        if needs_copies {
+            self.request_takeover(key, &origin, false).await?;
+        }
+        let mut older = Vec::new();
+        for path in &origin.roots {
+            older.push(read_roots(self.hosts, key, path.clone()).await?.1);
+        }
+        let mut pins = self.server_fingerprints().await;
+        // A converged member presents its copy, and anything may be written to the former path.
+        if origin.is_untouched && !self.desired.converges() {
+            pins.insert(Pin::File(origin.server.certificate.clone()));
+        }
+        let roots = cluster::kept_roots(&self.desired.name, &older, root, &pins);
+        let request = self.request(vec![Item::File(roots)]);
+        let note = if origin.is_untouched {
+            Note::Found(origin)
+        } else {
+            Note::Nothing
+        };
+        self.write_with_note(key, note, request).await?;
+        Ok(Ensure::Updated)
+    }
+
+    /// The certificates that the members present to clients, before and after they converge. An unreachable host is left
+    /// out, because a lost bundle must be restored without it.
+    async fn server_fingerprints(&self) -> BTreeSet<Pin> {
+        let observed = held(&self.last).clone();
+        let keys = self
+            .desired
+            .nodes
+            .keys()
+            .filter(|key| observed.host(key).is_some());
+        let queries = keys.map(|key| {
+            let paths = cluster::server_certificates(self.desired, &observed, key).into_iter();
+            let certificates = paths.map(|path| CertificateQuery {
+                path,
+                ..CertificateQuery::default()
+            });
+            self.hosts.observe(
+                key,
+                ObserveRequest {
+                    certificates: certificates.collect(),
+                    ..ObserveRequest::default()
+                },
+            )
+        });
+        let responses = join_all(queries.collect::<Vec<_>>())
+            .await
+            .into_iter()
+            .flatten();
+        responses
+            .flat_map(|response| response.certificates)
+            .filter(|certificate| !certificate.fingerprint.is_empty())
+            .map(|certificate| Pin::Fingerprint(certificate.fingerprint))
+            .collect()
+    }
+
+    /// The certificate that the member accepts from the provider. `None` stands for its server certificate.
+    async fn accepted_client(
+        &self,
+        key: &NodeKey,
+        origin: &Origin,
+        host: &HostFacts,
+    ) -> Result<Option<Pair>, HostError> {
+        let candidates = Credentials::for_origin(origin, host);
+        match try_credentials(self.hosts, self.desired, key, candidates).await? {
+            (Some(pair), _) => {
+                Ok((origin.client.is_some() || pair != origin.server).then_some(pair))
+            }
+            (None, etcd) => Err(HostError::Refused {
+                why: format!("{} does not respond: {}", origin.unit, etcd.error),
+                hint: "check that the member is healthy, and apply again.".to_owned(),
+            }),
+        }
+    }
+
+    pub(super) async fn adopt(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        self.write_with_note(key, Note::Bootstrapped, self.request(Vec::new()))
+            .await
+    }
+
+    pub(super) async fn retire_job(&self, key: &NodeKey, job: &str) -> Result<Ensure, HostError> {
+        let request = RetireJobRequest {
+            owner: self.owner(),
+            job: job.to_owned(),
+        };
+        let retired = self.hosts.call(key, "RetireJob", |mut client| async move {
+            client.retire_job(request).await
+        });
+        Ok(ensured(retired.await?.outcome()))
+    }
+
+    /// Stops a member under the previous tool's unit and starts it under ours. If interrupted, it is repeated from the
+    /// start.
+    pub(super) async fn take_over(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let is_untouched = held(&self.notes)
+            .origin(key)
+            .is_some_and(|origin| origin.is_untouched);
+        if is_untouched {
+            // The previous tool may have added a root since the adoption, which a refresh does not detect.
+            self.keep_certificates(key).await?;
+        }
+        let origin = held(&self.notes).origin(key).cloned();
+        let Some(origin) = origin else {
+            return Ok(Ensure::NotNeeded);
+        };
+        let root = self.root.get_or_try_init(|| self.find_root()).await?;
+        // From here on, a failure leaves a cluster that must be stored in the state.
+        self.write_with_note(key, Note::TakenOver, self.request(Vec::new()))
+            .await?;
+        self.request_takeover(key, &origin, true).await?;
+        let mut items = cluster::prepared(self.desired, key, root);
+        items.extend(cluster::revocation_list(self.desired, self.revoked.clone()));
+        items.extend(cluster::remove_borrowed_client(self.desired, key));
+        items.extend(cluster::written(self.desired, key, InitialState::Existing));
+        let mut request = self.request(items);
+        request.claims_ports = true;
+        request.ports = self.desired.ports().into_iter().map(u32::from).collect();
+        self.write_with_note(key, Note::Nothing, request).await?;
+        if !is_untouched {
+            // An interrupted run has enabled our unit, and a reboot may have started it with that run's files.
+            let unit = names::unit(&self.desired.name, key);
+            control(self.hosts, key, &self.owner(), &unit, Verb::Stop, true).await?;
+        }
+        self.start(key).await?;
+        Ok(Ensure::Updated)
+    }
+
+    async fn request_takeover(
+        &self,
+        key: &NodeKey,
+        origin: &Origin,
+        stops: bool,
+    ) -> Result<Ensure, HostError> {
+        let copies = cluster::kept_copies(self.desired, key, origin).into_iter();
+        let copies = copies.map(|(from, to, mode)| CopiedFile {
+            from,
+            to,
+            user: self.desired.user.clone(),
+            group: names::GROUP.to_owned(),
+            mode,
+        });
+        let files = cluster::files(
+            self.desired,
+            key,
+            &self.desired.nodes[key],
+            InitialState::Existing,
+        );
+        let request = TakeOverRequest {
+            owner: self.owner(),
+            id: self.desired.id.clone(),
+            unit: origin.unit.clone(),
+            // A member that was taken over gets its copies even if it has lost its data.
+            from: if stops || origin.is_untouched {
+                origin.data.clone()
+            } else {
+                String::new()
+            },
+            to: self.current_configuration(key).paths(key).data,
+            copies: copies.collect(),
+            replaced: files.into_iter().map(|file| file.path).collect(),
+            stops,
+            limits_drain: cluster::limits_drain(&held(&self.last), key),
+        };
+        let response = self
+            .hosts
+            .call(key, "TakeOver", |mut client| async move {
+                client.take_over(request).await
+            })
+            .await?;
+        Ok(ensured(response.outcome()))
+    }
+}

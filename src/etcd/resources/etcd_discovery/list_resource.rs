@@ -1,0 +1,174 @@
+//! The list resources of `etcd_cluster` and `etcd_step_ca`, for `terraform query`.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use planner::{
+    config::{address, node::NodeConfig},
+    etcd_cluster, etcd_step_ca,
+    lifecycle::on_hosts::OnHosts as _,
+};
+use runtime::{config::values::texts, setup::ready};
+use tf_plugin::{
+    Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value,
+    provider::{ListResource, Listed},
+};
+
+use super::inventory::{Inventory, node_for_host};
+use crate::{context::Shared, etcd_status::HostAccess, lifecycle::import};
+
+const GUIDE: &str = "Requires Terraform 1.14 or later. OpenTofu users can run the `discover` command instead. See \
+    [Take over an existing cluster](../guides/take-over-an-existing-cluster.md#with-terraform-query).";
+
+/// Lists the resources of one type that the ledgers of some hosts record.
+///
+/// It has no `ssh_profile`, because the import that follows can only use the default SSH settings.
+pub(crate) struct ListOnHosts {
+    kind: &'static str,
+    /// What messages call the resources.
+    plural: &'static str,
+    /// Describes the objects of this type that another tool deployed.
+    unmanaged: fn(&Inventory) -> Vec<String>,
+    shared: Arc<Shared>,
+}
+
+impl ListOnHosts {
+    pub(crate) fn clusters(shared: &Arc<Shared>) -> Self {
+        Self {
+            kind: etcd_cluster::Desired::KIND,
+            plural: "clusters",
+            unmanaged: |inventory| {
+                let members = inventory.unmanaged_members.iter();
+                members
+                    .map(|(host, member)| member.describe(host))
+                    .collect()
+            },
+            shared: Arc::clone(shared),
+        }
+    }
+
+    pub(crate) fn authorities(shared: &Arc<Shared>) -> Self {
+        Self {
+            kind: etcd_step_ca::Desired::KIND,
+            plural: "CAs",
+            unmanaged: |inventory| inventory.unmanaged_cas.iter().cloned().collect(),
+            shared: Arc::clone(shared),
+        }
+    }
+
+    /// Reports what the list lacks. Without any response, an empty list would wrongly mean that nothing exists.
+    fn omissions(&self, inventory: &Inventory, hosts: &[String]) -> Diagnostics {
+        let plural = self.plural;
+        let mut diagnostics = Diagnostics::new();
+        let problems = inventory.problems.iter();
+        let unreachable = bullets(problems.map(|problem| &problem.sentence));
+        if !inventory.has_response {
+            diagnostics.error(
+                format!("Cannot list {plural}: no host is reachable"),
+                format!("{unreachable}Hint: Check hosts, and the ssh block of the provider."),
+            );
+        } else if !unreachable.is_empty() {
+            diagnostics.warning(
+                format!("The list of {plural} may be incomplete"),
+                format!(
+                    "{unreachable}Resources that exist only on these hosts are not listed.\nHint: An import needs \
+                     every host in its identity. Remove the unreachable ones from hosts in the import block."
+                ),
+            );
+        }
+        let unmanaged = bullets((self.unmanaged)(inventory).iter());
+        if !unmanaged.is_empty() {
+            diagnostics.warning(
+                format!("Unmanaged {plural} are not listed"),
+                format!(
+                    "{unmanaged}Only {plural} that this provider manages can be imported.\nHint: To generate the \
+                     configuration that takes the others over, run\n  terraform-provider-etcd discover {}",
+                    hosts.join(" ")
+                ),
+            );
+        }
+        diagnostics
+    }
+}
+
+/// One line for each sentence, which may quote text from a host.
+fn bullets<'a>(sentences: impl Iterator<Item = &'a String>) -> String {
+    let line = |sentence: &String| format!("- {}\n", sentence.replace(char::is_control, " "));
+    sentences.map(line).collect()
+}
+
+#[async_trait]
+impl ListResource for ListOnHosts {
+    fn type_name(&self) -> &'static str {
+        self.kind
+    }
+
+    fn schema(&self) -> Schema {
+        let plural = self.plural;
+        Schema {
+            version: 0,
+            block: Block {
+                description: format!(
+                    "Lists the {plural} that this provider manages on some hosts, so that `terraform query` can \
+                     generate their configuration and `import` blocks. It logs in with the provider's `ssh` block. \
+                     Unmanaged {plural} and unreachable hosts are reported as warnings.\n\n{GUIDE}"
+                ),
+                attributes: vec![
+                    Attribute::required(
+                        "hosts",
+                        Type::list(Type::String),
+                        "Hostnames or IP addresses. The other hosts of each discovered cluster or CA are inspected too.",
+                    ),
+                    Attribute::optional(
+                        "names",
+                        Type::list(Type::String),
+                        "Lists only the resources with one of these names. Default: all.",
+                    ),
+                ],
+                blocks: Vec::new(),
+            },
+        }
+    }
+
+    async fn validate(&self, config: &Value) -> Diagnostics {
+        let (hosts, place) = (config.get("hosts"), Path::attribute("config"));
+        let is_invalid =
+            |host: &&Value| !host.is_unknown() && !host.as_str().is_some_and(address::is_name);
+        let detail = match hosts.as_list() {
+            None if hosts.is_unknown() => return Diagnostics::new(),
+            None | Some([]) => "Set hosts in the config block to at least one host.".to_owned(),
+            Some(hosts) => match hosts.iter().find(is_invalid).map(Value::as_str) {
+                None => return Diagnostics::new(),
+                Some(None) => "hosts must not contain null.".to_owned(),
+                Some(Some(host)) => format!(
+                    "{host:?} is not a hostname or an IP address. Set the SSH user and port in the ssh block of \
+                     the provider."
+                ),
+            },
+        };
+        let error = Diagnostic::error("Invalid hosts", detail);
+        error.at(place.member("hosts")).into()
+    }
+
+    async fn list(&self, config: Value) -> (Vec<Listed>, Diagnostics) {
+        let context = match ready(&self.shared.get()) {
+            Ok(context) => context,
+            Err(diagnostics) => return (Vec::new(), diagnostics),
+        };
+        let (hosts, names) = (texts(&config, "hosts"), texts(&config, "names"));
+        let nodes: Vec<NodeConfig> = hosts.iter().cloned().map(node_for_host).collect();
+        let inventory = Inventory::discover(&HostAccess::from_context(&context), &nodes).await;
+        let diagnostics = self.omissions(&inventory, &hosts);
+        let is_unfiltered = config.get("names").is_null();
+        let resources = inventory.managed.into_iter();
+        let listed = resources
+            .filter(|resource| resource.kind == self.kind)
+            .filter(|resource| is_unfiltered || names.contains(&resource.name))
+            .map(|resource| Listed {
+                display_name: resource.name,
+                identity: import::identity_of(&resource.values),
+                state: resource.values,
+            });
+        (listed.collect(), diagnostics)
+    }
+}

@@ -1,0 +1,162 @@
+//! Applies a plan: reads the rules, performs the planner's steps, and repeats until none is left.
+
+use std::time::Duration;
+
+use planner::{
+    etcd_rbac::{
+        Desired, Rules, Step, check_announced, check_cluster_version, needs_all_members, plan,
+        unobservable,
+    },
+    problem::Problems,
+};
+use runtime::{
+    diagnostics::{self, HostError, ToDiagnostic as _},
+    executor::Retry,
+};
+use tf_plugin::{Diagnostic, Diagnostics, Value};
+use tokio::time::{sleep, timeout};
+
+use super::{
+    baseline::{Baseline, what},
+    members::Members,
+};
+use crate::etcd_cluster::migration::is_cutover_planned;
+
+/// One round is enough, unless something else changes users or roles at the same time.
+const MAX_ROUNDS: usize = 3;
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+const RESUMES: &str =
+    "Completed steps stay in effect, and the next apply performs the remaining ones.";
+
+pub(super) struct Run<'a> {
+    pub(super) members: Members,
+    pub(super) desired: &'a Desired,
+    pub(super) baseline: Baseline,
+    /// The configuration, which has the passwords.
+    pub(super) config: &'a Value,
+}
+
+enum Failure {
+    /// With the action that failed.
+    Host(String, HostError),
+    Refused(Diagnostics),
+}
+
+impl Run<'_> {
+    /// Returns the rules as last observed.
+    pub(super) async fn finish(&self, limit: Duration) -> Result<Rules, Diagnostics> {
+        let mut stop = self.members.hosts.context().stop.subscribe();
+        let mut last_failure = String::new();
+        let why = tokio::select! {
+            result = timeout(limit, self.retry(&mut last_failure)) => match result {
+                Ok(result) => return result,
+                Err(_) => format!("timed out after {} s", limit.as_secs()),
+            },
+            _ = stop.wait_for(|is_stopped| *is_stopped) => "was cancelled".to_owned(),
+        };
+        Err(Diagnostic::error(
+            format!("{}: the apply {why}", what(self.config)),
+            last_failure + RESUMES,
+        )
+        .into())
+    }
+
+    async fn retry(&self, last_failure: &mut String) -> Result<Rules, Diagnostics> {
+        loop {
+            match self.converge().await {
+                Ok(rules) => return Ok(rules),
+                Err(Failure::Refused(diagnostics)) => return Err(diagnostics),
+                Err(Failure::Host(action, error)) => {
+                    if matches!(self.members.hosts.retry(&error), Retry::Permanent) {
+                        return Err(error
+                            .diagnostic(format!("{}: cannot {action}", what(self.config)))
+                            .into());
+                    }
+                    *last_failure = format!(
+                        "Cannot {action}: {}\n",
+                        diagnostics::sentence(&error.line())
+                    );
+                }
+            }
+            sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    async fn converge(&self) -> Result<Rules, Failure> {
+        let (mut applied, mut rounds) = (&self.baseline.applied, 0);
+        loop {
+            let read = self.members.read().await;
+            let (key, observed) =
+                read.map_err(|error| Failure::Host("read users and roles".to_owned(), error))?;
+            let differences = plan(self.desired, &observed.rules, applied);
+            let mut steps = differences.clone();
+            if rounds == 0 {
+                let announced = self.baseline.steps(self.desired);
+                steps.extend(unobservable(
+                    self.desired,
+                    &observed.rules,
+                    &announced,
+                    self.baseline.is_restored,
+                ));
+                steps.sort();
+                steps.dedup();
+            }
+            let Some(first) = steps.first() else {
+                return Ok(observed.rules);
+            };
+            if rounds == MAX_ROUNDS {
+                let summary = format!("{}: the changes do not persist", what(self.config));
+                let detail = format!(
+                    "After {MAX_ROUNDS} attempts, the provider would still have to {first}. {RESUMES}\nHint: Make sure that \
+                     nothing else manages the users and roles of this cluster."
+                );
+                return Err(Failure::Refused(Diagnostic::error(summary, detail).into()));
+            }
+            let mut problems = Problems::default();
+            check_cluster_version(
+                &what(self.config),
+                &steps,
+                &observed.cluster_version,
+                &mut problems,
+            );
+            if problems.has_errors() {
+                if !is_cutover_planned(self.members.hosts.context(), self.config.get("cluster")) {
+                    return Err(Failure::Refused(diagnostics::problems(problems)));
+                }
+                // The cluster version rises a few seconds after the last old member has left.
+                let why = format!(
+                    "the cluster version stays {} until all members are up",
+                    observed.cluster_version
+                );
+                return Err(Failure::Host(first.to_string(), HostError::NotYet(why)));
+            }
+            self.check(&differences).await.map_err(Failure::Refused)?;
+            for step in &steps {
+                tracing::info!(%step, "changing users and roles");
+                let taken = self.members.take(key, step, self.config).await;
+                taken.map_err(|error| Failure::Host(step.to_string(), error))?;
+            }
+            (applied, rounds) = (&self.desired.password_versions, rounds + 1);
+        }
+    }
+
+    async fn check(&self, steps: &[Step]) -> Result<(), Diagnostics> {
+        let (announced, mut problems) = (self.baseline.steps(self.desired), Problems::default());
+        if !self.baseline.is_restored {
+            check_announced(
+                &what(self.config),
+                steps,
+                &announced,
+                self.baseline.is_creation,
+                &mut problems,
+            );
+        }
+        if needs_all_members(steps) {
+            self.members.verify(&mut problems).await;
+        }
+        if problems.has_errors() {
+            return Err(diagnostics::problems(problems));
+        }
+        Ok(())
+    }
+}

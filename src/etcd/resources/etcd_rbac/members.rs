@@ -1,0 +1,239 @@
+//! Reads and changes a cluster's users and roles through the helpers on its hosts.
+
+use std::{sync::Arc, time::Duration};
+
+use host::proto::{
+    CertificateQuery, ChangeRbacRequest, EtcdPermission, EtcdQuery, FileQuery, ObserveRequest,
+    ReadRbacRequest, ReadRbacResponse, change_rbac_request::Action, etcd_permission,
+};
+use planner::{
+    etcd_backup_schedule::Cluster,
+    etcd_cluster::server_name,
+    etcd_rbac::{Access, Keys, Permission, Rules, Step, check_member},
+    name::NodeKey,
+    problem::Problems,
+};
+use runtime::{config::nodes, diagnostics::HostError};
+use tf_plugin::{Diagnostics, Value};
+
+use super::config::password;
+use crate::{
+    backup::access,
+    config::cluster_handle,
+    context::Context,
+    remote::hosts::{Hosts, observe_hosts},
+};
+
+/// The timeout of one request to etcd. It allows for an election, and for hashing a password.
+const REQUEST_TIMEOUT_MS: u32 = 10_000;
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// What a member reported.
+pub(super) struct Observed {
+    pub(super) rules: Rules,
+    pub(super) cluster_version: String,
+}
+
+/// A cluster and its hosts.
+pub(super) struct Members {
+    pub(super) hosts: Hosts,
+    cluster: Cluster,
+}
+
+impl Members {
+    /// From a plan or state whose `cluster` and `nodes` are known.
+    pub(super) fn of(context: &Arc<Context>, values: &Value) -> Result<Self, Diagnostics> {
+        let mut diagnostics = Diagnostics::new();
+        let nodes = nodes::read(values.get("nodes"), &mut diagnostics);
+        match cluster_handle::identify(values.get("cluster"), &mut diagnostics) {
+            Some(cluster) if !diagnostics.has_errors() => Ok(Self {
+                hosts: Hosts::new(context, &nodes.entries)?,
+                cluster,
+            }),
+            _ => Err(diagnostics),
+        }
+    }
+
+    /// Gives up quickly on each host but the last, because any one of them can answer.
+    pub(super) fn hurried(mut self) -> Self {
+        let last = self.hosts.keys().last().cloned();
+        self.hosts
+            .shorten_connect_timeouts(|key| Some(key) != last.as_ref());
+        self
+    }
+
+    fn query(&self, key: &NodeKey) -> Option<EtcdQuery> {
+        let member = self.cluster.members.get(key)?;
+        Some(EtcdQuery {
+            endpoint: member.url.clone(),
+            ca_path: member.tls.ca_file.clone(),
+            certificate_path: member.tls.certificate_file.clone(),
+            key_path: member.tls.key_file.clone(),
+            server_name: server_name(&self.cluster.client_name, &member.tls.ca_file),
+            timeout_ms: REQUEST_TIMEOUT_MS,
+            ..EtcdQuery::default()
+        })
+    }
+
+    /// Reads the rules from the first member that answers, and returns them with its node.
+    pub(super) async fn read(&self) -> Result<(&NodeKey, Observed), HostError> {
+        let mut failure = HostError::Refused {
+            why: "nodes has none of the cluster's node keys".to_owned(),
+            hint: "use the cluster's node keys, or remove nodes.".to_owned(),
+        };
+        for key in self.hosts.keys() {
+            let Some(query) = self.query(key) else {
+                continue;
+            };
+            let request = ReadRbacRequest { etcd: Some(query) };
+            let call = self.hosts.call(key, "ReadRbac", |mut client| async move {
+                client.read_rbac(request).await
+            });
+            match call.await {
+                Ok(response) => return Ok((key, observed(response))),
+                Err(error) => failure = error,
+            }
+        }
+        Err(failure)
+    }
+
+    /// Saves the rules for a recovery on new hosts. Returns warnings.
+    pub(super) async fn save(&self) -> Diagnostics {
+        access::save(&self.hosts, self.hosts.keys().collect(), &self.cluster).await
+    }
+
+    /// Checks that every member's host authenticates as root.
+    pub(super) async fn verify(&self, problems: &mut Problems) {
+        let request = |key: &NodeKey| {
+            let mut request = ObserveRequest::default();
+            if let Some(member) = self.cluster.members.get(key) {
+                request.files.push(FileQuery {
+                    path: member.configuration_file.clone(),
+                    content: true,
+                });
+                request.certificates.push(CertificateQuery {
+                    path: member.tls.certificate_file.clone(),
+                    key_path: member.tls.key_file.clone(),
+                    ..CertificateQuery::default()
+                });
+            }
+            request
+        };
+        let (facts, _) = observe_hosts(&self.hosts, "", OBSERVE_TIMEOUT, request).await;
+        for (key, member) in &self.cluster.members {
+            check_member(key, member, facts.get(key), problems);
+        }
+    }
+
+    /// Performs a step on the host of `key`. `config` has the passwords.
+    pub(super) async fn take(
+        &self,
+        key: &NodeKey,
+        step: &Step,
+        config: &Value,
+    ) -> Result<(), HostError> {
+        let mut request = request(step);
+        request.etcd = self.query(key);
+        if let Step::CreateUser {
+            user,
+            has_password: true,
+        }
+        | Step::SetPassword { user } = step
+        {
+            let password = password(config, user).ok_or_else(|| HostError::Refused {
+                why: format!("the password of user {user:?} is null during the apply"),
+                hint:
+                    "if it comes from an ephemeral variable, set that variable for the apply too."
+                        .to_owned(),
+            })?;
+            password.clone_into(&mut request.password);
+        }
+        let call = self.hosts.call(key, "ChangeRbac", |mut client| async move {
+            client.change_rbac(request).await
+        });
+        call.await.map(drop)
+    }
+}
+
+fn observed(response: ReadRbacResponse) -> Observed {
+    let permission = |permission: EtcdPermission| Permission {
+        access: match permission.access() {
+            etcd_permission::Access::Read => Access::Read,
+            etcd_permission::Access::Write => Access::Write,
+            etcd_permission::Access::ReadWrite => Access::ReadWrite,
+        },
+        keys: Keys {
+            key: permission.key,
+            range_end: permission.range_end,
+        },
+    };
+    let rules = Rules {
+        is_enabled: response.is_enabled,
+        users: response
+            .users
+            .into_iter()
+            .map(|user| (user.name, user.roles.into_iter().collect()))
+            .collect(),
+        roles: response
+            .roles
+            .into_iter()
+            .map(|role| {
+                (
+                    role.name,
+                    role.permissions.into_iter().map(permission).collect(),
+                )
+            })
+            .collect(),
+    };
+    Observed {
+        rules: rules.without_root(),
+        cluster_version: response.cluster_version,
+    }
+}
+
+/// The request for a step, without its member and password.
+fn request(step: &Step) -> ChangeRbacRequest {
+    let of = |action: Action, user: &str, role: &str| ChangeRbacRequest {
+        action: action.into(),
+        user: user.to_owned(),
+        role: role.to_owned(),
+        ..ChangeRbacRequest::default()
+    };
+    let on_keys = |action: Action, role: &str, keys: &Keys, access: Access| {
+        let access = match access {
+            Access::Read => etcd_permission::Access::Read,
+            Access::Write => etcd_permission::Access::Write,
+            Access::ReadWrite => etcd_permission::Access::ReadWrite,
+        };
+        ChangeRbacRequest {
+            permission: Some(EtcdPermission {
+                access: access.into(),
+                key: keys.key.clone(),
+                range_end: keys.range_end.clone(),
+            }),
+            ..of(action, "", role)
+        }
+    };
+    match step {
+        Step::Disable => of(Action::Disable, "", ""),
+        Step::Enable => of(Action::Enable, "", ""),
+        Step::CreateRole { role } => of(Action::CreateRole, "", role),
+        Step::DeleteRole { role } => of(Action::DeleteRole, "", role),
+        Step::Grant { role, permission } | Step::Restrict { role, permission } => on_keys(
+            Action::GrantPermission,
+            role,
+            &permission.keys,
+            permission.access,
+        ),
+        Step::Revoke { role, keys } => {
+            on_keys(Action::RevokePermission, role, keys, Access::ReadWrite)
+        }
+        Step::CreateUser { user, .. } => of(Action::CreateUser, user, ""),
+        Step::DeleteUser { user } => of(Action::DeleteUser, user, ""),
+        Step::SetPassword { user } | Step::RemovePassword { user } => {
+            of(Action::SetPassword, user, "")
+        }
+        Step::GrantRole { user, role } => of(Action::GrantRole, user, role),
+        Step::RevokeRole { user, role } => of(Action::RevokeRole, user, role),
+    }
+}

@@ -1,0 +1,138 @@
+//! Sends read-only `Observe` calls to hosts, without taking locks.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures::future::join_all;
+use host::{
+    Pool, Target,
+    proto::{ObserveRequest, ObserveResponse},
+};
+use planner::{
+    config::node::NodeConfig,
+    etcd_status::{Cause, Health, Problem},
+};
+use runtime::{diagnostics::chain, ssh::BadTarget};
+
+use crate::context::Context;
+
+/// The time limit for observing one host from a data source.
+const DATA_SOURCE_TIMEOUT: Duration = Duration::from_secs(40);
+
+/// Resolves the SSH settings of a node.
+type Route = dyn Fn(&NodeConfig) -> Result<Target, BadTarget> + Send + Sync;
+
+/// The response of a host, or the reason why it is unreachable.
+pub(super) type HostResult = Result<ObserveResponse, String>;
+
+pub(super) type HostResults = HashMap<Target, HostResult>;
+
+/// Connections to hosts, with the SSH settings of either the provider block or the CLI.
+pub(crate) struct HostAccess {
+    pub(crate) pool: Pool,
+    pub(crate) route: Box<Route>,
+    /// The time limit for connecting to one host and observing it.
+    pub(crate) timeout: Duration,
+}
+
+impl HostAccess {
+    /// Uses the settings and connections of the provider block.
+    pub(crate) fn from_context(context: &Arc<Context>) -> Self {
+        let context = Arc::clone(context);
+        Self {
+            pool: context.pool.clone(),
+            route: Box::new(move |node| context.logins.known_target(node)),
+            timeout: DATA_SOURCE_TIMEOUT,
+        }
+    }
+
+    /// One problem for each of `hosts` that failed in `results`.
+    pub(crate) fn unreachable(&self, hosts: &[NodeConfig], results: &HostResults) -> Vec<Problem> {
+        let problem = |node: &NodeConfig| {
+            let reason = self.reachable_target(node, results).err()?;
+            let sentence = format!("{} is unreachable: {reason}", node.host);
+            Some(Problem::new(
+                Health::Unknown,
+                Cause::HostsUnreachable,
+                sentence,
+            ))
+        };
+        hosts.iter().filter_map(problem).collect()
+    }
+
+    /// The target of a node, unless its settings are invalid or it failed in `results`.
+    pub(super) fn reachable_target(
+        &self,
+        node: &NodeConfig,
+        results: &HostResults,
+    ) -> Result<Target, String> {
+        let target = (self.route)(node).map_err(|bad| bad.why)?;
+        match results.get(&target) {
+            Some(Err(reason)) => Err(reason.clone()),
+            _ => Ok(target),
+        }
+    }
+
+    /// Sends the same request to each distinct host, concurrently.
+    pub(crate) async fn observe_all<'a>(
+        &self,
+        nodes: impl Iterator<Item = &'a NodeConfig>,
+        request: &ObserveRequest,
+    ) -> HostResults {
+        let targets: HashSet<Target> = nodes.filter_map(|node| (self.route)(node).ok()).collect();
+        let calls = targets.into_iter().map(|target| async move {
+            let result = self.observe(&target, request.clone()).await;
+            (target, result)
+        });
+        join_all(calls).await.into_iter().collect()
+    }
+
+    pub(crate) async fn observe(&self, target: &Target, request: ObserveRequest) -> HostResult {
+        let call = async {
+            let node = self.pool.node(target).await;
+            let node = node.map_err(|error| connection_failure(&error))?;
+            let response = node.call_within(self.timeout, "Observe", |mut client| async move {
+                client.observe(request).await
+            });
+            response.await.map_err(|error| error.to_string())
+        };
+        let result = tokio::time::timeout(self.timeout, call).await;
+        result.unwrap_or_else(|_| Err(format!("no response within {} s", self.timeout.as_secs())))
+    }
+}
+
+/// Why a host is unreachable. An unknown key gets its hint, because the user needs the line in it.
+fn connection_failure(error: &host::Error) -> String {
+    match error.unknown_key_hint() {
+        Some(hint) => format!("{}. Hint: {hint}", chain(error)),
+        None => chain(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use host::HostKeyError;
+
+    use super::*;
+
+    #[test]
+    fn an_unknown_host_key_is_reported_with_its_known_hosts_line() {
+        let unknown = HostKeyError::Unknown {
+            host: "etcd-1".to_owned(),
+            kind: "ssh-ed25519".to_owned(),
+            fingerprint: "SHA256:abc".to_owned(),
+            line: "etcd-1 ssh-ed25519 AAAA".to_owned(),
+            sources: vec!["known_hosts".to_owned()],
+            others: Vec::new(),
+        };
+        let text = connection_failure(&Arc::new(unknown).into());
+        assert!(
+            text.contains("SHA256:abc. Hint: compare the fingerprint")
+                && text.ends_with(": etcd-1 ssh-ed25519 AAAA"),
+            "{text}"
+        );
+    }
+}

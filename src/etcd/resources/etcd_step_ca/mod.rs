@@ -1,0 +1,145 @@
+//! The `etcd_step_ca` resource: a certificate authority with optional standby nodes.
+
+mod archives;
+mod config;
+mod consumers;
+mod observe;
+mod origin;
+mod restore;
+mod schema;
+mod state;
+mod work;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use host::proto::ObserveRequest;
+use planner::{
+    etcd_step_ca::Desired,
+    lifecycle::{check::Stage, on_hosts::View},
+    name::NodeKey,
+    observation::observed::Observed,
+    release::checksums::Archives,
+};
+use runtime::executor::Limits;
+use tf_plugin::{Diagnostic, Diagnostics, Schema, Value};
+
+use crate::{
+    clock,
+    context::Context,
+    on_hosts::{Job, Kind, Read, RunResult, Target, check_joining, resume_or_abandon},
+    pki::authorities,
+};
+
+pub(crate) struct EtcdStepCa;
+
+#[async_trait]
+impl Kind for EtcdStepCa {
+    type Desired = Desired;
+
+    const DERIVED: &'static [&'static str] = &["issuer", "urls"];
+
+    const POSSIBLE_EFFECT: &'static str = "restart step-ca";
+
+    const KEPT_DATA_NOTE: &'static str = " It contains the root's private key, which gives access to everything that still trusts \
+         this CA.";
+
+    fn schema() -> Schema {
+        schema::schema()
+    }
+
+    fn read(values: &Value, archives: &Archives, diagnostics: &mut Diagnostics) -> Read<Desired> {
+        config::read(values, archives, diagnostics)
+    }
+
+    fn unknown(values: &Value) -> Vec<&'static str> {
+        config::unknown(values)
+    }
+
+    fn check_change(prior: &Value, planned: &Value) -> Diagnostics {
+        runtime::diagnostics::problems(crate::restore::check_change(prior, planned))
+    }
+
+    fn set_derived(state: &mut Value, desired: &Desired) {
+        state::set_derived(state, desired);
+    }
+
+    fn set_observed(state: &mut Value, desired: &Desired, observed: &Observed) {
+        state::set_observed(state, desired, observed);
+    }
+
+    fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
+        let mut request = observe::request(desired);
+        if *key == desired.active && matches!(stage, Stage::PlanCreation | Stage::Creation) {
+            observe::add_import(desired, &mut request);
+        }
+        request
+    }
+
+    async fn query(
+        target: &Target<Desired>,
+        stage: Stage,
+        view: &mut View<Desired>,
+        config: &Value,
+        diagnostics: &mut Diagnostics,
+    ) {
+        authorities::note(target.hosts.context(), &view.desired);
+        view.answers.now_ms = Some(clock::now_ms());
+        if stage == Stage::PlanCreation {
+            diagnostics.extend(origin::check_import(view, config));
+        }
+        let new_hosts = match stage {
+            Stage::PlanCreation => view.observed.hosts.clone(),
+            _ => check_joining::<Self>(target, view, diagnostics).await,
+        };
+        archives::check(target, &new_hosts, diagnostics).await;
+        if stage != Stage::Creation {
+            diagnostics.extend(restore::announce(view, config).await);
+        }
+    }
+
+    async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
+        work::run(job, limits).await
+    }
+
+    fn failed_creation_hint(desired: &Desired) -> String {
+        let next = resume_or_abandon(desired);
+        let Some(previous) = &desired.previous_unit else {
+            return next;
+        };
+        format!(
+            "{next}\nIf {previous} has already been stopped, no certificate is renewed now. To return to it, run on \
+             {}\n  sudo systemctl disable --now {}; sudo systemctl enable --now {previous}",
+            desired.label(&desired.active),
+            planner::etcd_step_ca::unit(desired.instance.as_ref())
+        )
+    }
+
+    fn check_removal(state: &Value) -> Diagnostics {
+        let Some(unit) = state.get("take_over_unit").as_str() else {
+            return Diagnostics::new();
+        };
+        let detail = format!(
+            "{unit} stays stopped, so the previous tool's certificates are no longer renewed. Its keys stay on \
+             the hosts, even with delete_data.\nHint: To return to that CA, run `systemctl enable --now {unit}` on \
+             its former active host after the destroy."
+        );
+        Diagnostic::warning(
+            "Destroying the CA does not restart the one that it took over",
+            detail,
+        )
+        .into()
+    }
+
+    async fn plan_removal(context: &Arc<Context>, target: &Target<Desired>) -> Diagnostics {
+        consumers::check(context, target).await
+    }
+
+    async fn before_removal(
+        context: &Arc<Context>,
+        target: &Target<Desired>,
+        _state: &Value,
+    ) -> Result<Diagnostics, Diagnostics> {
+        consumers::release(context, target).await
+    }
+}

@@ -1,0 +1,110 @@
+//! The `restore` block of a CA: finds the backup of its keys, and encrypts it to a helper.
+
+use planner::{
+    etcd_backup_schedule::ca_subject,
+    etcd_step_ca::{Desired, View, backup_to_restore},
+    timestamp::rfc3339,
+};
+use runtime::diagnostics::HostError;
+use tf_plugin::{Attribute, Diagnostic, Diagnostics, NestedBlock, Path, Type, Value};
+use tokio::io::AsyncReadExt as _;
+use zeroize::Zeroizing;
+
+use crate::restore::{self, Backup, Error, Subject};
+
+/// Larger than all of a CA's files together, so that no reallocation leaves a copy in memory.
+const MAX_BYTES: usize = 1 << 20;
+
+pub(super) fn block() -> NestedBlock {
+    let mut nested = restore::block();
+    let block = &mut nested.block;
+    "Restores the CA's keys from a backup whenever no reachable node has them, as in a creation. They pass through the \
+     controller's memory. See [Disaster recovery](../guides/when-hosts-die.md).".clone_into(&mut block.description);
+    block
+        .attributes
+        .retain(|attribute| ["identity", "passphrase", "kms_endpoint"].contains(&attribute.name));
+    let from = "The backup to restore: `latest` or a path in the `s3` bucket, or a file on the machine that runs OpenTofu or Terraform.";
+    block
+        .attributes
+        .insert(0, Attribute::required("from", Type::String, from));
+    nested
+}
+
+async fn find(desired: &Desired, config: &Value) -> Result<Backup, Error> {
+    let subject = ca_subject(&desired.issuer());
+    let (name, id) = subject.ok_or_else(|| {
+        Error::Config("the name of this CA is too long for it to have backups".to_owned())
+    })?;
+    let from = desired.restore.as_deref().unwrap_or_default();
+    let backup = restore::find(
+        config,
+        Subject::named(&name, id.as_deref().unwrap_or_default()),
+        from,
+    )
+    .await?;
+    match backup.manifest.as_ref().zip(id) {
+        Some((manifest, id)) if manifest.cluster_id != id => Err(Error::Config(format!(
+            "{} is not a backup of the root in the state",
+            backup.name
+        ))),
+        _ => Ok(backup),
+    }
+}
+
+/// Reports the backup that an apply would restore, or why it cannot.
+pub(super) async fn announce(view: &View, config: &Value) -> Diagnostics {
+    let desired = &view.desired;
+    if backup_to_restore(desired, &view.observed).is_none() {
+        return Diagnostics::new();
+    }
+    match find(desired, config).await {
+        Ok(backup) => {
+            let taken = backup.manifest.map(|manifest| {
+                format!(" The backup was taken at {}.", rfc3339(manifest.taken_ms))
+            });
+            let detail = format!(
+                "No reachable node has its keys.{} Certificates under its root remain valid.",
+                taken.unwrap_or_default()
+            );
+            Diagnostic::warning(
+                format!("CA {} will be restored from {}", desired.name, backup.name),
+                detail,
+            )
+            .at(Path::attribute("restore").member("from"))
+            .into()
+        }
+        Err(error) => error.diagnostic(false).into(),
+    }
+}
+
+/// Decrypts the backup, and encrypts it to the recipient that a helper has offered. The helper verifies the content.
+pub(super) async fn seal(
+    desired: &Desired,
+    config: &Value,
+    recipient: String,
+) -> Result<Vec<u8>, HostError> {
+    let backup = find(desired, config)
+        .await
+        .map_err(|error| HostError::Refused {
+            hint: error.hint(),
+            why: error.to_string(),
+        })?;
+    let ((content, feeding), mut archive) = (backup.read().await?, Vec::with_capacity(MAX_BYTES));
+    let read = content
+        .take(MAX_BYTES as u64)
+        .read_to_end(&mut archive)
+        .await;
+    let archive = Zeroizing::new(archive);
+    if let Some(why) = feeding
+        .await
+        .ok()
+        .and_then(Result::err)
+        .or_else(|| read.err().map(|error| error.to_string()))
+    {
+        return Err(HostError::Refused {
+            why: format!("backup {} cannot be read: {why}", backup.name),
+            hint: "Set restore.from to another backup.".to_owned(),
+        });
+    }
+    Ok(store::seal(&archive, &[recipient])?)
+}

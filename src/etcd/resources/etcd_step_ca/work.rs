@@ -1,0 +1,406 @@
+//! Performs a CA's steps through the helper on each host.
+
+use std::{collections::BTreeSet, sync::Mutex, time::Duration};
+
+use async_trait::async_trait;
+use futures::future::join_all;
+use host::proto::{
+    EnsureRequest, InitialiseCaRequest, OfferKeyRequest, PlaceCaRequest, RetireCaRequest,
+    SealCaRequest, control_unit_request::Verb,
+};
+use planner::{
+    etcd_step_ca::{self as planner_ca, Desired, Observed, Step},
+    host::item::Item,
+    name::NodeKey,
+    observation::facts::Fact,
+    release::version,
+};
+use runtime::{
+    diagnostics::HostError,
+    executor::{Ensure, Limits, Next, Retry, Work},
+    mutex::held,
+};
+use tf_plugin::Value;
+use tokio::time::{Instant, timeout};
+
+use super::{observe, origin, restore};
+use crate::{
+    download::Project,
+    on_hosts::{self, Job, RunResult},
+    remote::{
+        binaries,
+        facts::{self, Facts},
+        hosts::Hosts,
+        requests::{self, control, ensure, ensured},
+        session::{self, Locked},
+    },
+};
+
+/// step-ca normally responds within a second of starting.
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The timeout while its first process is still running, which may only be slow.
+const SLOW_START_TIMEOUT: Duration = Duration::from_mins(3);
+
+/// The root and the intermediate are valid for ten years.
+const LIFETIME_HOURS: u32 = 87_600;
+
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
+
+struct CaWork<'a> {
+    hosts: &'a Hosts,
+    locked: &'a Locked<'a>,
+    desired: &'a Desired,
+    /// The only source of write-only values.
+    config: &'a Value,
+    /// Whether the CA is in a state, so that the creation's journal may be closed.
+    claims: bool,
+    /// Standbys that were unreachable when the change began. They are skipped without another
+    /// attempt, because each attempt takes seconds to time out.
+    unreachable: BTreeSet<NodeKey>,
+    last: Mutex<Observed>,
+    waiting: Mutex<Option<Instant>>,
+}
+
+/// Runs the CA's steps until none is left.
+pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
+    let work = CaWork {
+        hosts: &job.target.hosts,
+        locked: job.locked,
+        desired: job.desired,
+        config: job.config,
+        claims: job.announced.is_some(),
+        unreachable: planner_ca::unreachable_standbys(job.desired, &job.view.observed),
+        last: Mutex::new(job.view.observed),
+        waiting: Mutex::new(None),
+    };
+    let result = on_hosts::run(&work, limits).await;
+    RunResult {
+        result,
+        observed: work.last.into_inner().unwrap_or_default(),
+        // It has issued no certificate yet.
+        exists: false,
+        found: Vec::new(),
+    }
+}
+
+impl CaWork<'_> {
+    /// Observes all reachable nodes, and fails with the first error.
+    async fn observe_all(&self) -> Result<Observed, HostError> {
+        let reachable = self
+            .hosts
+            .keys()
+            .filter(|key| !self.unreachable.contains(*key));
+        let observations = reachable.map(|key| async move {
+            let observation = self.hosts.observe(key, observe::request(self.desired));
+            (key, timeout(OBSERVE_TIMEOUT, observation).await)
+        });
+        let mut facts = Facts::new();
+        for (key, observation) in join_all(observations).await {
+            let response = observation.map_err(|_| {
+                let host = &self.hosts.target(key).host;
+                HostError::NotYet(format!(
+                    "{host} did not respond within {} s",
+                    OBSERVE_TIMEOUT.as_secs()
+                ))
+            })??;
+            let fact = Fact::Known(facts::from_response(response, &self.owner()));
+            facts.insert(key.clone(), fact);
+        }
+        for key in &self.unreachable {
+            facts.insert(
+                key.clone(),
+                Fact::Unknown("it was unreachable when the change began".to_owned()),
+            );
+        }
+        Ok(Observed::of(facts))
+    }
+
+    fn owner(&self) -> String {
+        planner_ca::owner(&self.desired.name)
+    }
+
+    fn unit(&self) -> String {
+        planner_ca::unit(self.desired.instance.as_ref())
+    }
+
+    /// The symlink that the unit starts on the host of a node.
+    fn link(&self, key: &NodeKey) -> &'static str {
+        let (last, instance) = (held(&self.last), self.desired.instance.as_ref());
+        let host = last.host(key);
+        host.map_or(planner_ca::LINK, |host| planner_ca::link(instance, host))
+    }
+
+    fn manifest(&self, step: &Step) -> String {
+        let last = held(&self.last);
+        planner_ca::manifest(self.desired, &last, step).to_json()
+    }
+
+    fn request(&self, manifest: Option<String>) -> EnsureRequest {
+        EnsureRequest {
+            owner: self.owner(),
+            id: self.desired.id.clone(),
+            manifest,
+            ..EnsureRequest::default()
+        }
+    }
+
+    async fn prepare(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
+        let is_held = held(&self.last)
+            .host(key)
+            .is_some_and(|host| planner_ca::is_port_held(self.desired, host));
+        self.record(key, step, !is_held).await?;
+        Ok(Ensure::Added)
+    }
+
+    /// Writes the manifest of a step. After a takeover, the port is claimed only when the previous unit has stopped.
+    async fn record(
+        &self,
+        key: &NodeKey,
+        step: &Step,
+        claims_ports: bool,
+    ) -> Result<Ensure, HostError> {
+        let mut request = self.request(Some(self.manifest(step)));
+        request.claims_ports = claims_ports;
+        request.ports = vec![self.desired.port.into()];
+        ensure(self.hosts, key, request).await
+    }
+
+    async fn retire(&self, key: &NodeKey, unit: &str) -> Result<Ensure, HostError> {
+        let request = RetireCaRequest {
+            owner: self.owner(),
+            unit: unit.to_owned(),
+            ca_directory: planner_ca::directory(self.desired.instance.as_ref()),
+        };
+        let retired = self.hosts.call(key, "RetireCa", |mut client| async move {
+            client.retire_ca(request).await
+        });
+        Ok(ensured(retired.await?.outcome()))
+    }
+
+    async fn install(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let machine = held(&self.last)
+            .host(key)
+            .map(|host| host.architecture.clone())
+            .unwrap_or_default();
+        let installation = binaries::Installation {
+            owner: &self.owner(),
+            id: &self.desired.id,
+            project: Project::StepCa,
+            version: &version::STEP_CA,
+            unit_link: self.link(key),
+            machine: &machine,
+            address: self.desired.nodes.get(key).map(|node| node.address),
+            archives: &self.desired.archives,
+        };
+        let installed = binaries::install(self.hosts, key, &installation).await?;
+        Ok(installed.ensure)
+    }
+
+    /// Copies the CA's keys from another node, or else from the backup, encrypted to the receiving helper.
+    async fn copy(&self, key: &NodeKey, from: Option<&NodeKey>) -> Result<Ensure, HostError> {
+        let offered = self.hosts.call(key, "OfferKey", |mut client| async move {
+            client.offer_key(OfferKeyRequest {}).await
+        });
+        let directory = planner_ca::directory(self.desired.instance.as_ref());
+        let recipient = offered.await?.recipient;
+        let sealed = if let Some(from) = from {
+            let request = SealCaRequest {
+                ca_directory: directory.clone(),
+                recipient,
+            };
+            let sealed = self.hosts.call(from, "SealCa", |mut client| async move {
+                client.seal_ca(request).await
+            });
+            sealed.await?.sealed
+        } else {
+            Box::pin(restore::seal(self.desired, self.config, recipient))
+                .await?
+                .into()
+        };
+        let request = PlaceCaRequest {
+            owner: self.owner(),
+            id: self.desired.id.clone(),
+            ca_directory: directory,
+            root_fingerprint: self.desired.root_fingerprint.clone().unwrap_or_default(),
+            sealed,
+        };
+        let placed = self.hosts.call(key, "PlaceCa", |mut client| async move {
+            client.place_ca(request).await
+        });
+        Ok(ensured(placed.await?.outcome()))
+    }
+
+    /// Makes a node active or a standby.
+    async fn set_role(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
+        self.record(key, step, self.desired.previous_unit.is_some())
+            .await?;
+        if planner_ca::stops(self.desired, step) {
+            for verb in [Verb::Disable, Verb::Stop] {
+                control(self.hosts, key, &self.owner(), &self.unit(), verb, true).await?;
+            }
+        }
+        Ok(Ensure::Updated)
+    }
+
+    /// Creates whatever is missing, and replaces the intermediate if the step says so.
+    async fn initialise(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
+        let desired = self.desired;
+        let is_copy = matches!(step, Step::Configure { .. });
+        let signed = desired.origin.intermediate();
+        let signed = signed.filter(|_| matches!(step, Step::InstallIntermediate { .. }));
+        let [min, default, max] = desired.lifetimes.clone();
+        let request = InitialiseCaRequest {
+            owner: self.owner(),
+            id: desired.id.clone(),
+            directory: planner_ca::directory(desired.instance.as_ref()),
+            name: desired.name.to_string(),
+            provisioner: desired.provisioner.clone(),
+            dns_names: desired.dns_names(),
+            listen: format!(":{}", desired.port),
+            root_lifetime_hours: LIFETIME_HOURS,
+            intermediate_lifetime_hours: LIFETIME_HOURS,
+            min_lifetime: min,
+            default_lifetime: default,
+            max_lifetime: max,
+            step_path: format!("/opt/step/{}/step", version::STEP),
+            is_copy,
+            root_fingerprint: desired.root_fingerprint.clone().unwrap_or_default(),
+            renews_intermediate: matches!(step, Step::RenewIntermediate { .. }),
+            previous_unit: desired.previous_unit.clone().unwrap_or_default(),
+            has_parent: desired.origin.parent_root.is_some(),
+            import: origin::import(desired, self.config).filter(|_| !is_copy),
+            signed_intermediate_pem: signed.map(|signed| signed.pem.clone()).unwrap_or_default(),
+        };
+        let response = self
+            .hosts
+            .call(key, "InitialiseCa", |mut client| async move {
+                client.initialise_ca(request).await
+            })
+            .await?;
+        Ok(ensured(response.outcome()))
+    }
+
+    async fn write(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let mut request = self.request(None);
+        let unit = planner_ca::unit_file_starting(self.desired, self.link(key));
+        request.items = requests::items(vec![Item::File(unit), Item::Reload]);
+        ensure(self.hosts, key, request).await
+    }
+
+    async fn start(&self, key: &NodeKey, step: &Step, verb: Verb) -> Result<Ensure, HostError> {
+        let done = control(self.hosts, key, &self.owner(), &self.unit(), verb, true).await?;
+        self.record(key, step, self.desired.previous_unit.is_some())
+            .await?;
+        Ok(done)
+    }
+
+    async fn healthy(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let response = self
+            .hosts
+            .observe(key, observe::request(self.desired))
+            .await?;
+        let fact = response.cas.into_iter().next().unwrap_or_default();
+        if fact.healthy {
+            return Ok(Ensure::NotNeeded);
+        }
+        let since = *held(&self.waiting).get_or_insert_with(Instant::now);
+        let mut units = response.units.iter();
+        let limit = if units.any(|unit| unit.active_state == "active" && unit.restarts == 0) {
+            SLOW_START_TIMEOUT
+        } else {
+            START_TIMEOUT
+        };
+        if since.elapsed() < limit {
+            return Err(HostError::NotYet(format!(
+                "step-ca is not responding yet: {}",
+                fact.error
+            )));
+        }
+        Err(HostError::Refused {
+            why: format!(
+                "step-ca on {} is not responding {} s after it was started: {}",
+                self.desired.label(key),
+                limit.as_secs(),
+                fact.error
+            ),
+            hint: requests::journal(&self.unit(), &self.hosts.target(key).host),
+        })
+    }
+}
+
+#[async_trait]
+impl Work for CaWork<'_> {
+    type Step = Step;
+    type Error = HostError;
+
+    async fn next(&self) -> Result<Next<Step>, HostError> {
+        let observed = self.locked.observe(|| self.observe_all()).await??;
+        let (mut steps, blocked) = planner_ca::plan(self.desired, &observed);
+        steps.retain(|step| self.claims || !matches!(step, Step::ClaimCreation { .. }));
+        *held(&self.last) = observed;
+        Ok(Next {
+            wave: planner_ca::wave(self.desired, &steps),
+            left: steps,
+            blocked,
+        })
+    }
+
+    async fn apply(&self, step: &Step) -> Result<Ensure, HostError> {
+        match step {
+            Step::PrepareHost { node } => self.prepare(node, step).await,
+            Step::InstallBinaries { node } => self.install(node).await,
+            Step::Initialise { node }
+            | Step::RenewIntermediate { node }
+            | Step::InstallIntermediate { node }
+            | Step::Configure { node } => self.initialise(node, step).await,
+            Step::CopyKeys { node, from } => self.copy(node, Some(from)).await,
+            Step::RestoreKeys { node } => self.copy(node, None).await,
+            Step::RetirePrevious { node, unit } => self.retire(node, unit).await,
+            Step::WriteFiles { node } => self.write(node).await,
+            Step::WriteSudoRules { node } => {
+                let mut request = self.request(None);
+                request.items = requests::items(planner_ca::sudo::items(self.desired));
+                ensure(self.hosts, node, request).await
+            }
+            Step::EnableUnit { node } => {
+                control(
+                    self.hosts,
+                    node,
+                    &self.owner(),
+                    &self.unit(),
+                    Verb::Enable,
+                    true,
+                )
+                .await
+            }
+            Step::StartUnit { node } => self.start(node, step, Verb::Start).await,
+            Step::RestartUnit { node } => self.start(node, step, Verb::Restart).await,
+            Step::AwaitHealthy { node } => self.healthy(node).await,
+            Step::Activate { node } | Step::StandBy { node } => self.set_role(node, step).await,
+            Step::ClaimCreation { node } => {
+                session::clear(self.hosts, node, &self.owner(), &self.desired.id).await
+            }
+        }
+    }
+
+    fn lane(&self, step: &Step) -> String {
+        step.node().to_string()
+    }
+
+    fn log_hint(&self, step: &Step) -> Option<String> {
+        let (Step::StartUnit { node } | Step::RestartUnit { node } | Step::AwaitHealthy { node }) =
+            step
+        else {
+            return None;
+        };
+        Some(requests::journal(
+            &self.unit(),
+            &self.hosts.target(node).host,
+        ))
+    }
+
+    fn retry(&self, error: &HostError) -> Retry {
+        self.hosts.retry(error)
+    }
+}

@@ -1,0 +1,101 @@
+//! Deletion protection, and the removal of a resource from its hosts.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use host::proto::RemoveRequest;
+use planner::etcd_cluster::names;
+use runtime::diagnostics::ToDiagnostic;
+use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
+
+use crate::{clock::now_ms, remote::hosts::Hosts};
+
+/// Returns an error if `deletion_protection` is enabled.
+pub(crate) fn protected(state: &Value, what: &str) -> Diagnostics {
+    if state.get("deletion_protection").as_bool() == Some(false) {
+        return Diagnostics::new();
+    }
+    let name = state.get("name").as_str().unwrap_or_default();
+    Diagnostic::error(
+        format!("The {what} {name} is protected from deletion"),
+        "Nothing was changed.\nHint: To destroy it, set deletion_protection = false, apply, and \
+         then destroy. If the plan replaces it unexpectedly, remove the -replace option, or run \
+         the `untaint` command on the resource. If you have renamed it, add a `moved` block \
+         from its previous address to the new one."
+            .to_string(),
+    )
+    .at(Path::attribute("deletion_protection"))
+    .into()
+}
+
+/// Removes a resource from all of its hosts. After an error, calling it again resumes the removal.
+/// `holds` is added to the warning about retained data.
+pub(crate) async fn remove(
+    hosts: &Hosts,
+    state: &Value,
+    owner: &str,
+    limit: Duration,
+    holds: &str,
+) -> Diagnostics {
+    let id = state.get("id").as_str().unwrap_or_default();
+    let delete_data = state.get("delete_data").as_bool() == Some(true);
+    let forget = state.get("forget_unreachable").as_bool() == Some(true);
+    let removals = hosts.keys().map(|key| {
+        let request = RemoveRequest {
+            owner: owner.to_owned(),
+            id: id.to_owned(),
+            delete_data,
+            now_ms: now_ms(),
+        };
+        let removal = hosts.call(key, "Remove", |mut client| async move {
+            client.remove(request).await
+        });
+        async move { (key, tokio::time::timeout(limit, removal).await) }
+    });
+    let mut diagnostics = Diagnostics::new();
+    // Core shows only the first of several warnings with the same summary, so these name the owner.
+    for (key, removal) in join_all(removals).await {
+        let host = &hosts.target(key).host;
+        match removal {
+            Ok(Ok(response)) => {
+                for kept in response.kept {
+                    tracing::info!(host, path = kept, "data was moved aside");
+                    diagnostics.warning(
+                        format!("Data of {owner} is kept on {host}"),
+                        format!(
+                            "It was moved to {kept}.{holds} Delete it when you no longer need it."
+                        ),
+                    );
+                }
+            }
+            Ok(Err(error)) if forget && error.is_unreachable() => diagnostics.warning(
+                format!("Host {host} of {owner} was forgotten"),
+                format!(
+                    "The host is unreachable ({}). Its files and units were not removed, and the \
+                     units will start if it comes back.\nHint: If the host comes back, run this \
+                     command on it:\n  {}",
+                    error.line(),
+                    names::leave_command(owner, id)
+                ),
+            ),
+            Ok(Err(error)) => {
+                let mut diagnostic = error.diagnostic(format!("Deleting from {host} failed"));
+                if error.is_unreachable() {
+                    diagnostic.detail.push_str(
+                        "\nIf the host is permanently lost, set forget_unreachable = true and \
+                         apply. If you were destroying the resource, then run the destroy again.",
+                    );
+                }
+                diagnostics.push(diagnostic);
+            }
+            Err(_) => diagnostics.error(
+                format!("Deleting from {host} timed out"),
+                format!(
+                    "The deletion did not finish within {} s. Run the destroy again to resume it.",
+                    limit.as_secs()
+                ),
+            ),
+        }
+    }
+    diagnostics
+}

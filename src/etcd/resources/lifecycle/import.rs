@@ -1,0 +1,273 @@
+//! Imports resources that this provider created. Each host stores the arguments that its resources
+//! were created with.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use host::proto::ObserveRequest;
+use planner::config::node::NodeConfig;
+use runtime::{config::nodes, diagnostics::ToDiagnostic, setup::ready};
+use tf_plugin::{
+    Diagnostic, Diagnostics, Schema, Value, json,
+    provider::{Identity, Import, Outcome},
+};
+
+use crate::{
+    context::{Context, Setup},
+    lifecycle::outcome::present,
+    pki::ca_certificate,
+    remote::hosts::{Hosts, observe_hosts},
+};
+
+/// The label that a cluster's creation generates for the names in its certificates.
+const SCOPE: &str = "certificate_scope";
+
+/// The attributes of a node that select SSH credentials and trust.
+const LOGIN: [&str; 3] = ["user", "ssh_profile", "host_key"];
+
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The identity schema of a resource on hosts.
+pub(crate) fn identity() -> Identity {
+    Identity {
+        version: 0,
+        attributes: vec![
+            ("name", "Name of the resource."),
+            (
+                "hosts",
+                "Comma-separated hosts of the resource's nodes, ordered by node key.",
+            ),
+        ],
+    }
+}
+
+pub(crate) fn identity_of(state: &Value) -> Value {
+    let read = nodes::read(state.get("nodes"), &mut Diagnostics::new());
+    let hosts: Vec<&str> = read
+        .entries
+        .values()
+        .map(|config| config.host.as_str())
+        .collect();
+    if read.is_unknown {
+        return Value::Null;
+    }
+    Value::object([
+        ("name", state.get("name").clone()),
+        ("hosts", Value::string(hosts.join(","))),
+    ])
+}
+
+/// Parses an import ID or identity into a name and hosts.
+pub(super) fn split(target: &Import) -> Option<(String, Vec<String>)> {
+    let (name, hosts) = match target {
+        Import::Id(id) => id
+            .split_once('@')
+            .map(|(name, hosts)| (name.to_owned(), hosts.to_owned()))?,
+        Import::Identity(identity) => (
+            identity.get("name").as_str()?.to_owned(),
+            identity.get("hosts").as_str()?.to_owned(),
+        ),
+    };
+    let hosts: Vec<String> = hosts
+        .split(',')
+        .map(|host| host.trim().to_owned())
+        .filter(|host| !host.is_empty())
+        .collect();
+    (!name.is_empty() && !hosts.is_empty()).then_some((name, hosts))
+}
+
+/// Imports an object of the resource type `kind`.
+pub(crate) async fn import(setup: &Setup, kind: &str, schema: &Schema, target: &Import) -> Outcome {
+    let found = async {
+        let context = ready(setup)?;
+        find(&context, kind, schema, target).await
+    };
+    match found.await {
+        Ok(state) => present(state, Vec::new(), Diagnostics::new()),
+        Err(diagnostics) => Outcome::failed(diagnostics),
+    }
+}
+
+/// Builds an object's state from the records on its hosts.
+async fn find(
+    context: &Arc<Context>,
+    kind: &str,
+    schema: &Schema,
+    target: &Import,
+) -> Result<Value, Diagnostics> {
+    let Some((name, list)) = split(target) else {
+        return Err(Diagnostic::error(
+            "Invalid import ID",
+            "The ID has the form NAME@HOST[,HOST…]: the resource's name and the hosts that it \
+             runs on, such as k8s@10.0.1.10,10.0.1.11,10.0.1.12.",
+        )
+        .into());
+    };
+    let owner = format!("{kind}/{name}");
+    let nodes: BTreeMap<String, NodeConfig> = list
+        .iter()
+        .enumerate()
+        .map(|(index, host)| {
+            (
+                format!("h{index}"),
+                NodeConfig {
+                    host: host.clone(),
+                    ..NodeConfig::default()
+                },
+            )
+        })
+        .collect();
+    let hosts = Hosts::new(context, &nodes)?;
+    let request = |_: &_| ObserveRequest {
+        owners: vec![owner.clone()],
+        ..ObserveRequest::default()
+    };
+    let (facts, failures) = observe_hosts(&hosts, &owner, OBSERVE_TIMEOUT, request).await;
+    if let Some(error) = failures.first() {
+        return Err(error
+            .diagnostic(format!(
+                "Cannot import {name}: a host could not be observed"
+            ))
+            .into());
+    }
+    let mut found: Vec<(String, String)> = facts
+        .values()
+        .filter_map(|fact| fact.known()?.owner.clone())
+        .map(|owner| (owner.id, owner.manifest))
+        .collect();
+    found.sort();
+    let Some((id, manifest)) = found.first() else {
+        return Err(Diagnostic::error(
+            format!("There is no {owner} on {}", list.join(", ")),
+            "This provider has not created a resource with that name on these hosts.\nHint: To \
+             list the resources on a host, run `sudo /opt/etcd-node/current/etcd-node status` on \
+             it.",
+        )
+        .into());
+    };
+    if let Some((other, _)) = found.iter().find(|(other, _)| other != id) {
+        return Err(Diagnostic::error(
+            format!("The hosts have different resources named {name}"),
+            format!(
+                "One has the ID {id}, and another has the ID {other}. List only the hosts of the \
+                 one to import."
+            ),
+        )
+        .into());
+    }
+    recorded(schema, id, manifest).ok_or_else(|| {
+        Diagnostic::error(
+            format!("Cannot import {owner}"),
+            "This provider version cannot read the record on its hosts. If a newer version \
+             created it, use that version.",
+        )
+        .into()
+    })
+}
+
+/// An object's state according to its manifest on a host: the user's arguments and the generated
+/// values.
+pub(crate) fn recorded(schema: &Schema, id: &str, manifest: &str) -> Option<Value> {
+    let manifest = serde_json::from_str::<serde_json::Value>(manifest).ok()?;
+    let mut record: serde_json::Value = serde_json::from_str(manifest["record"].as_str()?).ok()?;
+    make_printable(&mut record);
+    let mut state = json::from_json(&record, &schema.block.ty()).ok()?;
+    state.set("id", Value::string(id));
+    reset_ssh_settings(&mut state);
+    // Generated values are stored beside the record.
+    if let Some(scope) = manifest[SCOPE].as_str() {
+        state.set(SCOPE, Value::string(scope));
+    }
+    Some(state)
+}
+
+/// Sanitizes the strings in a record. Control characters that are escaped in its JSON bypass the
+/// check that all responses from a host pass.
+fn make_printable(record: &mut serde_json::Value) {
+    match record {
+        // Certificates need their line breaks.
+        serde_json::Value::String(text) if !ca_certificate::is_printable(text) => {
+            *text = host::shown(text);
+        }
+        serde_json::Value::Array(items) => items.iter_mut().for_each(make_printable),
+        serde_json::Value::Object(members) => members.values_mut().for_each(make_printable),
+        _ => {}
+    }
+}
+
+/// Resets every node in a record, including the CA's nodes, to the provider's default SSH settings.
+/// The record comes from an untrusted host, which could otherwise choose a host key or profile that
+/// sends passwords to itself or to another machine.
+pub(crate) fn reset_ssh_settings(value: &mut Value) {
+    match value {
+        Value::Dynamic(inner) => reset_ssh_settings(&mut inner.1),
+        Value::List(values) => values.iter_mut().for_each(reset_ssh_settings),
+        Value::Map(members) => {
+            if members.contains_key("host") {
+                for name in LOGIN {
+                    if let Some(login) = members.get_mut(name) {
+                        *login = Value::Null;
+                    }
+                }
+            }
+            members.values_mut().for_each(reset_ssh_settings);
+        }
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tf_plugin::Type;
+
+    use super::*;
+
+    #[test]
+    fn a_record_cannot_choose_ssh_settings() {
+        let node = || {
+            Value::object([
+                ("host", Value::string("10.0.1.11")),
+                ("host_key", Value::string("SHA256:theirs")),
+                ("ssh_profile", Value::string("production")),
+                ("user", Value::string("root")),
+            ])
+        };
+        let issuer = Value::object([("nodes", Value::List(vec![node()]))]);
+        let nodes = Value::object([("1", node())]);
+        let nodes = Value::Dynamic(Box::new((Type::Dynamic, nodes)));
+        let mut state = Value::object([("nodes", nodes), ("issuer", issuer)]);
+        reset_ssh_settings(&mut state);
+        let of_ca = state.get("issuer").get("nodes").as_list();
+        let of_ca = of_ca.and_then(<[Value]>::first).expect("a node");
+        for node in [state.get("nodes").get("1"), of_ca] {
+            assert_eq!(node.get("host").as_str(), Some("10.0.1.11"));
+            assert!(
+                LOGIN.iter().all(|name| node.get(name).is_null()),
+                "{node:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_record_writes_no_control_characters() {
+        let mut record = serde_json::json!({
+            "timeouts": {"create": "1m\u{1b}[2J"}, "server_sans": ["a\u{7}", "b"], "metrics_port": 1,
+        });
+        make_printable(&mut record);
+        let expected = serde_json::json!({
+            "timeouts": {"create": "1m [2J"}, "server_sans": ["a", "b"], "metrics_port": 1,
+        });
+        assert_eq!(record, expected);
+    }
+
+    #[test]
+    fn reads_name_and_hosts() {
+        let id = |text: &str| split(&Import::Id(text.to_owned()));
+        assert_eq!(
+            id("k8s@a, b"),
+            Some(("k8s".to_owned(), vec!["a".to_owned(), "b".to_owned()]))
+        );
+        for bad in ["k8s", "k8s@", "@a", ""] {
+            assert_eq!(id(bad), None, "{bad}");
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! The objects in this run's state.
+//!
+//! Core plans a replacement as a creation and does not say what it replaces. This record
+//! distinguishes a replacement, where the name is expected to exist on the hosts, from a lost
+//! state.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Mutex,
+    time::Duration,
+};
+
+use planner::observation::facts::Fact;
+use runtime::mutex::held;
+use tf_plugin::Value;
+use tokio::{sync::watch, time::timeout};
+
+use crate::remote::facts::Facts;
+
+/// The attributes that decide whether an object may be deleted.
+const KEPT_DATA_NOTE: [&str; 3] = ["id", "name", "deletion_protection"];
+
+/// How long a planned removal waits for other removals that Core may be planning concurrently.
+const CONCURRENT_PLANS: Duration = Duration::from_secs(10);
+
+/// The objects in the state.
+#[derive(Debug, Default)]
+pub(crate) struct InState {
+    /// The owner name and the state, by ID. Objects on different hosts can have the same name.
+    objects: Mutex<BTreeMap<String, (String, Value)>>,
+    /// The IDs of the objects whose removal is planned.
+    leaving: watch::Sender<BTreeSet<String>>,
+}
+
+impl InState {
+    /// Records an object that Core has in its state.
+    pub(crate) fn note(&self, owner: String, state: &Value) {
+        let kept = KEPT_DATA_NOTE.map(|name| (name, state.get(name).clone()));
+        if let Some(id) = state.get("id").as_str() {
+            held(&self.objects).insert(id.to_owned(), (owner, Value::object(kept)));
+        }
+    }
+
+    /// Whether an object in the state has this ID.
+    pub(crate) fn has(&self, id: &str) -> bool {
+        self.get(id).is_some()
+    }
+
+    /// The object with this ID.
+    pub(crate) fn get(&self, id: &str) -> Option<Value> {
+        Some(held(&self.objects).get(id)?.1.clone())
+    }
+
+    /// Records that an object's removal is planned.
+    pub(crate) fn leaves(&self, id: &str) {
+        self.leaving.send_modify(|leaving| {
+            leaving.insert(id.to_owned());
+        });
+    }
+
+    /// Which of `others` remain after the run that removes the object `id`. A destroy reads nothing
+    /// and plans dependents first (`DestroyEdgeTransformer` in OpenTofu and Terraform). Objects
+    /// that were removed from the configuration are read and then planned in any order.
+    pub(crate) async fn stay(&self, id: &str, mut others: BTreeSet<String>) -> BTreeSet<String> {
+        let mut leaving = self.leaving.subscribe();
+        if self.has(id) {
+            let all = leaving.wait_for(|leaving| others.is_subset(leaving));
+            // Any object whose removal is not planned by then remains.
+            let _ = timeout(CONCURRENT_PLANS, all).await;
+        }
+        others.retain(|other| !self.leaving.borrow().contains(other));
+        others
+    }
+
+    /// The ID and state of the object with this owner name, if that same object is on these hosts.
+    pub(crate) fn on(&self, owner: &str, facts: &Facts) -> Option<(String, Value)> {
+        let objects = held(&self.objects);
+        facts.values().filter_map(Fact::known).find_map(|host| {
+            let (id, (name, state)) = objects.get_key_value(&host.owner.as_ref()?.id)?;
+            (name == owner).then(|| (id.clone(), state.clone()))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use planner::{
+        name::NodeKey,
+        observation::facts::{HostFacts, OwnerFact},
+    };
+
+    use super::*;
+
+    #[test]
+    fn only_the_object_with_the_same_id_is_replaced() {
+        let objects = InState::default();
+        let with = |id: &str| -> Facts {
+            let host = HostFacts {
+                owner: Some(OwnerFact {
+                    id: id.to_owned(),
+                    ..OwnerFact::default()
+                }),
+                ..HostFacts::default()
+            };
+            let key = NodeKey::parse("1").expect("a key");
+            [(key, Fact::Known(host))].into()
+        };
+        let owner = "etcd_cluster/k8s";
+        assert_eq!(objects.on(owner, &with("1")), None);
+        let state = Value::object([
+            ("id", Value::string("1")),
+            ("deletion_protection", Value::Bool(false)),
+            ("members", Value::string("left out")),
+        ]);
+        objects.note(owner.to_owned(), &state);
+        let (id, kept) = objects.on(owner, &with("1")).expect("it is there");
+        assert_eq!(id, "1");
+        assert_eq!(kept.get("deletion_protection").as_bool(), Some(false));
+        assert!(kept.get("members").is_null());
+        assert_eq!(objects.on(owner, &with("2")), None);
+        assert_eq!(objects.on("etcd_cluster/events", &with("1")), None);
+        assert_eq!(objects.on(owner, &Facts::new()), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn objects_removed_by_the_same_run_do_not_remain() {
+        let ids =
+            |ids: &[&str]| -> BTreeSet<String> { ids.iter().map(ToString::to_string).collect() };
+        let objects = InState::default();
+        objects.leaves("cluster");
+        let stay = objects.stay("ca", ids(&["cluster", "other"])).await;
+        assert_eq!(stay, ids(&["other"]));
+        // The objects were removed from the configuration, and the other one is planned a moment
+        // later.
+        let ca = Value::object([("id", Value::string("ca"))]);
+        objects.note("etcd_step_ca/main".to_owned(), &ca);
+        let later = async {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            objects.leaves("other");
+        };
+        let (stay, ()) = tokio::join!(objects.stay("ca", ids(&["cluster", "other"])), later);
+        assert_eq!(stay, ids(&[]));
+        assert_eq!(objects.stay("ca", ids(&["third"])).await, ids(&["third"]));
+    }
+}

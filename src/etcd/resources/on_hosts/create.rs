@@ -1,0 +1,234 @@
+//! Creates a resource, or resumes an interrupted creation.
+
+use futures::future::join;
+use planner::{
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts, View, refuse_survivors},
+    },
+    observation::{facts::Fact, observed::Observed},
+};
+use runtime::{
+    config::timeouts::{self, limits},
+    diagnostics::{self, errors},
+    executor::Error,
+    setup::ready,
+};
+use tf_plugin::{
+    Diagnostic, Diagnostics, Value,
+    provider::{Change, Outcome},
+};
+
+use super::{
+    Job, Kind, Target, generation,
+    observe::{PROBE_TIMEOUT, observe},
+    stored,
+};
+use crate::{
+    context::{Context, Setup},
+    lifecycle::{creation, deletion, outcome::created},
+    remote::{
+        hosts::{Hosts, observe_hosts},
+        session::{self, Locked},
+    },
+};
+
+pub(super) async fn create<K: Kind>(setup: &Setup, change: Change) -> Outcome {
+    created(try_create::<K>(setup, &change).await)
+}
+
+/// Creates a resource again under its ID, if the change declares all of its machines lost. Otherwise returns `None`.
+pub(super) async fn recreate<K: Kind>(
+    setup: &Setup,
+    change: &Change,
+) -> Option<Result<Outcome, Diagnostics>> {
+    let (context, ignored) = (ready(setup).ok()?, &mut Diagnostics::new());
+    let [mut stored, planned] =
+        [&change.prior, &change.planned].map(|values| K::read(values, &context.archives, ignored));
+    let (before, desired) = stored.desired.zip(planned.desired)?;
+    if !before.is_recreated(&desired, &Observed::load(&change.private).ok()??) {
+        return None;
+    }
+    // A host may have returned since the plan.
+    let leaving = before.leaving(&desired);
+    stored
+        .nodes
+        .entries
+        .retain(|key, _| leaving.iter().any(|leaving| leaving.as_str() == key));
+    let recreated = async {
+        let hosts = Hosts::new(&context, &stored.nodes.entries)?;
+        let request = |key: &_| K::request(&before, key, Stage::Read);
+        let (facts, failures) =
+            observe_hosts(&hosts, &before.owner(), PROBE_TIMEOUT, request).await;
+        if let Some(error) = failures.iter().find(|error| !error.is_unreachable()) {
+            let detail = format!(
+                "{}\nHint: Power it off. If another machine has its address now, run `tofu state rm` for this resource, and apply again.",
+                diagnostics::sentence(&error.line())
+            );
+            return Err(
+                Diagnostic::error("A host that was declared lost still answers", detail).into(),
+            );
+        }
+        let problems = refuse_survivors(&before, &Observed::of(facts));
+        if problems.has_errors() {
+            return Err(diagnostics::problems(problems));
+        }
+        try_create::<K>(setup, change).await
+    };
+    Some(Box::pin(recreated).await)
+}
+
+async fn try_create<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, Diagnostics> {
+    let context = ready(setup)?;
+    let target = Target::read::<K>(&context, &change.planned)?;
+    let owner = target.desired.owner();
+    // Before locking: find problems that the user must fix, and the order in which to lock the machines.
+    let view = admitted::<K>(&target, change).await?;
+    creation::begin(&context, &owner, &view.observed.hosts)?;
+    let locked = session::lock(&target.hosts, &owner, &view.observed.hosts)
+        .await
+        .map_err(|error| creation::start_failed(&target.desired, &error))?;
+    let outcome = create_locked::<K>(&context, &target, &locked, change).await;
+    locked.release().await;
+    outcome
+}
+
+/// Observes the hosts, and fails if anything prevents the creation.
+async fn admitted<K: Kind>(
+    target: &Target<K::Desired>,
+    change: &Change,
+) -> Result<View<K::Desired>, Diagnostics> {
+    let Target { hosts, desired, .. } = target;
+    let limit = timeouts::limit(&change.planned, "read");
+    let request = |key: &_| K::request(desired, key, Stage::Creation);
+    let owner = desired.owner();
+    let early = K::query_early(target, Stage::Creation);
+    let (facts, (answers, _)) = join(observe(hosts, &owner, limit, request), early).await;
+    let mut facts = facts?;
+    session::drop_finished(&mut facts);
+    let mut view = View::of(desired.clone(), Observed::of(facts));
+    view.answers = answers;
+    if let (false, Ok(Some(known))) = (change.prior.is_null(), Observed::load(&change.private)) {
+        view.observed = view.observed.with_revoked(&known.revoked());
+    }
+    let mut found = Diagnostics::new();
+    K::query(
+        target,
+        Stage::Creation,
+        &mut view,
+        &change.config,
+        &mut found,
+    )
+    .await;
+    found.extend(diagnostics::problems(K::Desired::check(
+        Stage::Creation,
+        &view,
+    )));
+    if found.has_errors() {
+        return Err(errors(&found));
+    }
+    Ok(view)
+}
+
+async fn create_locked<K: Kind>(
+    context: &Context,
+    target: &Target<K::Desired>,
+    locked: &Locked<'_>,
+    change: &Change,
+) -> Result<Outcome, Diagnostics> {
+    // The lock's previous holder may have created the resource meanwhile.
+    let view = admitted::<K>(target, change).await?;
+    let hosts = &target.hosts;
+    let (owner, fingerprint) = (target.desired.owner(), view.desired.creation_fingerprint());
+    let start_failed = |error| creation::start_failed(&target.desired, &error);
+    let id = session::settle_id(hosts, &view.observed.hosts, &owner, &fingerprint)
+        .await
+        .map_err(start_failed)?;
+    let desired = if change.prior.is_null() {
+        view.desired.identified(&view.observed, id)
+    } else {
+        view.desired.clone()
+    };
+    K::release_registration(target, &view, desired.id()).await;
+    session::begin(hosts, &owner, desired.id(), &fingerprint)
+        .await
+        .map_err(start_failed)?;
+    // A resumed creation may be a working resource whose state was never written.
+    let mut observed = view.observed.hosts.values().filter_map(Fact::known);
+    let rolls_back = K::ROLLS_BACK_CREATION && observed.all(|host| host.owner.is_none());
+    let job = Job {
+        target,
+        desired: &desired,
+        locked,
+        view,
+        config: &change.config,
+        announced: None,
+        is_partial: false,
+    };
+    let mut ran = K::run(job, limits(context, &change.planned, "create")).await;
+    if !change.prior.is_null() && (ran.result.is_ok() || ran.exists) {
+        let number = generation::age(&change.prior, &ran.observed).next();
+        generation::record::<K>(target, &change.config, &ran.observed, number).await;
+        ran.found.push((generation::NAME, Value::integer(number)));
+    }
+    let what = format!("Creation of {} {}", K::Desired::WHAT, desired.name());
+    let outcome = match std::mem::replace(&mut ran.result, Ok(())) {
+        Ok(()) => stored::<K>(change, &desired, ran, Diagnostics::new()),
+        // It may already hold data, so it must be stored in the state and not be tainted.
+        Err(error) if ran.exists => {
+            let failure = diagnostics::run(&what, &error, "");
+            let diagnostic = incomplete(&desired, &ran.observed, &failure);
+            let reason = format!("incomplete: {}", diagnostics::chain(&error));
+            let mut outcome = stored::<K>(change, &desired, ran, diagnostic.into());
+            outcome.state.set("status", Value::string(reason));
+            outcome
+        }
+        Err(error) => {
+            let is_cancelled = matches!(error, Error::Cancelled(_));
+            // Another apply that took over the locks resumes the same creation.
+            let may_roll_back = rolls_back && !is_cancelled && locked.keep().await.is_ok();
+            let next = if may_roll_back && roll_back(target, &desired, change).await {
+                format!(
+                    "The {} and its credentials were removed from its hosts. The next apply starts over.",
+                    K::Desired::WHAT
+                )
+            } else {
+                K::failed_creation_hint(&desired)
+            };
+            return Err(diagnostics::run(&what, &error, &next).into());
+        }
+    };
+    session::record_finished(hosts, &owner, desired.id(), &fingerprint).await;
+    Ok(outcome)
+}
+
+/// The warning that replaces the error of a creation (ADR 5). It has no attribute, so the CLI shows it before the others.
+fn incomplete<D: OnHosts>(desired: &D, observed: &Observed, failure: &Diagnostic) -> Diagnostic {
+    let (condition, next) = if desired.has_lost_quorum(observed) {
+        (
+            "is incomplete and has lost quorum",
+            "It accepts no writes. Start the members that are down, and apply again",
+        )
+    } else {
+        ("is incomplete", "Apply again")
+    };
+    Diagnostic::warning(
+        format!("The {} {} {condition}", D::WHAT, desired.name()),
+        format!(
+            "The creation failed, even if the apply reports success. Status: {}.\n\n{}. {}\nThe {} is in the state. {next} to \
+             complete it in place.",
+            desired.status(observed),
+            failure.summary,
+            failure.detail,
+            D::WHAT
+        ),
+    )
+}
+
+/// Removes a failed creation from its hosts, whose locks are held. Returns whether it is gone from all of them.
+async fn roll_back<D: OnHosts>(target: &Target<D>, desired: &D, change: &Change) -> bool {
+    let state = Value::object([("id", Value::string(desired.id()))]);
+    let limit = timeouts::limit(&change.planned, "delete");
+    let removal = deletion::remove(&target.hosts, &state, &desired.owner(), limit, "").await;
+    !removal.has_errors()
+}

@@ -1,0 +1,129 @@
+//! Removes a resource from its hosts.
+
+use planner::{
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts, View},
+    },
+    observation::observed::Observed,
+};
+use runtime::{
+    config::{timeouts, values},
+    diagnostics::{self, ToDiagnostic},
+    setup::ready,
+};
+use tf_plugin::{
+    Diagnostics, Value,
+    provider::{Current, Outcome},
+};
+
+use super::{Kind, Target, generation};
+use crate::{
+    context::Setup,
+    lifecycle::{deletion, outcome::deleted},
+    remote::session,
+};
+
+/// Checks a planned removal.
+pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current) -> Diagnostics {
+    let (state, known) = (
+        &current.state,
+        Observed::load(&current.private)
+            .ok()
+            .flatten()
+            .unwrap_or_default(),
+    );
+    let mut diagnostics = check::<K>(state);
+    diagnostics.extend(generation::check::<K>(
+        state,
+        None,
+        &generation::age(state, &known),
+    ));
+    let Ok(context) = ready(setup) else {
+        return diagnostics;
+    };
+    if diagnostics.has_errors() {
+        return diagnostics;
+    }
+    if let Some(id) = values::text(state, "id") {
+        context.in_state.leaves(&id);
+    }
+    // The removal itself reports problems with the hosts.
+    if let Ok(target) = Target::read::<K>(&context, state) {
+        diagnostics.extend(K::plan_removal(&context, &target).await);
+    }
+    diagnostics
+}
+
+/// Checks that need no host. They run again at apply: Core does not plan the removal that is part of a replacement.
+fn check<K: Kind>(state: &Value) -> Diagnostics {
+    let mut diagnostics = deletion::protected(state, K::Desired::WHAT);
+    diagnostics.extend(K::check_removal(state));
+    diagnostics
+}
+
+pub(super) async fn delete<K: Kind>(setup: &Setup, current: Current) -> Outcome {
+    let result = try_delete::<K>(setup, &current).await;
+    deleted(current, result)
+}
+
+async fn try_delete<K: Kind>(setup: &Setup, current: &Current) -> Result<Diagnostics, Diagnostics> {
+    let state = &current.state;
+    let checked = check::<K>(state);
+    if checked.has_errors() {
+        return Err(checked);
+    }
+    let context = ready(setup)?;
+    let target = Target::read::<K>(&context, state)?;
+    let behind = generation::check_removal::<K>(&target, state).await;
+    if behind.has_errors() {
+        return Err(behind);
+    }
+    let mut diagnostics = K::before_removal(&context, &target, state).await?;
+    match remove_from_hosts::<K>(&target, state).await {
+        Ok(warnings) => diagnostics.extend(warnings),
+        Err(failure) => {
+            diagnostics.extend(K::after_failed_removal(state));
+            diagnostics.extend(failure);
+            return Err(diagnostics);
+        }
+    }
+    diagnostics.extend(K::after_removal(&target).await);
+    Ok(diagnostics)
+}
+
+/// Removes the resource from the target's hosts, holding their locks.
+///
+/// # Errors
+/// The removal failed on a host.
+pub(super) async fn remove_from_hosts<K: Kind>(
+    target: &Target<K::Desired>,
+    state: &Value,
+) -> Result<Diagnostics, Diagnostics> {
+    let Target { hosts, desired, .. } = target;
+    let limit = timeouts::limit(state, "read");
+    let (facts, _) = K::observe(target, Stage::Removal, limit).await;
+    // Without its ledger, a host would remove what other resources need and leave this one running.
+    let view = View::of(desired.clone(), Observed::of(facts));
+    let mut diagnostics = diagnostics::problems(K::Desired::check(Stage::Removal, &view));
+    if diagnostics.has_errors() {
+        return Err(diagnostics);
+    }
+    let owner = desired.owner();
+    let (locked, _) = session::lock_reached(hosts, &owner, &view.observed.hosts)
+        .await
+        .map_err(|error| {
+            let what = K::Desired::WHAT;
+            error.diagnostic(format!(
+                "Removal of {what} {} could not start",
+                desired.name()
+            ))
+        })?;
+    let limit = timeouts::limit(state, "delete");
+    diagnostics.extend(deletion::remove(hosts, state, &owner, limit, K::KEPT_DATA_NOTE).await);
+    locked.release().await;
+    if diagnostics.has_errors() {
+        return Err(diagnostics);
+    }
+    Ok(diagnostics)
+}

@@ -1,0 +1,80 @@
+//! Plan-time checks of the hosts that a change adds to a resource.
+
+use futures::future::join_all;
+use planner::{
+    lifecycle::{
+        check::Stage,
+        clock,
+        identity::refuse_clones,
+        on_hosts::{OnHosts as _, View},
+    },
+    observation::{facts::Fact, observed::Observed},
+};
+use runtime::diagnostics;
+use tf_plugin::{Diagnostic, Diagnostics, Path};
+
+use super::{Kind, Target, observe::PROBE_TIMEOUT};
+use crate::{
+    clock::now_ms,
+    remote::facts::{Facts, from_response},
+};
+
+/// Probes the new hosts, runs the checks of [`Stage::PlanJoin`] on them, and returns their facts. An unreachable host is only
+/// a warning, because the same apply may create it.
+pub(crate) async fn check_joining<K: Kind>(
+    target: &Target<K::Desired>,
+    view: &View<K::Desired>,
+    diagnostics: &mut Diagnostics,
+) -> Facts {
+    let Some(before) = &view.before else {
+        return Facts::new();
+    };
+    let joining = target.desired.joining(before);
+    let probes = joining.iter().map(|key| async move {
+        let request = K::request(&target.desired, key, Stage::PlanJoin);
+        let response = tokio::time::timeout(PROBE_TIMEOUT, target.hosts.observe(key, request));
+        let result = match response.await {
+            Ok(result) => result.map_err(|error| error.line()),
+            Err(_) => Err(format!(
+                "it did not respond within {} s",
+                PROBE_TIMEOUT.as_secs()
+            )),
+        };
+        (key, result)
+    });
+    let (mut facts, started_ms) = (Facts::new(), now_ms());
+    for (key, result) in join_all(probes).await {
+        match result {
+            Ok(response) => {
+                let host = from_response(response, &target.desired.owner());
+                facts.insert(key.clone(), Fact::Known(host));
+            }
+            Err(cause) => {
+                let warning = Diagnostic::warning(
+                    format!(
+                        "Host {} cannot be checked yet",
+                        target.hosts.target(key).host
+                    ),
+                    format!(
+                        "{} This is expected if the same apply creates it.",
+                        diagnostics::sentence(&cause)
+                    ),
+                );
+                diagnostics.push(warning.at(Path::attribute("nodes").key(key.as_str())));
+            }
+        }
+    }
+    let new_hosts = View {
+        joining,
+        ..View::of(view.desired.clone(), Observed::of(facts.clone()))
+    };
+    diagnostics.extend(diagnostics::problems(refuse_clones(
+        view,
+        &new_hosts.observed,
+    )));
+    let skew = clock::warn(&view.desired, &new_hosts.observed, &(started_ms..=now_ms()));
+    diagnostics.extend(diagnostics::problems(skew));
+    let problems = K::Desired::check(Stage::PlanJoin, &new_hosts);
+    diagnostics.extend(diagnostics::problems(problems));
+    facts
+}

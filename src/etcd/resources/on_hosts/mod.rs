@@ -1,0 +1,399 @@
+//! The lifecycle shared by all resources on hosts: plan, read, create, update, delete and import.
+//!
+//! Each resource implements [`Kind`]. All decisions are made in the planner, through [`OnHosts`].
+
+mod create;
+mod delete;
+mod generation;
+mod joining;
+mod machines;
+pub(crate) mod observe;
+mod plan;
+mod read;
+mod steps;
+mod target;
+mod update;
+
+use std::{marker::PhantomData, sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use host::proto::ObserveRequest;
+use planner::{
+    consent::Consent,
+    etcd_cluster::names,
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts, View},
+    },
+    name::NodeKey,
+    observation::{facts::Fact, observed::Observed},
+    release::checksums::Archives,
+};
+use runtime::{
+    computed::set_sentences,
+    config::timeouts,
+    diagnostics::{self, HostError},
+    executor::{self, Ensure, Limits, Work},
+};
+use tf_plugin::{
+    Diagnostics, Schema, Value,
+    provider::{Change, Current, Identity, Import, Outcome, Plan, Resource},
+};
+
+pub(crate) use joining::check_joining;
+pub(crate) use steps::{Steps, run_steps};
+pub(crate) use target::{Read, Target};
+
+use crate::{
+    backup::bucket,
+    config::issuer_handle,
+    context::{Context, Shared},
+    lifecycle::{import, outcome::present},
+    remote::{
+        facts::Facts,
+        hosts::{Hosts, observe_hosts},
+        session::{self, Locked},
+    },
+};
+
+/// Timeout for observing the hosts during a change.
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The provider-side behaviour that is specific to one resource type.
+#[async_trait]
+pub(crate) trait Kind: Sized + Send + Sync + 'static {
+    /// Its configuration.
+    type Desired: OnHosts;
+
+    /// Attributes that are derived from the configuration alone.
+    const DERIVED: &'static [&'static str];
+
+    /// What an apply may do when the plan could not list its steps.
+    const POSSIBLE_EFFECT: &'static str;
+
+    /// A note about the data that a deletion moves aside.
+    const KEPT_DATA_NOTE: &'static str = "";
+
+    /// Whether a failed creation is removed from the hosts again. Only for a resource that holds no data.
+    const ROLLS_BACK_CREATION: bool = false;
+
+    fn schema() -> Schema;
+
+    /// Reads a configuration, plan or state.
+    fn read(
+        values: &Value,
+        archives: &Archives,
+        diagnostics: &mut Diagnostics,
+    ) -> Read<Self::Desired>;
+
+    /// Attributes that determine the steps and are known only after apply.
+    fn unknown(values: &Value) -> Vec<&'static str>;
+
+    /// Plans the defaults of omitted attributes.
+    fn complete(_change: &Change, _planned: &mut Value, _archives: &Archives) {}
+
+    /// Validation beyond what [`Kind::read`] checks.
+    fn check(_values: &Value, _archives: &Archives) -> Diagnostics {
+        Diagnostics::new()
+    }
+
+    /// Problems with values that differ from the prior state, even if others are unknown.
+    fn check_change(_prior: &Value, _planned: &Value) -> Diagnostics {
+        Diagnostics::new()
+    }
+
+    /// Records a planned creation for the other resources of this run, even if some of its values are unknown.
+    fn reserve(_context: &Context, _planned: &Value, _read: &Read<Self::Desired>) -> Diagnostics {
+        Diagnostics::new()
+    }
+
+    /// Problems with write-only attributes, which only the configuration has. Checked when a plan has steps.
+    fn check_write_only(_config: &Value) -> Diagnostics {
+        Diagnostics::new()
+    }
+
+    /// Sets the attributes that are derived from the configuration alone.
+    fn set_derived(state: &mut Value, desired: &Self::Desired);
+
+    /// Clears values that an older version wrote incompletely. A refresh rewrites them, and a plan does not.
+    fn drop_outdated(_state: &mut Value) {}
+
+    /// Sets the observed attributes. Those that could not be observed keep their values.
+    fn set_observed(state: &mut Value, desired: &Self::Desired, observed: &Observed) {
+        Self::set_derived(state, desired);
+        set_sentences(state, &desired.drift(observed), &desired.status(observed));
+    }
+
+    /// The observation request for a node's host.
+    fn request(desired: &Self::Desired, key: &NodeKey, stage: Stage) -> ObserveRequest;
+
+    /// Observes all hosts concurrently.
+    async fn observe(
+        target: &Target<Self::Desired>,
+        stage: Stage,
+        limit: Duration,
+    ) -> (Facts, Vec<HostError>) {
+        let desired = &target.desired;
+        let request = |key: &NodeKey| Self::request(desired, key, stage);
+        let owner = desired.owner();
+        observe_hosts(&target.hosts, &owner, limit, request).await
+    }
+
+    /// Runs the queries before a creation that need no facts, concurrently with the observation of its hosts.
+    async fn query_early(
+        _target: &Target<Self::Desired>,
+        _stage: Stage,
+    ) -> (<Self::Desired as OnHosts>::Answers, Diagnostics) {
+        (
+            <Self::Desired as OnHosts>::Answers::default(),
+            Diagnostics::new(),
+        )
+    }
+
+    /// Runs this resource's additional queries before a creation or the plan of a change.
+    async fn query(
+        target: &Target<Self::Desired>,
+        _stage: Stage,
+        view: &mut View<Self::Desired>,
+        _config: &Value,
+        diagnostics: &mut Diagnostics,
+    ) {
+        check_joining::<Self>(target, view, diagnostics).await;
+    }
+
+    /// Plans the attributes that depend on those queries.
+    fn set_answered(_planned: &mut Value, _view: &View<Self::Desired>) {}
+
+    /// Performs steps on the hosts until none is left.
+    async fn run(job: Job<'_, Self::Desired>, limits: Limits) -> RunResult;
+
+    /// What the user can do after a failed creation.
+    fn failed_creation_hint(desired: &Self::Desired) -> String {
+        resume_or_abandon(desired)
+    }
+
+    /// Releases what an earlier creation registered under the same name.
+    async fn release_registration(
+        _target: &Target<Self::Desired>,
+        _view: &View<Self::Desired>,
+        _id: &str,
+    ) {
+    }
+
+    /// Problems with a removal that the state alone shows.
+    fn check_removal(_state: &Value) -> Diagnostics {
+        Diagnostics::new()
+    }
+
+    /// Checks a planned removal.
+    async fn plan_removal(_context: &Arc<Context>, _target: &Target<Self::Desired>) -> Diagnostics {
+        Diagnostics::new()
+    }
+
+    /// Prepares and checks the removal.
+    ///
+    /// # Errors
+    /// The resource must not be removed.
+    async fn before_removal(
+        _context: &Arc<Context>,
+        _target: &Target<Self::Desired>,
+        _state: &Value,
+    ) -> Result<Diagnostics, Diagnostics> {
+        Ok(Diagnostics::new())
+    }
+
+    /// Reports what remains in effect from [`Self::before_removal`] when the removal then fails.
+    fn after_failed_removal(_state: &Value) -> Diagnostics {
+        Diagnostics::new()
+    }
+
+    /// Notifies related resources after `prior` was changed.
+    async fn after_change(
+        _context: &Arc<Context>,
+        _target: &Target<Self::Desired>,
+        _prior: &Value,
+    ) -> Diagnostics {
+        Diagnostics::new()
+    }
+
+    /// Notifies related resources after the removal.
+    async fn after_removal(_target: &Target<Self::Desired>) -> Diagnostics {
+        Diagnostics::new()
+    }
+}
+
+/// The two ways out of a failed creation.
+pub(crate) fn resume_or_abandon(desired: &impl OnHosts) -> String {
+    format!(
+        "What was created stays on the hosts, and the next apply continues from there. It is not in the state, so \
+         no destroy removes it. To abandon it, run on each host\n  {}",
+        names::leave_command(&desired.owner(), desired.id())
+    )
+}
+
+/// A change that holds the locks of its hosts.
+pub(crate) struct Job<'a, D: OnHosts> {
+    pub(crate) target: &'a Target<D>,
+    /// Includes the ID, which the target may lack.
+    pub(crate) desired: &'a D,
+    pub(crate) locked: &'a Locked<'a>,
+    pub(crate) view: View<D>,
+    /// The configuration, which is the only source of write-only values.
+    pub(crate) config: &'a Value,
+    /// The disruptions that the plan announced; `None` for a creation, which is unrestricted.
+    pub(crate) announced: Option<Consent>,
+    /// Whether another update follows in the same apply.
+    pub(crate) is_partial: bool,
+}
+
+impl<D: OnHosts> Job<'_, D> {
+    /// Closes the journal of its creation on the host of a node.
+    pub(crate) async fn claim(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let (owner, id) = (self.desired.owner(), self.desired.id());
+        session::clear(&self.target.hosts, key, &owner, id).await
+    }
+}
+
+/// The result of a run.
+pub(crate) struct RunResult {
+    pub(crate) result: Result<(), executor::Error<String, HostError>>,
+    pub(crate) observed: Observed,
+    /// The resource may already hold data, so it must be stored in the state.
+    pub(crate) exists: bool,
+    /// Attribute values that the run determined.
+    pub(crate) found: Vec<(&'static str, Value)>,
+}
+
+/// Runs a resource's work, and converts the steps in an error to text.
+pub(crate) async fn run<W: Work<Error = HostError>>(
+    work: &W,
+    limits: Limits,
+) -> Result<(), executor::Error<String, HostError>> {
+    let done = executor::run(work, limits).await;
+    done.map(|_| ()).map_err(executor::Error::into_text)
+}
+
+/// Observes all hosts. Also returns the first error of a host that could not be observed.
+pub(crate) async fn observe_all<K: Kind>(
+    hosts: &Hosts,
+    desired: &K::Desired,
+    locked: &Locked<'_>,
+) -> Result<(Observed, Option<HostError>), HostError> {
+    let owner = desired.owner();
+    let request = |key: &NodeKey| K::request(desired, key, Stage::Change);
+    let observe = || observe_hosts(hosts, &owner, OBSERVE_TIMEOUT, request);
+    let (facts, failures) = locked.observe(observe).await?;
+
+    let unobserved = facts.values().find_map(|fact| match fact {
+        Fact::Unknown(why) => Some(why.clone()),
+        Fact::Known(_) => None,
+    });
+    let failure = failures
+        .into_iter()
+        .next()
+        .or_else(|| unobserved.map(HostError::NotYet));
+    Ok((Observed::of(facts), failure))
+}
+
+/// The name of a resource at the start of a message, such as `Cluster k8s`.
+fn titled<D: OnHosts>(name: &str) -> String {
+    let (first, rest) = D::WHAT.split_at(1);
+    format!("{}{rest} {name}", first.to_uppercase())
+}
+
+/// The state after a run.
+fn stored<K: Kind>(
+    change: &Change,
+    desired: &K::Desired,
+    ran: RunResult,
+    diagnostics: Diagnostics,
+) -> Outcome {
+    let known = Observed::load(&change.private).ok().flatten();
+    let mut observed = ran.observed.remembering(&known.unwrap_or_default());
+    observed.hosts = session::without_journal(observed.hosts, desired.id());
+    let mut values = change.planned.clone();
+    values.set("id", Value::string(desired.id()));
+    for (name, value) in ran.found {
+        if values.get(name).is_unknown() {
+            values.set(name, value);
+        }
+    }
+    if values.get("change_plan").is_unknown() {
+        values.set("change_plan", change.prior.get("change_plan").clone());
+    }
+    K::set_observed(&mut values, desired, &observed);
+    values.set("drift", Value::List(Vec::new()));
+    present(values, observed.store(), diagnostics)
+}
+
+/// Implements Core's resource interface for a [`Kind`].
+pub(crate) struct HostResource<K> {
+    shared: Arc<Shared>,
+    kind: PhantomData<fn() -> K>,
+}
+
+impl<K: Kind> HostResource<K> {
+    pub(crate) fn new(shared: Arc<Shared>) -> Self {
+        Self {
+            shared,
+            kind: PhantomData,
+        }
+    }
+}
+
+#[async_trait]
+impl<K: Kind> Resource for HostResource<K> {
+    fn type_name(&self) -> &'static str {
+        K::Desired::KIND
+    }
+
+    fn schema(&self) -> Schema {
+        let mut schema = K::schema();
+        schema.block.attributes.push(generation::attribute());
+        schema
+    }
+
+    fn identity(&self) -> Option<Identity> {
+        Some(import::identity())
+    }
+
+    async fn validate(&self, config: &Value) -> Diagnostics {
+        let mut diagnostics = Diagnostics::new();
+        let (archives, real) = (Archives::default(), issuer_handle::without_mock(config));
+        K::read(&real, &archives, &mut diagnostics);
+        diagnostics.extend(K::check(config, &archives));
+        diagnostics.extend(diagnostics::problems(bucket::check_access_keys(config)));
+        timeouts::validate(config, &mut diagnostics);
+        diagnostics
+    }
+
+    async fn read(&self, current: Current) -> Outcome {
+        read::read::<K>(&self.shared.get(), current).await
+    }
+
+    async fn plan(&self, change: Change) -> Plan {
+        plan::plan::<K>(&self.shared.get(), change).await
+    }
+
+    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
+        let diagnostics = delete::plan::<K>(&self.shared.get(), &current).await;
+        (current.private, diagnostics)
+    }
+
+    async fn create(&self, change: Change) -> Outcome {
+        create::create::<K>(&self.shared.get(), change).await
+    }
+
+    async fn update(&self, change: Change) -> Outcome {
+        update::update::<K>(&self.shared.get(), change).await
+    }
+
+    async fn delete(&self, current: Current) -> Outcome {
+        delete::delete::<K>(&self.shared.get(), current).await
+    }
+
+    async fn import(&self, desired: Import) -> Outcome {
+        let (kind, schema) = (K::Desired::KIND, K::schema());
+        import::import(&self.shared.get(), kind, &schema, &desired).await
+    }
+}

@@ -1,0 +1,341 @@
+//! Plans a creation or an update: its steps, warnings and errors.
+
+use futures::future::join;
+use planner::{
+    consent::Consent,
+    lifecycle::{
+        check::Stage,
+        clock,
+        identity::consent_if_rebuilt,
+        on_hosts::{OnHosts, View, check_departures, departures},
+    },
+    observation::{generation::Generation, observed::Observed},
+};
+use runtime::{
+    computed,
+    config::{
+        change_plan, nodes,
+        values::{text, texts},
+    },
+    diagnostics::{self, errors},
+    setup::ready,
+};
+use tf_plugin::{
+    Diagnostic, Diagnostics, Mode, Path, Value,
+    provider::{Change, Plan},
+};
+
+use super::{
+    Kind, Read, Target, generation,
+    machines::Machines,
+    observe::{probe, refuse_wrong_keys},
+    titled,
+};
+use crate::{
+    clock::now_ms,
+    context::{Setup, known_archives},
+    lifecycle::{creation, import, outcome::stores_settings},
+    remote::session,
+};
+
+pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
+    let mut diagnostics = Diagnostics::new();
+    let mut planned = change.planned.clone();
+    planned.set(
+        "nodes",
+        nodes::normalize(change.prior.get("nodes"), change.config.get("nodes")),
+    );
+    let archives = known_archives(setup);
+    K::complete(&change, &mut planned, &archives);
+    let read = K::read(&planned, &archives, &mut diagnostics);
+    let mut diagnostics = errors(&diagnostics);
+    diagnostics.extend(K::check(&planned, &archives));
+    diagnostics.extend(K::check_change(&change.prior, &planned));
+    creation::note::<K::Desired>(setup, &change.prior);
+    let mut private = change.private.clone();
+    if change.prior.is_null() {
+        let protected = creation::check_replacement::<K::Desired>(setup, &change.private);
+        if protected.has_errors() {
+            diagnostics.extend(protected);
+        } else {
+            plan_creation::<K>(setup, &change.config, &mut planned, &read, &mut diagnostics).await;
+        }
+    } else {
+        match Observed::load(&change.private) {
+            Ok(known) => {
+                let known = known.unwrap_or_default();
+                let age = generation::age(&change.prior, &known);
+                // Core plans again once all values are known, but has replaced machines by then.
+                let uncertain =
+                    nodes::uncertain(change.prior.get("nodes"), change.config.get("nodes"));
+                if change.config.is_wholly_known() || !uncertain.is_empty() {
+                    diagnostics.extend(generation::check::<K>(
+                        &change.prior,
+                        Some(&change.config),
+                        &age,
+                    ));
+                }
+                let consent = plan_change::<K>(
+                    setup,
+                    &change,
+                    &known,
+                    &mut planned,
+                    &read,
+                    &mut diagnostics,
+                )
+                .await;
+                generation::plan(&change, &age, &mut planned);
+                private = known.store_planned(&private, &consent);
+            }
+            Err(too_new) => {
+                diagnostics.error("The state is from a newer provider", format!("{too_new}."));
+            }
+        }
+    }
+    if planned.get(change_plan::CHANGE_PLAN) != change.prior.get(change_plan::CHANGE_PLAN) {
+        let mut found = K::check_write_only(&change.config);
+        // Core plans an update before a destroy, so drift alone must not fail for lack of secrets.
+        if change.planned == change.prior {
+            found.soften(tf_plugin::Severity::Warning);
+        }
+        diagnostics.extend(found);
+    }
+    let identity = import::identity_of(&planned);
+    Plan {
+        planned,
+        private,
+        identity,
+        diagnostics,
+    }
+}
+
+/// The target to query, if the provider is configured. Reports invalid SSH settings.
+fn target<K: Kind>(
+    setup: &Setup,
+    read: &Read<K::Desired>,
+    desired: &K::Desired,
+    diagnostics: &mut Diagnostics,
+) -> Option<Target<K::Desired>> {
+    let context = ready(setup).ok()?;
+    let target = Target::new(&context, &read.nodes, read.issuer.as_ref(), desired.clone());
+    target.map_err(|found| diagnostics.extend(found)).ok()
+}
+
+async fn plan_creation<K: Kind>(
+    setup: &Setup,
+    config: &Value,
+    planned: &mut Value,
+    read: &Read<K::Desired>,
+    diagnostics: &mut Diagnostics,
+) {
+    for attribute in K::schema().block.attributes {
+        if attribute.mode == Mode::Computed {
+            computed::unknown(planned, &[attribute.name]);
+        }
+    }
+    planned.set("drift", Value::List(Vec::new()));
+    planned.set(generation::NAME, Value::integer(Generation::FIRST));
+    if let Ok(context) = ready(setup) {
+        diagnostics.extend(K::reserve(&context, planned, read));
+    }
+    if let Some(desired) = &read.desired {
+        preview_creation::<K>(setup, config, planned, read, desired, diagnostics).await;
+    }
+}
+
+async fn preview_creation<K: Kind>(
+    setup: &Setup,
+    config: &Value,
+    planned: &mut Value,
+    read: &Read<K::Desired>,
+    desired: &K::Desired,
+    diagnostics: &mut Diagnostics,
+) {
+    K::set_derived(planned, desired);
+    change_plan::announce(planned, &Value::Null, desired.announce_creation());
+    let mut view = View::of(desired.clone(), Observed::default());
+    if let Some(target) = target::<K>(setup, read, desired, diagnostics) {
+        observe::<K>(&target, config, &mut view, diagnostics).await;
+    }
+    K::set_answered(planned, &view);
+    let problems = K::Desired::check(Stage::PlanCreation, &view);
+    diagnostics.extend(diagnostics::problems(problems));
+}
+
+/// Observes the hosts of a creation. Unreachable ones may be created by the same apply.
+async fn observe<K: Kind>(
+    target: &Target<K::Desired>,
+    config: &Value,
+    view: &mut View<K::Desired>,
+    diagnostics: &mut Diagnostics,
+) {
+    let Target { hosts, desired, .. } = target;
+    let owner = desired.owner();
+    let request = |key: &_| K::request(desired, key, Stage::PlanCreation);
+    let timed = async {
+        let started_ms = now_ms();
+        let facts = probe(hosts, &owner, request, diagnostics).await;
+        (facts, started_ms..=now_ms())
+    };
+    let early = K::query_early(target, Stage::PlanCreation);
+    let ((mut facts, period_ms), (answers, warnings)) = join(timed, early).await;
+    session::drop_finished(&mut facts);
+    creation::take_ports(hosts, &desired.claimed_ports(), diagnostics);
+    // A resource that keeps its ID replaces nothing.
+    if desired.id().is_empty() {
+        match creation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
+            Ok(id) => view.replaced = id,
+            Err(protected) => return diagnostics.extend(protected),
+        }
+    }
+    view.observed = Observed::of(facts);
+    diagnostics.extend(diagnostics::problems(clock::warn(
+        desired,
+        &view.observed,
+        &period_ms,
+    )));
+    view.answers = answers;
+    diagnostics.extend(warnings);
+    K::query(target, Stage::PlanCreation, view, config, diagnostics).await;
+}
+
+/// Plans an update, and returns the disruptions that it announces.
+async fn plan_change<K: Kind>(
+    setup: &Setup,
+    change: &Change,
+    known: &Observed,
+    planned: &mut Value,
+    read: &Read<K::Desired>,
+    diagnostics: &mut Diagnostics,
+) -> Consent {
+    let prior = &change.prior;
+    let stores_settings = stores_settings(prior, planned);
+    let machines = match ready(setup) {
+        Ok(context) => {
+            refuse_wrong_keys(&context, &read.nodes, diagnostics);
+            Machines::observe::<K>(&context, prior, known, read, diagnostics).await
+        }
+        Err(_) => Machines::unchanged(prior, known),
+    };
+    let before = K::read(
+        &machines.prior,
+        &known_archives(setup),
+        &mut Diagnostics::new(),
+    )
+    .desired;
+    if let Some(before) = &before {
+        let mut uncertain = nodes::uncertain(prior.get("nodes"), change.config.get("nodes"));
+        // The previous machine still answers, so Core has yet to replace it.
+        let doomed = machines
+            .pending
+            .iter()
+            .filter(|key| machines.probed[*key].known().is_some());
+        uncertain.extend(doomed.map(ToString::to_string));
+        diagnostics.extend(diagnostics::problems(
+            before.check_machine_loss(&uncertain, known),
+        ));
+    }
+    // Also while inputs are unknown: Core plans again during the apply, and compares the results.
+    planned.set("drift", Value::List(Vec::new()));
+    let Some(desired) = &read.desired else {
+        computed::unknown(planned, K::DERIVED);
+        computed::unknown(planned, &["change_plan", "status"]);
+        let what = titled::<K::Desired>(&text(prior, "name").unwrap_or_default());
+        let unknown = K::unknown(planned);
+        computed::warn_unannounced(&what, K::POSSIBLE_EFFECT, &unknown, diagnostics);
+        return Consent::default();
+    };
+    if before
+        .as_ref()
+        .is_some_and(|before| before.is_recreated(desired, &machines.known))
+    {
+        computed::unknown(planned, &["status"]);
+        preview_creation::<K>(setup, &change.config, planned, read, desired, diagnostics).await;
+        return Consent::default();
+    }
+    let configured = match &before {
+        Some(before) => desired.clone().succeeding(before),
+        None => desired.clone(),
+    };
+    let forgets_unreachable = planned.get("forget_unreachable").as_bool() == Some(true);
+    let mut view = View {
+        before,
+        known: machines.known,
+        connection_changed: !machines.probed.is_empty(),
+        // Core also plans an update before a destroy, which can succeed only with this setting.
+        stores_settings_only: stores_settings || forgets_unreachable,
+        ..View::of(configured, known.clone())
+    };
+    if let Some(target) = target::<K>(setup, read, &view.desired, diagnostics) {
+        view.observed.hosts.extend(machines.probed);
+        let former = view.before.as_ref().map(OnHosts::claimed_ports);
+        let mut ports = view.desired.claimed_ports();
+        ports.retain(|(_, port)| {
+            let mut former = former.iter().flatten();
+            !former.any(|(_, former)| former == port)
+        });
+        creation::take_ports(&target.hosts, &ports, diagnostics);
+        K::query(
+            &target,
+            Stage::PlanChange,
+            &mut view,
+            &change.config,
+            diagnostics,
+        )
+        .await;
+    }
+    K::set_answered(planned, &view);
+    let problems = K::Desired::check(Stage::PlanChange, &view);
+    diagnostics.extend(diagnostics::problems(problems));
+    K::set_derived(planned, desired);
+    if !forgets_unreachable {
+        diagnostics.extend(diagnostics::problems(check_departures(&view)));
+    }
+    let mut outlook = K::Desired::outlook(&view);
+    let departures = departures(&view);
+    let place = if K::Desired::LEAVES_LAST {
+        outlook.steps.len()
+    } else {
+        0
+    };
+    outlook.steps.splice(place..place, departures);
+    if let Some((attribute, summary, detail)) = outlook.refusal {
+        // The apply will fail with this refusal.
+        computed::unknown(planned, &["status"]);
+        let warning = Diagnostic::warning(summary, detail).at(Path::attribute(attribute));
+        diagnostics.push(warning);
+        return Consent::default();
+    }
+    let has_drift = !texts(prior, "drift").is_empty();
+    let has_steps = !outlook.steps.is_empty() || has_drift;
+    let what = titled::<K::Desired>(desired.name().as_str());
+    if has_steps {
+        change_plan::list_steps(&what, &outlook.steps, diagnostics);
+        change_plan::announce(planned, prior, outlook.steps);
+    }
+    if !machines.pending.is_empty() {
+        outlook
+            .consent
+            .extend(consent_if_rebuilt(&view, &machines.pending));
+        computed::unknown(planned, &["change_plan"]);
+        let detail = "A node has a new machine, which has not been observed yet. If the apply finds an empty machine, it \
+                      installs the node there again. The plan cannot list those steps.";
+        diagnostics.warning(format!("{what}: a machine may be replaced"), detail);
+    }
+    // The refreshed status describes the prior configuration, even if an interrupted apply left no steps.
+    let is_changed =
+        view.has_new_machine() || view.before.is_some_and(|before| before.is_other(desired));
+    // An apply that reaches a host by a new route reports the status that it finds there.
+    if has_steps || view.connection_changed || is_changed {
+        computed::unknown(planned, &["status"]);
+    }
+    if has_drift || planned != prior {
+        for reason in outlook.blocked {
+            diagnostics.warning(
+                format!("{what}: part of the change is blocked"),
+                diagnostics::sentence(&reason),
+            );
+        }
+    }
+    outlook.consent
+}

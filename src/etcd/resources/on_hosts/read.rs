@@ -1,0 +1,85 @@
+//! Refreshes a resource.
+
+use planner::{
+    lifecycle::{
+        check::Stage,
+        clock,
+        on_hosts::{OnHosts, View},
+    },
+    observation::observed::Observed,
+};
+use runtime::{
+    config::timeouts,
+    diagnostics,
+    setup::{not_read, ready},
+};
+use tf_plugin::{
+    Value,
+    provider::{Current, Outcome},
+};
+
+use super::{Kind, Target, generation, observe::warn_unobserved, titled};
+use crate::{
+    clock::now_ms,
+    context::Setup,
+    lifecycle::{
+        creation,
+        outcome::{present, removed},
+    },
+    remote::session,
+};
+
+pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
+    let Ok(context) = ready(setup) else {
+        return not_read(setup, current);
+    };
+    creation::note::<K::Desired>(setup, &current.state);
+    let mut target = match Target::read::<K>(&context, &current.state) {
+        Ok(target) => target,
+        Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
+    };
+    // Everything in the state has been applied.
+    target.desired = target.desired.clone().succeeding(&target.desired);
+    let Target { hosts, desired, .. } = &target;
+    let limit = timeouts::limit(&current.state, "read");
+    let started_ms = now_ms();
+    let (mut facts, failures) = K::observe(&target, Stage::Read, limit).await;
+    let period_ms = started_ms..=now_ms();
+    session::claim(hosts, &mut facts, &desired.owner(), desired.id()).await;
+    let what = titled::<K::Desired>(desired.name().as_str());
+    let mut diagnostics = warn_unobserved(hosts, &facts, &failures, &what);
+    let before = Observed::load(&current.private).ok().flatten();
+    let before = before.unwrap_or_default();
+    let view = View::of(desired.clone(), Observed::of(facts).remembering(&before));
+    diagnostics.extend(diagnostics::problems(clock::warn(
+        desired,
+        &view.observed,
+        &period_ms,
+    )));
+    let problems = K::Desired::check(Stage::Read, &view);
+    let is_refused = problems.has_errors();
+    diagnostics.extend(diagnostics::problems(problems));
+    if is_refused {
+        return Outcome::unchanged(current, diagnostics);
+    }
+    if K::Desired::is_gone(&view.observed) {
+        // An interrupted removal may not have notified related resources, and no object is left to destroy.
+        diagnostics.extend(K::after_removal(&target).await);
+        return removed(diagnostics);
+    }
+    let mut values = current.state;
+    K::drop_outdated(&mut values);
+    K::set_observed(&mut values, desired, &view.observed);
+    if values.get("change_plan").is_null() {
+        values.set("change_plan", Value::List(Vec::new()));
+    }
+    let [age, stored_age] =
+        [&view.observed, &before].map(|observed| generation::age(&values, observed));
+    let private = if desired.is_same(&view.observed, &before) && age.missed() == stored_age.missed()
+    {
+        current.private
+    } else {
+        view.observed.store()
+    };
+    present(values, private, diagnostics)
+}

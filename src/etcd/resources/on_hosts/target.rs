@@ -1,0 +1,64 @@
+//! A resource's configuration together with its hosts.
+
+use std::sync::Arc;
+
+use planner::{config::node::NodeConfig, lifecycle::on_hosts::OnHosts};
+use runtime::{config::nodes::Nodes, diagnostics::errors};
+use tf_plugin::{Diagnostics, Value};
+
+use super::Kind;
+use crate::{config::issuer_handle::Handle, context::Context, remote::hosts::Hosts};
+
+/// A parsed configuration.
+pub(crate) struct Read<D> {
+    pub(crate) nodes: Nodes,
+    /// The issuing CA; `None` if there is none, or if it is unknown or invalid.
+    pub(crate) issuer: Option<Handle>,
+    /// `None` if a value is invalid or unknown.
+    pub(crate) desired: Option<D>,
+}
+
+/// A valid configuration with access to its hosts.
+pub(crate) struct Target<D> {
+    pub(crate) hosts: Hosts,
+    /// The hosts of the issuing CA; empty if it needs none.
+    pub(crate) ca: Hosts,
+    pub(crate) desired: D,
+}
+
+impl<D: OnHosts> Target<D> {
+    /// Builds the target of a fully known configuration.
+    ///
+    /// # Errors
+    /// The SSH settings of a host are invalid.
+    pub(crate) fn new(
+        context: &Arc<Context>,
+        nodes: &Nodes,
+        issuer: Option<&Handle>,
+        desired: D,
+    ) -> Result<Self, Diagnostics> {
+        let none = std::collections::BTreeMap::<String, NodeConfig>::new();
+        let mut hosts = Hosts::new(context, &nodes.entries)?;
+        hosts.shorten_connect_timeouts(|key| desired.can_spare(key));
+        Ok(Self {
+            hosts,
+            // Only the CA stores the keys of its hosts, and passes them on in `issuer`.
+            ca: Hosts::known(context, issuer.map_or(&none, |handle| &handle.nodes))?,
+            desired,
+        })
+    }
+
+    /// Builds the target of a plan or a state.
+    ///
+    /// # Errors
+    /// A value is invalid or unknown.
+    pub(crate) fn read<K: Kind<Desired = D>>(
+        context: &Arc<Context>,
+        values: &Value,
+    ) -> Result<Self, Diagnostics> {
+        let mut diagnostics = Diagnostics::new();
+        let read = K::read(values, &context.archives, &mut diagnostics);
+        let desired = read.desired.ok_or_else(|| errors(&diagnostics))?;
+        Self::new(context, &read.nodes, read.issuer.as_ref(), desired)
+    }
+}

@@ -1,0 +1,267 @@
+//! Updates an existing resource.
+
+use std::sync::Arc;
+
+use planner::{
+    consent::Consent,
+    etcd_cluster::names,
+    lifecycle::{
+        check::Stage,
+        identity::refuse_unidentified,
+        on_hosts::{OnHosts, PartialUpdate, View},
+    },
+    name::NodeKey,
+    observation::observed::Observed,
+};
+use runtime::{
+    config::{
+        settings::with_settings,
+        timeouts::{self, limits},
+    },
+    diagnostics::{self, ToDiagnostic},
+    executor::Error,
+    setup::ready,
+};
+use tf_plugin::{
+    Diagnostics, Severity, Value,
+    provider::{Change, Outcome},
+};
+
+use super::{
+    Job, Kind, Target, create::recreate, delete::remove_from_hosts, generation, machines::Machines,
+    observe::unobserved, stored,
+};
+use crate::{
+    context::{Context, Setup, known_archives},
+    lifecycle::outcome::{updated, without_hosts},
+    remote::session,
+};
+
+pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcome {
+    let mut collected = Diagnostics::new();
+    let consent = Observed::load_consent(&change.private);
+    let mut unidentified = Vec::new();
+    if let (Ok(context), Ok(Some(known))) = (ready(setup), Observed::load(&change.private)) {
+        // The plan has reported the problems.
+        let ignored = &mut Diagnostics::new();
+        let planned = K::read(&change.planned, &context.archives, ignored);
+        let machines =
+            Machines::observe::<K>(&context, &change.prior, &known, &planned, ignored).await;
+        let unknown = machines
+            .probed
+            .iter()
+            .filter(|(_, fact)| fact.known().is_none());
+        unidentified.extend(unknown.map(|(key, _)| key.clone()));
+        if !machines.probed.is_empty() {
+            (change.prior, change.private) = (machines.prior, machines.known.store());
+        }
+    }
+    if let Some(result) = recreate::<K>(setup, &change).await {
+        return updated(change, result);
+    }
+    for planned in partial_plans::<K>(setup, &change).await {
+        let part = Change {
+            planned,
+            ..change.clone()
+        };
+        match try_update::<K>(setup, &part, &consent, &unidentified).await {
+            Ok(outcome) => {
+                collected.extend(outcome.diagnostics);
+                (change.prior, change.private) = (outcome.state, outcome.private);
+            }
+            Err(diagnostics) => {
+                collected.extend(diagnostics);
+                return updated(change, Err(collected));
+            }
+        }
+    }
+    let result = try_update::<K>(setup, &change, &consent, &unidentified).await;
+    let mut outcome = updated(change, result);
+    collected.extend(std::mem::take(&mut outcome.diagnostics));
+    outcome.diagnostics = collected;
+    outcome
+}
+
+/// The planned state of each update that the planner puts before the configured one.
+async fn partial_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
+    let read = |values| K::read(values, &known_archives(setup), &mut Diagnostics::new()).desired;
+    let Some((before, configured)) = read(&change.prior).zip(read(&change.planned)) else {
+        return Vec::new();
+    };
+    if !before.is_split(&configured) {
+        return Vec::new();
+    }
+    let target = ready(setup).and_then(|context| Target::read::<K>(&context, &change.planned));
+    let Ok(target) = target else {
+        return Vec::new();
+    };
+    let limit = timeouts::limit(&change.planned, "read");
+    let (facts, _) = K::observe(&target, Stage::Change, limit).await;
+    let known = Observed::load(&change.private)
+        .ok()
+        .flatten()
+        .unwrap_or_default();
+    let planned = |update: PartialUpdate<K::Desired>| {
+        let mut planned = change.planned.clone();
+        let mut nodes = planned.get("nodes").as_map().cloned().unwrap_or_default();
+        for key in update.deferred {
+            let former = change.prior.get("nodes").get(key.as_str());
+            nodes.insert(key.to_string(), former.clone());
+        }
+        planned.set("nodes", Value::Map(nodes));
+        K::set_derived(&mut planned, &update.desired);
+        // Only the last update completes the apply.
+        planned.set(generation::NAME, change.prior.get(generation::NAME).clone());
+        planned
+    };
+    let updates = before.partial_updates(&configured, &Observed::of(facts), &known);
+    updates.into_iter().map(planned).collect()
+}
+
+async fn try_update<K: Kind>(
+    setup: &Setup,
+    change: &Change,
+    consent: &Consent,
+    unidentified: &[NodeKey],
+) -> Result<Outcome, Diagnostics> {
+    if let Some(outcome) = without_hosts(change) {
+        return Ok(outcome);
+    }
+    let context = ready(setup)?;
+    let mut target = Target::read::<K>(&context, &change.planned)?;
+    let before = K::read(&change.prior, &context.archives, &mut Diagnostics::new()).desired;
+    if let Some(before) = &before {
+        target.desired = target.desired.succeeding(before);
+    }
+    let Target { hosts, desired, .. } = &target;
+    let what = format!("Change of {} {}", K::Desired::WHAT, desired.name());
+    let limit = timeouts::limit(&change.planned, "read");
+    let (facts, failures) = K::observe(&target, Stage::Change, limit).await;
+    if facts.values().all(|fact| fact.known().is_none()) {
+        return Err(unobserved(hosts, &facts, &failures));
+    }
+    let known = Observed::load(&change.private).ok().flatten();
+    let view = View {
+        before: before.clone(),
+        known: known.unwrap_or_default(),
+        joining: before
+            .as_ref()
+            .map(|before| desired.joining(before))
+            .unwrap_or_default(),
+        ..View::of(desired.clone(), Observed::of(facts))
+    };
+    let age = generation::age(&change.prior, &view.observed);
+    let behind = generation::check::<K>(&change.prior, Some(&change.config), &age);
+    if behind.has_errors() {
+        return Err(behind);
+    }
+    let mut problems = K::Desired::check(Stage::Change, &view);
+    refuse_unidentified(&view, unidentified, &mut problems);
+    if problems.has_errors() {
+        return Err(diagnostics::problems(problems));
+    }
+    let mut diagnostics = Diagnostics::new();
+    if !K::Desired::LEAVES_LAST {
+        diagnostics.extend(leave::<K>(&context, change, desired).await?);
+    }
+    let lost = before
+        .as_ref()
+        .map(|before| desired.lost(before, &view.observed));
+    let lost = lost.unwrap_or_default();
+    let mut lockable = view.observed.hosts.clone();
+    lockable.retain(|key, fact| fact.known().is_some() || !lost.contains(key));
+    let locked = session::lock(hosts, &desired.owner(), &lockable)
+        .await
+        .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
+
+    let job = Job {
+        target: &target,
+        desired,
+        locked: &locked,
+        view,
+        config: &change.config,
+        announced: Some(consent.clone()),
+        is_partial: !change.planned.get(generation::NAME).is_unknown(),
+    };
+    let mut ran = K::run(job, limits(&context, &change.planned, "update")).await;
+    locked.release().await;
+    let next = "Completed steps are kept, and the next apply continues from there.";
+    if let Err(error) = std::mem::replace(&mut ran.result, Ok(())) {
+        let mut failure = diagnostics::run(&what, &error, next);
+        // A permanently lost host must not keep a run from storing the settings that allow a destroy, here and in
+        // dependent resources.
+        let is_as_before = before
+            .as_ref()
+            .is_some_and(|before| !before.is_other(desired));
+        let stores_settings = with_settings(&change.prior, &change.planned) != change.prior;
+        if !matches!(error, Error::Blocked(_)) || !is_as_before || !stores_settings {
+            return Err(failure.into());
+        }
+        failure.severity = Severity::Warning;
+        diagnostics.push(failure);
+    }
+    let not_applied = before.map(|before| before.not_applied(desired, &ran.observed));
+    if let Some(reasons) = not_applied.filter(|reasons| !reasons.is_empty()) {
+        return Err(diagnostics::blocked(&what, &reasons, next).into());
+    }
+    diagnostics.extend(K::after_change(&context, &target, &change.prior).await);
+    if K::Desired::LEAVES_LAST {
+        diagnostics.extend(clean_up_removed_hosts::<K>(&context, change, desired).await);
+    }
+    if change.planned.get(generation::NAME).is_unknown() {
+        generation::record::<K>(&target, &change.config, &ran.observed, age.next()).await;
+        ran.found
+            .push((generation::NAME, Value::integer(age.next())));
+    }
+    Ok(stored::<K>(change, desired, ran, diagnostics))
+}
+
+/// Like [`leave`], but after all steps, when those hosts are no longer needed. A failure is only a warning.
+async fn clean_up_removed_hosts<K: Kind>(
+    context: &Arc<Context>,
+    change: &Change,
+    desired: &K::Desired,
+) -> Diagnostics {
+    let left = leave::<K>(context, change, desired).await;
+    let mut warnings = Diagnostics::new();
+    for mut found in left.unwrap_or_else(|errors| errors).iter().cloned() {
+        if found.severity == Severity::Error {
+            found.severity = Severity::Warning;
+            found.detail = format!(
+                "{}\nThat host is no longer needed. To remove what is left on it, run\n  {}",
+                found.detail,
+                names::leave_command(&desired.owner(), desired.id())
+            );
+        }
+        warnings.push(found);
+    }
+    warnings
+}
+
+/// Removes the resource from hosts that are no longer among its nodes. This usually comes first: the host may remain
+/// under another name, and is then set up again.
+async fn leave<K: Kind>(
+    context: &Arc<Context>,
+    change: &Change,
+    desired: &K::Desired,
+) -> Result<Diagnostics, Diagnostics> {
+    let mut state = change.planned.clone();
+    if K::Desired::LEAVES_DEAD_HOSTS {
+        state.set("forget_unreachable", Value::Bool(true));
+    }
+    let mut before = K::read(&change.prior, &context.archives, &mut Diagnostics::new());
+    let leaving = before
+        .desired
+        .as_ref()
+        .map(|before| before.leaving(desired));
+    let leaving = leaving.unwrap_or_default();
+    let is_leaving = |key: &str| leaving.iter().any(|leaving| leaving.as_str() == key);
+    before.nodes.entries.retain(|key, _| is_leaving(key));
+    match before.desired {
+        Some(desired) if !leaving.is_empty() => {
+            let target = Target::new(context, &before.nodes, None, desired)?;
+            remove_from_hosts::<K>(&target, &state).await
+        }
+        _ => Ok(Diagnostics::new()),
+    }
+}

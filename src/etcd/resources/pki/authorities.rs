@@ -1,0 +1,64 @@
+//! The certificates of a CA and its parents, whose name constraints its clusters must satisfy. `issuer` cannot carry them,
+//! because users write that object by hand for an external CA.
+
+use std::time::Duration;
+
+use host::proto::{FileQuery, ObserveRequest};
+use planner::{
+    etcd_step_ca::Desired,
+    lifecycle::on_hosts::owner,
+    pki::{certificate::Certificate, issuer::Issuer},
+};
+use runtime::{config::values::text, mutex::held};
+use tokio::time::timeout;
+
+use super::ca_certificate::parse;
+use crate::{context::Context, lifecycle::recorded::Recorded, remote::hosts::Hosts};
+
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Remembers what the plan of a CA configures. Core plans its clusters afterwards.
+pub(crate) fn note(context: &Context, ca: &Desired) {
+    let certificates = ca
+        .origin
+        .certificates()
+        .map(|(_, certificate)| certificate)
+        .chain(&ca.root);
+    held(&context.authorities).insert(ca.issuer().urls, certificates.cloned().collect());
+}
+
+/// `None` if the CA belongs to another configuration.
+pub(crate) fn planned(context: &Context, issuer: &Issuer) -> Option<Vec<Certificate>> {
+    held(&context.authorities).get(&issuer.urls).cloned()
+}
+
+/// What the CA's first host has. If that is unknown, step-ca still enforces the constraints of its own certificates.
+pub(crate) async fn installed(ca: &Hosts, issuer: &Issuer) -> Option<Vec<Certificate>> {
+    let request = ObserveRequest {
+        owners: vec![owner::<Desired>(&issuer.name)],
+        files: vec![FileQuery {
+            path: format!("{}/certs/intermediate_ca.crt", issuer.directory),
+            content: true,
+        }],
+        ..ObserveRequest::default()
+    };
+    let key = ca.keys().next()?;
+    let response = timeout(TIMEOUT, ca.observe(key, request))
+        .await
+        .ok()?
+        .ok()?;
+    let records = response.owners.iter().filter_map(Recorded::read);
+    let configured =
+        records.flat_map(|ca| ["signed_chain", "parent_root"].map(|name| text(&ca.values, name)));
+    let texts = response
+        .files
+        .into_iter()
+        .map(|file| file.content)
+        .chain(configured);
+    let mut certificates: Vec<_> = texts
+        .filter_map(|text| parse(&text?, ""))
+        .flatten()
+        .collect();
+    certificates.dedup();
+    Some(certificates)
+}

@@ -1,0 +1,224 @@
+//! Issues certificates to a CA's consumers. The consumer's host creates the request, and the CA's
+//! host signs it.
+
+use std::time::Duration;
+
+use host::proto::{
+    CaQuery, Consumer, CreateCertificateRequestRequest, FileQuery, InstallCertificateRequest,
+    ObserveRequest, SignRequest, SignResponse,
+};
+use planner::{
+    etcd_cluster::{CERTIFICATE_MODE, Subject},
+    name::{Name, NodeKey},
+    pki::issuer::Issuer,
+};
+use runtime::{diagnostics::HostError, executor::Ensure, hosts::join_with_grace};
+
+use crate::{
+    pki::{
+        external::{self, Provisioner},
+        root_certificate,
+    },
+    remote::{hosts::Hosts, requests::ensured},
+};
+
+/// The root certificate from a consumer's host, or `None` if it is missing or has a different
+/// fingerprint.
+pub(crate) async fn known_root(hosts: &Hosts, issuer: &Issuer, key: &NodeKey) -> Option<String> {
+    let query = FileQuery {
+        path: issuer.root_path(),
+        content: true,
+    };
+    let request = ObserveRequest {
+        files: vec![query],
+        ..ObserveRequest::default()
+    };
+    let response = hosts.observe(key, request).await.ok()?;
+    let pem = response.files.into_iter().next()?.content?;
+    root_certificate::find(&pem, issuer.fingerprint.as_deref()?)
+}
+
+/// Fetches the issuer's root certificate and verifies its fingerprint. `hosts` are the consumer's
+/// hosts.
+pub(crate) async fn root(hosts: &Hosts, ca: &Hosts, issuer: &Issuer) -> Result<String, HostError> {
+    if issuer.is_external() {
+        return external::root(hosts, issuer).await;
+    }
+    let expected = issuer.fingerprint.clone().unwrap_or_default();
+    let query = CaQuery {
+        directory: issuer.directory.clone(),
+        port: issuer.port.into(),
+        ..CaQuery::default()
+    };
+    let mut last = None;
+    for key in ca.keys() {
+        let request = ObserveRequest {
+            cas: vec![query.clone()],
+            ..ObserveRequest::default()
+        };
+        let fact = match ca.observe(key, request).await {
+            Ok(response) => response.cas.into_iter().next().unwrap_or_default(),
+            Err(error) => {
+                last = Some(of_ca(ca, key, &issuer.name, error));
+                continue;
+            }
+        };
+        if !fact.present {
+            continue;
+        }
+        if let Some(root) = root_certificate::find(&fact.root_pem, &expected) {
+            return Ok(root);
+        }
+        return Err(HostError::Refused {
+            why: format!(
+                "CA {} on {} has root fingerprint {}, but issuer expects {expected}",
+                issuer.name,
+                ca.target(key).host,
+                fact.root_fingerprint
+            ),
+            hint: "plan again. If the error persists, the CA was replaced with a different one."
+                .to_owned(),
+        });
+    }
+    Err(last.unwrap_or_else(|| HostError::Refused {
+        why: format!("no host of CA {} has the CA's files", issuer.name),
+        hint: "apply the CA first.".to_owned(),
+    }))
+}
+
+/// Wraps a failure of a CA node, so that it is not attributed to the consumer's node with the same
+/// key.
+pub(crate) fn of_ca(ca: &Hosts, key: &NodeKey, name: &Name, error: HostError) -> HostError {
+    let retry = ca.retry(&error);
+    HostError::Ca {
+        place: format!("CA {name} on {}", ca.target(key).host),
+        source: Box::new(error),
+        retry,
+    }
+}
+
+/// A certificate to issue.
+pub(crate) struct Order<'a> {
+    /// The owner's name in the host's ledger, and its ID.
+    pub(crate) owner: (String, &'a str),
+    pub(crate) path: String,
+    pub(crate) key_path: String,
+    pub(crate) user: &'a str,
+    pub(crate) group: &'a str,
+    pub(crate) key_mode: u32,
+    pub(crate) subject: Subject,
+    pub(crate) lifetime_s: u32,
+    pub(crate) issuer: &'a Issuer,
+    /// The consumer for which the CA signs.
+    pub(crate) consumer: Consumer,
+    /// The serial number of a revocable certificate, which step-ca does not renew.
+    pub(crate) serial: Option<u64>,
+    /// How to reach an external CA.
+    pub(crate) external_ca: Option<Provisioner>,
+}
+
+/// Generates the key if it is missing, has the CA sign the certificate, and installs it.
+pub(crate) async fn issue(
+    hosts: &Hosts,
+    ca: &Hosts,
+    key: &NodeKey,
+    order: Order<'_>,
+) -> Result<Ensure, HostError> {
+    let (owner, id) = order.owner;
+    let expected = order.subject;
+    let request = CreateCertificateRequestRequest {
+        owner: owner.clone(),
+        id: id.to_owned(),
+        key_path: order.key_path.clone(),
+        user: order.user.to_owned(),
+        group: order.group.to_owned(),
+        mode: order.key_mode,
+        common_name: expected.common_name.clone(),
+        dns_names: expected.dns_names.clone(),
+        ip_addresses: expected.ip_addresses.clone(),
+    };
+    let csr = hosts
+        .call(key, "CreateCertificateRequest", |mut client| async move {
+            client.create_certificate_request(request).await
+        })
+        .await?;
+    let mut request = SignRequest {
+        ca_directory: order.issuer.directory.clone(),
+        ca_port: order.issuer.port.into(),
+        csr_pem: csr.csr_pem,
+        common_name: expected.common_name,
+        dns_names: expected.dns_names,
+        ip_addresses: expected.ip_addresses,
+        lifetime_seconds: order.lifetime_s,
+        consumer: Some(order.consumer),
+        is_short_lived: order.serial.is_some(),
+        serial: order.serial.unwrap_or_default(),
+        ..SignRequest::default()
+    };
+    let name = &order.issuer.name;
+    let signed = if let Some(provisioner) = &order.external_ca {
+        request.external_ca = Some(provisioner.authorize(hosts, key, &request).await?);
+        let signed = hosts.call(key, "Sign", |mut client| async move {
+            client.sign(request).await
+        });
+        signed.await.map_err(|error| HostError::Ca {
+            place: format!("CA {name}"),
+            retry: hosts.retry(&error),
+            source: Box::new(error),
+        })?
+    } else {
+        sign(ca, name, request).await?
+    };
+    let request = InstallCertificateRequest {
+        owner,
+        id: id.to_owned(),
+        path: order.path,
+        key_path: order.key_path,
+        chain_pem: signed.chain_pem,
+        user: order.user.to_owned(),
+        group: order.group.to_owned(),
+        mode: CERTIFICATE_MODE,
+    };
+    let installed = hosts
+        .call(key, "InstallCertificate", |mut client| async move {
+            client.install_certificate(request).await
+        })
+        .await?;
+    Ok(ensured(installed.outcome()))
+}
+
+/// How long to wait for the other nodes of a CA after one has signed.
+pub(crate) const STANDBY_GRACE: Duration = Duration::from_secs(2);
+
+/// Sends the request to all nodes of the CA concurrently. The active node signs it, and the
+/// standbys record the consumer for a later failover.
+pub(crate) async fn sign(
+    ca: &Hosts,
+    name: &Name,
+    request: SignRequest,
+) -> Result<SignResponse, HostError> {
+    let requests = ca.keys().map(|key| {
+        let request = request.clone();
+        let signed = ca.call(key, "Sign", |mut client| async move {
+            client.sign(request).await
+        });
+        async move { (key, signed.await) }
+    });
+    let mut failed = None;
+    for (key, answer) in
+        join_with_grace(requests, |(_, answer)| answer.is_ok(), STANDBY_GRACE).await
+    {
+        match answer {
+            Ok(signed) => return Ok(signed),
+            // A standby's refusal must not hide the active node's error.
+            Err(error) if failed.is_some() && error.is_standby() => {}
+            Err(error) => failed = Some(of_ca(ca, key, name, error)),
+        }
+    }
+    Err(failed.unwrap_or_else(|| HostError::Refused {
+        why: "issuer has no nodes".to_owned(),
+        hint: "set issuer to the issuer attribute of an etcd_step_ca. If the cluster uses an \
+             external CA, use the etcd_client_certificate resource or the step CLI."
+            .to_owned(),
+    }))
+}

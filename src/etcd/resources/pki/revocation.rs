@@ -1,0 +1,175 @@
+//! Revokes the certificates of a resource on the hosts of its cluster's members.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use futures::future::join_all;
+use host::proto::{EnsureRequest, FileQuery, ObserveRequest};
+use planner::{
+    etcd_backup_schedule::Cluster,
+    etcd_cluster::names,
+    host::item::Item,
+    name::NodeKey,
+    pki::revocation::{Delivery, judge},
+    revocation,
+};
+use runtime::{
+    config::values::text,
+    diagnostics::{self, HostError},
+};
+use tf_plugin::{Attribute, Diagnostic, Diagnostics, Path, Type, Value};
+
+use crate::{
+    backup::access,
+    config::{cluster_handle, ssh},
+    context::Context,
+    remote::{hosts::Hosts, requests},
+};
+
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+/// `revoke_on_destroy`, whose description ends with `note`.
+pub(crate) fn attribute(note: &str) -> Attribute {
+    let description = format!(
+        "Whether destroying this resource [revokes](../guides/revocation.md) every certificate \
+         that it has issued. The cluster must set `certificate_revocation`. {note}Default: `false`."
+    );
+    Attribute::optional("revoke_on_destroy", Type::Bool, &description)
+}
+
+/// Warns if the cluster would not enforce a revocation. This is not an error, because an existing
+/// certificate cannot become revocable, so it may have to be created before the members can restart.
+pub(crate) fn check_cluster(values: &Value) -> Diagnostics {
+    let cluster = values.get("cluster");
+    let is_off = cluster.as_map().is_some() && cluster.get("certificate_revocation").is_null();
+    if !is_off || values.get("revoke_on_destroy").as_bool() != Some(true) {
+        return Diagnostics::new();
+    }
+    let detail = "The members do not check for revoked certificates, so destroying or replacing this \
+         resource will fail.\nHint: Set certificate_revocation = true on the etcd_cluster, which \
+         restarts its members one at a time.";
+    Diagnostic::warning("revoke_on_destroy requires certificate_revocation", detail)
+        .at(Path::attribute("revoke_on_destroy"))
+        .into()
+}
+
+/// Announces the revocation in the plan that destroys the resource in `state`.
+pub(crate) fn announce(state: &Value) -> Diagnostics {
+    if state.get("revoke_on_destroy").as_bool() != Some(true) {
+        return Diagnostics::new();
+    }
+    let cluster = text(state.get("cluster"), "name").unwrap_or_default();
+    let detail = format!(
+        "The members of cluster {cluster} will reject every certificate that this resource has issued, \
+         including copies. This cannot be undone.\nHint: To destroy it without revoking it, apply \
+         revoke_on_destroy = false first."
+    );
+    Diagnostic::warning("The certificate will be revoked", detail).into()
+}
+
+/// Revokes the certificates of the resource in `state`, if it asks for that. Returns warnings.
+///
+/// # Errors
+/// The revocation is not in effect, so the resource must stay in the state.
+pub(crate) async fn revoke(
+    context: &Arc<Context>,
+    state: &Value,
+) -> Result<Diagnostics, Diagnostics> {
+    if state.get("revoke_on_destroy").as_bool() != Some(true) {
+        return Ok(Diagnostics::new());
+    }
+    let id = text(state, "id").unwrap_or_default();
+    let serial = revocation::serial(&id).ok_or_else(|| {
+        let detail = format!("The ID \"{id}\" in the state is not a serial number.");
+        Diagnostic::error("Cannot revoke the certificate", detail)
+    })?;
+    let (handle, mut invalid) = (state.get("cluster"), Diagnostics::new());
+    let cluster = cluster_handle::identify(handle, &mut invalid).ok_or(invalid)?;
+    let hosts = Hosts::known(context, &ssh::member_nodes(&context.logins, handle)?)?;
+    let (hosts, cluster) = (&hosts, &cluster);
+    let deliveries = hosts.keys().map(|key| async move {
+        let delivery = tokio::time::timeout(TIMEOUT, deliver(hosts, key, cluster, serial)).await;
+        let delivery = match delivery {
+            Ok(Ok(delivery)) => delivery,
+            Ok(Err(error)) => Delivery::Failed(error.line()),
+            Err(_) => Delivery::Failed(format!("no response within {} s", TIMEOUT.as_secs())),
+        };
+        let host = &hosts.target(key).host;
+        (format!("node {key} ({host})"), delivery)
+    });
+    let deliveries = join_all(deliveries).await;
+    let reached = hosts
+        .keys()
+        .zip(&deliveries)
+        .filter(|(_, (_, delivery))| *delivery == Delivery::Enforced);
+    let unsaved = access::save(hosts, reached.map(|(key, _)| key).collect(), cluster).await;
+    let deliveries = BTreeMap::from_iter(deliveries);
+    let mut found = diagnostics::problems(judge(&cluster.name, serial, &deliveries));
+    found.extend(unsaved);
+    if found.has_errors() {
+        return Err(found);
+    }
+    let enforced = deliveries
+        .values()
+        .filter(|delivery| **delivery == Delivery::Enforced);
+    let (enforced, members) = (enforced.count(), deliveries.len());
+    if enforced > 0 {
+        let detail = format!(
+            "Serial number {serial:016x} is revoked on {enforced} of {members} members of cluster {}. Connections \
+             that are already open keep working.\nHint: To close them, change the cluster's restart_trigger.",
+            cluster.name
+        );
+        found.warning("The certificate was revoked", detail);
+    }
+    Ok(found)
+}
+
+/// The warning for a destroy that failed after [`revoke`] had succeeded.
+pub(crate) fn warn_already_revoked(state: &Value) -> Diagnostics {
+    if state.get("revoke_on_destroy").as_bool() != Some(true) {
+        return Diagnostics::new();
+    }
+    let detail = "The revocation preceded the failed removal, and applies on all members except those \
+         that other warnings name. The resource stays in the state, and any certificate that it \
+         reissues is rejected too.\nHint: Repeat the destroy. If a host is permanently \
+         lost, apply forget_unreachable = true first.";
+    Diagnostic::warning("The certificate is already revoked", detail).into()
+}
+
+async fn deliver(
+    hosts: &Hosts,
+    key: &NodeKey,
+    cluster: &Cluster,
+    serial: u64,
+) -> Result<Delivery, HostError> {
+    let Some(member) = cluster.members.get(key) else {
+        return Ok(Delivery::Failed(
+            "the cluster value does not describe this member".to_owned(),
+        ));
+    };
+    let owner = names::owner(&cluster.name);
+    let request = ObserveRequest {
+        owners: vec![owner.clone()],
+        files: vec![FileQuery {
+            path: member.configuration_file.clone(),
+            content: true,
+        }],
+        ..ObserveRequest::default()
+    };
+    let response = hosts.observe(key, request).await?;
+    if !response.owners.iter().any(|found| found.id == cluster.id) {
+        return Ok(Delivery::NoMember);
+    }
+    let request = EnsureRequest {
+        owner,
+        id: cluster.id.clone(),
+        items: requests::items(vec![Item::Revocations {
+            cluster: cluster.name.clone(),
+            serials: [serial].into(),
+        }]),
+        ..EnsureRequest::default()
+    };
+    requests::ensure(hosts, key, request).await?;
+    let file = response.files.into_iter().next();
+    let configuration = file.and_then(|file| file.content).unwrap_or_default();
+    Ok(Delivery::recorded(&configuration))
+}

@@ -1,0 +1,109 @@
+//! Extracts a CA's root certificate from untrusted text.
+
+use planner::pki::trusted_roots::Roots;
+use runtime::config::values::texts;
+use rustls::pki_types::{CertificateDer, pem::PemObject};
+use sha2::{Digest, Sha256};
+use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
+
+const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+const END: &str = "-----END CERTIFICATE-----";
+
+/// The certificate with this fingerprint in `text`, as PEM. Everything else in the text is dropped,
+/// because members trust every certificate in their file and users are shown the result.
+pub(crate) fn find(text: &str, fingerprint: &str) -> Option<String> {
+    text.split_inclusive(END).find_map(|text| {
+        let pem = &text[text.rfind(BEGIN)?..];
+        let body = pem.strip_prefix(BEGIN)?.strip_suffix(END)?;
+        let is_plain = body
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"+/=\n".contains(&byte));
+        let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok()?;
+        let is_match = hex::encode(Sha256::digest(&der)) == fingerprint;
+        (is_plain && is_match).then(|| format!("{pem}\n"))
+    })
+}
+
+/// The fingerprint and PEM of `text`, if it is exactly one certificate.
+pub(crate) fn only(text: &str) -> Option<(String, String)> {
+    let text = &planner::text::normalize_pem(text);
+    let der = CertificateDer::from_pem_slice(text.as_bytes()).ok()?;
+    let fingerprint = hex::encode(Sha256::digest(&der));
+    rustls::RootCertStore::empty().add(der).ok()?;
+    let pem = find(text, &fingerprint)?;
+    (pem.trim_end() == text.trim_matches('\n')).then_some((fingerprint, pem))
+}
+
+/// Parses `trusted_roots`.
+pub(crate) fn trusted(values: &Value, diagnostics: &mut Diagnostics) -> Roots {
+    let roots: Option<_> = texts(values, "trusted_roots")
+        .iter()
+        .map(|text| only(text))
+        .collect();
+    if roots.is_none() {
+        let detail = "Each element must be exactly one PEM-encoded certificate, such as \
+             etcd_step_ca.main.root_certificate.";
+        diagnostics.push(
+            Diagnostic::error("Invalid root certificate", detail)
+                .at(Path::attribute("trusted_roots")),
+        );
+    }
+    Roots(roots.unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::{Engine, engine::general_purpose::STANDARD};
+
+    use super::*;
+
+    fn pem(content: &str) -> String {
+        format!("{BEGIN}\n{}\n{END}\n", STANDARD.encode(content))
+    }
+
+    #[test]
+    fn extracts_only_the_certificate_with_the_fingerprint() {
+        let expected = pem("the root");
+        let fingerprint = hex::encode(Sha256::digest("the root"));
+        let other = pem("of an attacker");
+        for text in [
+            expected.clone(),
+            format!("{other}{expected}"),
+            format!("{expected}{other}"),
+            format!("\u{1b}[2J{expected}\u{1b}[2JNo changes."),
+            format!("{BEGIN}\n{expected}"),
+        ] {
+            assert_eq!(
+                find(&text, &fingerprint),
+                Some(expected.clone()),
+                "{text:?}"
+            );
+        }
+        let inside = expected.replace("-\n", "-\n\u{1b}[2J\n");
+        for text in [other, inside, String::new()] {
+            assert_eq!(find(&text, &fingerprint), None, "{text:?}");
+        }
+    }
+
+    #[test]
+    fn a_trusted_root_is_one_certificate_and_nothing_else() {
+        let generated = rcgen::generate_simple_self_signed(Vec::new()).expect("a certificate");
+        let pem = generated.cert.pem();
+        assert_eq!(only(pem.trim()).expect("a root").1, pem);
+        for bad in [
+            pem.repeat(2),
+            pem.clone() + &generated.signing_key.serialize_pem(),
+            format!("{BEGIN}\nAAAA\n{END}\n"),
+        ] {
+            assert_eq!(only(&bad), None);
+        }
+    }
+
+    #[test]
+    fn a_trusted_root_may_come_from_windows() {
+        let generated = rcgen::generate_simple_self_signed(Vec::new()).expect("a certificate");
+        let pem = generated.cert.pem();
+        let saved = format!("\u{feff}{}", pem.replace('\n', "\r\n"));
+        assert_eq!(only(&saved).expect("a root").1, pem);
+    }
+}

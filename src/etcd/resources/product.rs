@@ -1,0 +1,133 @@
+//! What the provider registers for etcd.
+
+use std::sync::{Arc, Mutex};
+
+use runtime::{session::Session, ssh::at_home};
+use tf_plugin::{
+    Diagnostics, NestedBlock, Value,
+    provider::{Action, DataSource, ListResource, Resource},
+};
+
+use crate::{
+    config::ssh::{Role, WithSsh},
+    context::{Context, Names, Shared},
+    download::{
+        Delivery, Downloads,
+        settings::{self, read_archives, read_delivery, read_source},
+    },
+    etcd_backup_key::EtcdBackupKey,
+    etcd_backup_schedule::EtcdBackupSchedule,
+    etcd_backups::EtcdBackups,
+    etcd_client_certificate::{EphemeralCertificate, EtcdClientCertificate},
+    etcd_cluster::{EtcdCluster, actions},
+    etcd_discovery::{EtcdDiscovery, ListOnHosts},
+    etcd_rbac::EtcdRbac,
+    etcd_signed_certificate::EtcdSignedCertificate,
+    etcd_snapshot::EtcdSnapshot,
+    etcd_status::EtcdStatus,
+    etcd_step_ca::EtcdStepCa,
+    lifecycle::state_index::InState,
+    on_hosts::HostResource,
+    pki::external::Signers,
+};
+
+/// The resources, data sources and actions for etcd.
+#[derive(Default)]
+pub struct Etcd {
+    shared: Arc<Shared>,
+}
+
+#[allow(
+    missing_docs,
+    reason = "most methods have the names of those of `Provider`"
+)]
+impl Etcd {
+    pub fn block() -> NestedBlock {
+        settings::block()
+    }
+
+    pub fn validate(config: &Value, diagnostics: &mut Diagnostics) {
+        read_delivery(config, diagnostics);
+    }
+
+    /// Whether `download.delivery` lets hosts pass the helper to each other.
+    pub fn relays_helper(config: &Value) -> bool {
+        read_delivery(config, &mut Diagnostics::new()) != Delivery::Upload
+    }
+
+    /// There is no session while the configuration is unknown.
+    pub fn configure(
+        &self,
+        session: Option<Arc<Session>>,
+        config: &Value,
+        diagnostics: &mut Diagnostics,
+    ) {
+        let cache = config.get("download").get("cache").as_str().map(at_home);
+        self.shared.configure(session.map(|session| {
+            Context {
+                session,
+                downloads: Downloads::new(read_source(config), cache)
+                    .with_delivery(read_delivery(config, diagnostics)),
+                archives: read_archives(config, diagnostics),
+                names: Names::default(),
+                in_state: InState::default(),
+                wrong_keys: Mutex::default(),
+                signers: Signers::default(),
+                authorities: Mutex::default(),
+            }
+        }));
+    }
+
+    pub fn resources(&self) -> Vec<Arc<dyn Resource>> {
+        let shared = || Arc::clone(&self.shared);
+        vec![
+            WithSsh::wrap(
+                HostResource::<EtcdCluster>::new(shared()),
+                Role::Cluster,
+                &self.shared,
+            ),
+            WithSsh::wrap(
+                HostResource::<EtcdStepCa>::new(shared()),
+                Role::Authority,
+                &self.shared,
+            ),
+            WithSsh::wrap(
+                HostResource::<EtcdBackupSchedule>::new(shared()),
+                Role::Dependent,
+                &self.shared,
+            ),
+            WithSsh::wrap(EtcdRbac(shared()), Role::Dependent, &self.shared),
+            WithSsh::wrap(
+                HostResource::<EtcdClientCertificate>::new(shared()),
+                Role::Dependent,
+                &self.shared,
+            ),
+            Arc::new(EtcdSignedCertificate(shared())),
+            Arc::new(EtcdBackupKey),
+            WithSsh::wrap(EtcdSnapshot::new(shared()), Role::Snapshot, &self.shared),
+        ]
+    }
+
+    pub fn data_sources(&self) -> Vec<Arc<dyn DataSource>> {
+        vec![
+            Arc::new(EtcdBackups),
+            Arc::new(EtcdStatus(Arc::clone(&self.shared))),
+            Arc::new(EtcdDiscovery(Arc::clone(&self.shared))),
+        ]
+    }
+
+    pub fn ephemeral_resources(&self) -> Vec<Arc<dyn DataSource>> {
+        vec![Arc::new(EphemeralCertificate(Arc::clone(&self.shared)))]
+    }
+
+    pub fn list_resources(&self) -> Vec<Arc<dyn ListResource>> {
+        vec![
+            Arc::new(ListOnHosts::clusters(&self.shared)),
+            Arc::new(ListOnHosts::authorities(&self.shared)),
+        ]
+    }
+
+    pub fn actions(&self) -> Vec<Arc<dyn Action>> {
+        actions::all(&self.shared)
+    }
+}

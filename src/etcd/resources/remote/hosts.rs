@@ -1,0 +1,51 @@
+//! Observes all hosts of a resource.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use host::proto::ObserveRequest;
+use planner::{
+    name::NodeKey,
+    observation::{facts::Fact, generation::Generation},
+};
+use runtime::diagnostics::HostError;
+
+use super::facts::{self, Facts};
+use crate::context::Context;
+
+pub(crate) type Hosts = runtime::hosts::Hosts<Context>;
+
+/// Observes all hosts concurrently. Each failure is both an unknown fact and an entry in the returned errors.
+pub(crate) async fn observe_hosts(
+    hosts: &Hosts,
+    owner: &str,
+    limit: Duration,
+    request: impl Fn(&NodeKey) -> ObserveRequest,
+) -> (Facts, Vec<HostError>) {
+    let queries = hosts.keys().map(|key| {
+        let mut request = request(key);
+        if request.owners == [owner] {
+            request
+                .files
+                .extend(facts::file_request(&Generation::path(owner), true).files);
+        }
+        async move {
+            let result = tokio::time::timeout(limit, hosts.observe(key, request)).await;
+            (key.clone(), result)
+        }
+    });
+    let (mut facts, mut errors) = (Facts::new(), Vec::new());
+    for (key, result) in join_all(queries).await {
+        let fact = match result {
+            Ok(Ok(response)) => Fact::Known(facts::from_response(response, owner)),
+            Ok(Err(error)) => {
+                let fact = Fact::Unknown(error.line());
+                errors.push(error);
+                fact
+            }
+            Err(_) => Fact::Unknown(format!("it did not answer within {} s", limit.as_secs())),
+        };
+        facts.insert(key, fact);
+    }
+    (facts, errors)
+}

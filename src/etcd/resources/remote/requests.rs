@@ -1,0 +1,189 @@
+//! The helper calls that all resources use: ensuring files and users, and controlling units.
+
+use std::time::Duration;
+
+use host::proto::{
+    Absent, ControlUnitRequest, Directory, EnsureRequest, File, Item, Link, Outcome, Owned, Reload,
+    Revocations, TimerHelper, User, control_unit_request::Verb, item,
+};
+use planner::name::NodeKey;
+use runtime::{diagnostics::HostError, executor::Ensure};
+
+use crate::remote::hosts::Hosts;
+
+pub(crate) fn ensured(outcome: Outcome) -> Ensure {
+    match outcome {
+        Outcome::NotNeeded => Ensure::NotNeeded,
+        Outcome::Added => Ensure::Added,
+        Outcome::Updated => Ensure::Updated,
+    }
+}
+
+/// The combined outcome of several items.
+fn combine(outcomes: &[i32]) -> Ensure {
+    let done = |outcome: Outcome| outcomes.contains(&i32::from(outcome));
+    if done(Outcome::Updated) {
+        Ensure::Updated
+    } else if done(Outcome::Added) {
+        Ensure::Added
+    } else {
+        Ensure::NotNeeded
+    }
+}
+
+/// Converts the planner's items to the helper's messages.
+pub(crate) fn items(items: Vec<planner::host::item::Item>) -> Vec<Item> {
+    items.into_iter().map(item).collect()
+}
+
+fn item(item: planner::host::item::Item) -> Item {
+    use planner::host::item::Item as Planned;
+    let root = || "root".to_owned();
+    let item = match item {
+        Planned::User { name, home, group } => item::Item::User(User {
+            name,
+            home: home.to_owned(),
+            group: group.to_owned(),
+        }),
+        Planned::SharedDirectory { path, mode } => item::Item::Directory(Directory {
+            path,
+            user: root(),
+            group: root(),
+            mode,
+            shared: true,
+            data: false,
+        }),
+        Planned::Data { path, user, group } => item::Item::Directory(Directory {
+            path,
+            user,
+            group: group.to_owned(),
+            mode: 0o700,
+            shared: false,
+            data: true,
+        }),
+        Planned::File(file) => item::Item::File(File {
+            path: file.path,
+            user: file.user.to_owned(),
+            group: file.group.to_owned(),
+            mode: file.mode,
+            content: file.content.into_bytes(),
+            shared: file.shared,
+            follows: file.follows,
+            unit: file.unit,
+        }),
+        Planned::Link {
+            path,
+            target,
+            is_courtesy,
+        } => item::Item::Link(Link {
+            path,
+            target,
+            skip_if_unmanaged: is_courtesy,
+            shared: is_courtesy,
+        }),
+        Planned::Owned {
+            path,
+            user,
+            group,
+            mode,
+        } => item::Item::Owned(Owned {
+            path,
+            user,
+            group: group.to_owned(),
+            mode,
+        }),
+        Planned::GatewayTrust {
+            roots_path,
+            client_name,
+            anchors_path,
+            identity_path,
+            user,
+            group,
+        } => item::Item::GatewayTrust(host::proto::GatewayTrust {
+            roots_path,
+            client_name,
+            anchors_path,
+            identity_path,
+            user,
+            group: group.to_owned(),
+        }),
+        Planned::Revocations { cluster, serials } => item::Item::Revocations(Revocations {
+            cluster: cluster.to_string(),
+            serials: serials.into_iter().collect(),
+        }),
+        Planned::Absent(path) => item::Item::Absent(Absent { path }),
+        Planned::TimerHelper => item::Item::TimerHelper(TimerHelper {}),
+        Planned::Reload => item::Item::Reload(Reload {}),
+    };
+    Item { item: Some(item) }
+}
+
+/// A hint that points to a unit's journal.
+pub(crate) fn journal(unit: &str, host: &str) -> String {
+    format!("run `journalctl -u {unit}` on {host} to see why.")
+}
+
+/// Brings items on a host to the configured state.
+pub(crate) async fn ensure(
+    hosts: &Hosts,
+    key: &NodeKey,
+    request: EnsureRequest,
+) -> Result<Ensure, HostError> {
+    let response = hosts
+        .call(key, "Ensure", |mut client| async move {
+            client.ensure(request).await
+        })
+        .await?;
+    Ok(combine(&response.outcomes))
+}
+
+/// Default timeout of a systemd job. A member has 90 s to stop.
+const JOB_TIMEOUT: Duration = Duration::from_mins(2);
+
+/// Runs a systemd job for a unit. With `wait`, it returns when the job has finished rather than
+/// when it is queued.
+pub(crate) async fn control(
+    hosts: &Hosts,
+    key: &NodeKey,
+    owner: &str,
+    unit: &str,
+    verb: Verb,
+    wait: bool,
+) -> Result<Ensure, HostError> {
+    control_within(hosts, key, owner, unit, verb, wait.then_some(JOB_TIMEOUT)).await
+}
+
+/// Like [`control`], with an explicit timeout. Without a timeout, the job is only queued.
+pub(crate) async fn control_within(
+    hosts: &Hosts,
+    key: &NodeKey,
+    owner: &str,
+    unit: &str,
+    verb: Verb,
+    limit: Option<Duration>,
+) -> Result<Ensure, HostError> {
+    let request = ControlUnitRequest {
+        owner: owner.to_owned(),
+        unit: unit.to_owned(),
+        verb: verb.into(),
+        no_block: limit.is_none(),
+        timeout_ms: limit.map_or(0, |limit| {
+            u32::try_from(limit.as_millis()).unwrap_or(u32::MAX)
+        }),
+        limits_drain: false,
+    };
+    control_unit(hosts, key, request).await
+}
+
+pub(crate) async fn control_unit(
+    hosts: &Hosts,
+    key: &NodeKey,
+    request: ControlUnitRequest,
+) -> Result<Ensure, HostError> {
+    let response = hosts
+        .call(key, "ControlUnit", |mut client| async move {
+            client.control_unit(request).await
+        })
+        .await?;
+    Ok(ensured(response.outcome()))
+}

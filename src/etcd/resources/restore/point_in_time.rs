@@ -1,0 +1,234 @@
+//! The target of a point-in-time recovery, and the deltas that lead to it.
+
+use std::collections::BTreeSet;
+
+use futures::future::try_join_all;
+use planner::{
+    backup::{
+        Catalogue, Choice,
+        delta::{Entry, Target},
+    },
+    problem::Problems,
+};
+use runtime::config::values::text;
+use store::Bucket;
+use tf_plugin::{Attribute, Type, Value};
+
+use super::{
+    Error, Keys, MAX_MANIFEST_BYTES,
+    backup::{Backup, Place, Replay},
+    read_manifest,
+};
+
+/// The number of deltas that are checked at the same time.
+pub(crate) const CONCURRENT_CHECKS: usize = 16;
+
+pub(super) fn attributes() -> [Attribute; 2] {
+    [
+        Attribute::optional(
+            "to_time",
+            Type::String,
+            "Restores the last recovery point at or before this time, in RFC 3339 format, such as \
+             `2026-12-21T14:03:00+01:00`. Requires a backup schedule with `point_in_time_recovery`. See \
+             [Point-in-time recovery](../guides/point-in-time-recovery.md).",
+        ),
+        Attribute::optional(
+            "to_revision",
+            Type::Number,
+            "Restores the data as it was at exactly this etcd revision. Requires a backup schedule with \
+             `point_in_time_recovery`. Conflicts with `to_time`.",
+        ),
+    ]
+}
+
+fn revision(block: &Value) -> Option<i64> {
+    match block.get("to_revision").plain() {
+        Value::Number(number) => number.as_i64().filter(|revision| *revision > 0),
+        _ => None,
+    }
+}
+
+/// Validates the target in the `restore` block of a configuration.
+pub(crate) fn check(values: &Value) -> Problems {
+    let (block, mut problems) = (values.get("restore"), Problems::default());
+    let is_set = |name: &&str| !block.get(name).is_null() && !block.get(name).is_unknown();
+    let given: Vec<&str> = ["to_time", "to_revision"]
+        .into_iter()
+        .filter(is_set)
+        .collect();
+    if let Some(time) = text(block, "to_time").filter(|time| Target::time(time).is_none()) {
+        let detail = format!(
+            "{time:?} is not in RFC 3339 format. Write the date, the time with seconds, and the offset, as in \
+             \"2026-12-21T14:03:00Z\" or \"2026-12-21T15:03:00+01:00\"."
+        );
+        problems.error(&["restore", "to_time"], "Invalid time", detail);
+    }
+    if given.contains(&"to_revision") && revision(block).is_none() {
+        let detail = "restore.to_revision must be a whole number greater than 0.";
+        problems.error(&["restore", "to_revision"], "Invalid revision", detail);
+    }
+    let from = text(block, "from").unwrap_or_default();
+    let is_pinned = Target::split(&from).1.is_some();
+    let Some(name) = given
+        .first()
+        .copied()
+        .or_else(|| is_pinned.then_some("from"))
+    else {
+        return problems;
+    };
+    if given.len() + usize::from(is_pinned) > 1 {
+        let detail = "Set only one of to_time, to_revision and a target after @ in from.";
+        problems.error(&["restore", name], "Conflicting restore targets", detail);
+    }
+    let is_other = !from.is_empty() && from != "latest" && !is_pinned && !from.ends_with(".db.age");
+    if block.get("s3").is_null() || is_other {
+        let detail = "Deltas are stored in the bucket of a backup schedule. Add an s3 block, and set from to \
+             \"latest\" or to the path of one of the schedule's snapshots.";
+        problems.error(&["restore", name], "This source has no deltas", detail);
+    }
+    problems
+}
+
+/// The snapshot that `from` names, and where to stop after it. A target in `from` was chosen by the
+/// plan or by an interrupted restore, so it takes precedence.
+pub(super) fn target<'a>(block: &Value, from: &'a str) -> (&'a str, Option<Target>) {
+    let (from, pinned) = Target::split(from);
+    let target = pinned
+        .or_else(|| Target::time(&text(block, "to_time")?))
+        .or_else(|| revision(block).map(Target::Revision))
+        .or_else(|| (from == "latest").then_some(Target::Latest));
+    (from, target)
+}
+
+/// Whether `from` means a later point with each new backup or delta.
+pub(crate) fn is_moving(block: &Value, from: &str) -> bool {
+    target(block, from).1 == Some(Target::Latest)
+}
+
+/// Where a cluster's deltas are.
+pub(super) struct Deltas<'a> {
+    pub(super) bucket: &'a Bucket,
+    pub(super) keys: &'a Keys<'a>,
+    pub(super) catalogue: &'a Catalogue,
+    pub(super) folder: String,
+}
+
+impl Deltas<'_> {
+    /// What follows the snapshot of a choice.
+    pub(super) async fn replay(
+        &self,
+        choice: &Choice,
+        target: Option<Target>,
+    ) -> Result<Replay, Error> {
+        let (mut replay, mut sentences) = (Replay::default(), Vec::new());
+        if let Some((recovery, target)) = choice.recovery.as_ref().zip(target) {
+            let folder = format!("{}{}", self.folder, recovery.series);
+            let paths = self
+                .catalogue
+                .delta_files
+                .iter()
+                .flatten()
+                .map(|file| file.path.as_str())
+                .collect();
+            for entries in recovery.deltas.chunks(CONCURRENT_CHECKS) {
+                let opened = entries
+                    .iter()
+                    .map(|entry| self.open(&paths, &folder, entry));
+                replay.deltas.extend(try_join_all(opened).await?);
+            }
+            sentences.push(recovery.describe(target));
+            replay.revision = recovery.revision;
+        }
+        sentences.extend(self.catalogue.left_out(choice));
+        replay.description = sentences.join(" ");
+        Ok(replay)
+    }
+
+    /// Checks that a delta can be decrypted.
+    async fn open(
+        &self,
+        paths: &BTreeSet<&str>,
+        folder: &str,
+        entry: &Entry,
+    ) -> Result<Backup, Error> {
+        let (name, path) = (entry.path(), format!("{folder}{}", entry.manifest()));
+        let listed = path.strip_prefix(&self.folder);
+        let manifest = if listed.is_some_and(|path| paths.contains(path)) {
+            Some(read_manifest(
+                &self.bucket.read(&path, MAX_MANIFEST_BYTES).await?,
+                &name,
+            )?)
+        } else {
+            None
+        };
+        let place = Place::Bucket {
+            bucket: self.bucket.clone(),
+            path: format!("{folder}{name}"),
+        };
+        let delta = Box::pin(self.keys.backup(place, name, manifest)).await?;
+        Ok(Box::pin(delta.verified()).await?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn block(from: &str, time: Option<&str>, revision: Option<i64>) -> Value {
+        Value::object([
+            ("from", Value::string(from)),
+            ("to_time", Value::optional_string(time)),
+            ("to_revision", revision.map_or(Value::Null, Value::integer)),
+            ("s3", Value::object([("bucket", Value::string("acme"))])),
+        ])
+    }
+
+    #[test]
+    fn rejects_a_target_that_is_invalid_or_would_be_ignored() {
+        let summaries = |block: Value| {
+            let problems = check(&Value::object([("restore", block)])).0.into_iter();
+            problems
+                .map(|problem| problem.summary)
+                .collect::<Vec<_>>()
+                .join(", ")
+        };
+        let time = Some("2026-12-21T14:03:00+01:00");
+        for (block, expected) in [
+            (Value::Null, ""),
+            (block("member:1", None, None), ""),
+            (block("latest", time, None), ""),
+            (block("a.db.age", None, Some(7)), ""),
+            (block("latest", Some("14:03"), None), "Invalid time"),
+            (block("latest", None, Some(0)), "Invalid revision"),
+            (
+                block("latest", time, Some(7)),
+                "Conflicting restore targets",
+            ),
+            (
+                block("a.db.age@7", time, None),
+                "Conflicting restore targets",
+            ),
+            (block("member:1", time, None), "This source has no deltas"),
+            (block("a.kms", None, Some(7)), "This source has no deltas"),
+        ] {
+            assert_eq!(summaries(block), expected);
+        }
+        let mut local = block("./a.db.age", time, None);
+        local.set("s3", Value::Null);
+        assert_eq!(summaries(local), "This source has no deltas");
+    }
+
+    #[test]
+    fn the_revision_of_a_plan_overrides_the_configured_target() {
+        let configured = block("latest", Some("1970-01-01T00:01:00Z"), None);
+        assert_eq!(
+            target(&configured, "latest"),
+            ("latest", Some(Target::Time(60)))
+        );
+        assert_eq!(
+            target(&configured, "a.db.age@7"),
+            ("a.db.age", Some(Target::Revision(7)))
+        );
+        assert_eq!(target(&block("a.db.age", None, None), "a.db.age").1, None);
+    }
+}

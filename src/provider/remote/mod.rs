@@ -1,9 +1,0 @@
-//! Work on hosts through the helper: connections, locks, facts and binaries.
-
-pub(crate) mod binaries;
-pub(crate) mod credentials;
-pub(crate) mod facts;
-pub(crate) mod helper;
-pub(crate) mod hosts;
-pub(crate) mod requests;
-pub(crate) mod session;

@@ -1,0 +1,191 @@
+//! Runs the imager in a container on a build host and downloads its output.
+
+use std::{collections::BTreeMap, io, path::Path, sync::Arc, time::Duration};
+
+use formats::name::NodeKey;
+use host::proto::{
+    BuildImageEvent, BuildImageRequest, OciLayout, ProbeEngineRequest,
+    build_image_event::{Event, Phase},
+};
+use runtime::{diagnostics::HostError, executor::Retry, hosts::Hosts};
+use sha2::{Digest, Sha256};
+use talos_planner::{ImagerInputs, ImagerOutput};
+use tf_plugin::{Diagnostics, Path as Place};
+use tokio::{fs::File, io::AsyncWriteExt};
+use tonic::{Response, Status};
+
+use super::{
+    cache::{self, IMAGE_LIMIT_BYTES},
+    config::BuildHost,
+    error::ArtifactError,
+    factory::Fetched,
+    progress::Progress,
+};
+use crate::context::Context;
+
+/// A host with a container engine.
+pub(super) struct Builder {
+    hosts: Hosts<Context>,
+    key: NodeKey,
+    engine: String,
+}
+
+impl Builder {
+    /// Fails with diagnostics at `builder.host` if the block's connection settings are invalid.
+    pub(super) fn new(context: &Arc<Context>, host: BuildHost) -> Result<Self, Diagnostics> {
+        let name = "builder";
+        let nodes = BTreeMap::from([(name.to_owned(), host.node)]);
+        let hosts = Hosts::known(context, &nodes).map_err(|found| {
+            let mut diagnostics = Diagnostics::new();
+            for diagnostic in found.iter() {
+                let host = Place::attribute("builder").member("host");
+                diagnostics.push(diagnostic.clone().at(host));
+            }
+            diagnostics
+        })?;
+        Ok(Self {
+            hosts,
+            key: NodeKey::parse(name).expect("it is a node key"),
+            engine: host.engine.unwrap_or_default(),
+        })
+    }
+
+    /// Builds `output` and writes it to `to`, leaving nothing on the host. Also returns whether the
+    /// file is compressed with zstd.
+    pub(super) async fn build(
+        &self,
+        inputs: &ImagerInputs,
+        output: ImagerOutput,
+        platform: &str,
+        limit: Duration,
+        to: &Path,
+    ) -> Result<(Fetched, bool), ArtifactError> {
+        let run = inputs.run(output, platform);
+        let layouts = run.layouts.into_iter().map(|layout| OciLayout {
+            name: layout.name,
+            path: layout.path,
+        });
+        let request = BuildImageRequest {
+            engine: self.engine.clone(),
+            image: inputs.imager.clone(),
+            arguments: run.arguments,
+            standard_input: run.input.into_bytes(),
+            output: inputs.output_name(output, platform),
+            layouts: layouts.collect(),
+            privileged: inputs.needs_privileges(output),
+            timeout_ms: u32::try_from(limit.as_millis()).unwrap_or(u32::MAX).max(1),
+        };
+        let is_compressed = Path::new(&request.output)
+            .extension()
+            .is_some_and(|extension| extension == "zst");
+        let failed = |source| cache::Error::File {
+            path: to.to_owned(),
+            source,
+        };
+        let file = File::create(to).await.map_err(failed)?;
+        let built = self
+            .hosts
+            .call(&self.key, "BuildImage", |mut client| async move {
+                let what = request.output.clone();
+                let mut events = client.build_image(request).await?.into_inner();
+                let mut image = ImageWriter::new(file, &what);
+                while let Some(BuildImageEvent { event: Some(event) }) = events.message().await? {
+                    match event {
+                        Event::Phase(phase) => {
+                            let phase = match Phase::try_from(phase).unwrap_or_default() {
+                                Phase::Pulling => "pulling the imager",
+                                Phase::Building => "building",
+                            };
+                            tracing::info!(what, phase, "build progress");
+                        }
+                        Event::Percent(percent) => tracing::info!(what, percent, "build progress"),
+                        Event::Line(line) => tracing::debug!(what, line, "imager output"),
+                        Event::SizeBytes(size_bytes) => {
+                            if image.expected_bytes > 0 || size_bytes > IMAGE_LIMIT_BYTES {
+                                return Err(Status::internal(
+                                    "the build host reported more than one image, or one larger \
+                                     than 16 GiB",
+                                ));
+                            }
+                            image.expected_bytes = size_bytes;
+                        }
+                        Event::Chunk(chunk) => {
+                            if let Err(error) = image.take(&chunk).await {
+                                return Ok(Response::new(Err(error)));
+                            }
+                        }
+                    }
+                    if image.size_bytes > image.expected_bytes {
+                        break;
+                    }
+                }
+                if image.size_bytes != image.expected_bytes {
+                    return Err(Status::internal(
+                        "the number of bytes received differs from the size that the build host reported",
+                    ));
+                }
+                Ok(Response::new(image.end().await))
+            });
+        Ok((built.await?.map_err(failed)?, is_compressed))
+    }
+
+    /// Checks that the host can run a build, without changing it.
+    pub(super) async fn probe(&self) -> Result<(), ArtifactError> {
+        let request = ProbeEngineRequest {
+            engine: self.engine.clone(),
+        };
+        let probe = self
+            .hosts
+            .call(&self.key, "ProbeEngine", |mut client| async move {
+                client.probe_engine(request).await
+            });
+        probe.await?;
+        Ok(())
+    }
+
+    /// Whether to retry. An unreachable host is retried for a limited time.
+    pub(super) fn retry(&self, error: &HostError) -> Retry {
+        self.hosts.retry(error)
+    }
+
+    /// The configured host name or address.
+    pub(super) fn host(&self) -> &str {
+        &self.hosts.target(&self.key).host
+    }
+}
+
+/// Writes a streamed image to a file and hashes it.
+struct ImageWriter {
+    file: File,
+    digest: Sha256,
+    size_bytes: u64,
+    expected_bytes: u64,
+    progress: Progress,
+}
+
+impl ImageWriter {
+    fn new(file: File, what: &str) -> Self {
+        Self {
+            file,
+            digest: Sha256::new(),
+            size_bytes: 0,
+            expected_bytes: 0,
+            progress: Progress::new(format!("fetching {what} from the build host")),
+        }
+    }
+
+    async fn take(&mut self, chunk: &[u8]) -> io::Result<()> {
+        self.digest.update(chunk);
+        self.size_bytes += chunk.len() as u64;
+        self.progress.at(self.size_bytes, Some(self.expected_bytes));
+        self.file.write_all(chunk).await
+    }
+
+    async fn end(mut self) -> io::Result<Fetched> {
+        self.file.flush().await?;
+        Ok(Fetched {
+            size_bytes: self.size_bytes,
+            sha256: hex::encode(self.digest.finalize()),
+        })
+    }
+}

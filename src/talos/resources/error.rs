@@ -1,0 +1,368 @@
+//! Errors of steps and observations, and their diagnostics.
+
+use std::sync::Arc;
+
+use host::proto::{Failure, failure::Kind};
+use runtime::{
+    diagnostics::{self, HostError, ToDiagnostic, sentence},
+    executor::Retry,
+};
+use talos_planner::{Desired, Refused, Source, Step, attribute as attribute_of_step};
+use tf_plugin::{Diagnostic, Path};
+
+use super::{cache, factory};
+
+/// A failed operation on an artifact.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ArtifactError {
+    #[error("the Image Factory request failed")]
+    Factory(#[from] factory::Error),
+    #[error("the Proxmox request failed")]
+    Proxmox(#[from] proxmox::Error),
+    #[error("the registry request failed")]
+    Registry(#[from] Arc<registry::Error>),
+    #[error("the image cannot be stored on this machine")]
+    Image(#[from] cache::Error),
+    #[error("the operation on the build host failed")]
+    Builder(#[from] HostError),
+    #[error(
+        "the provider has no proxmox block, and the environment does not set \
+         PROXMOX_VE_ENDPOINT and credentials"
+    )]
+    NoProxmox,
+    /// A precondition does not hold.
+    #[error("{reason}")]
+    Refused {
+        /// A lowercase sentence fragment.
+        reason: String,
+        /// What the user should do next.
+        hint: String,
+        /// The attribute to change.
+        place: Option<&'static str>,
+    },
+    /// A temporary condition. The step is retried.
+    #[error("{0}")]
+    Wait(String),
+}
+
+impl From<registry::Error> for ArtifactError {
+    fn from(error: registry::Error) -> Self {
+        Self::Registry(Arc::new(error))
+    }
+}
+
+impl ArtifactError {
+    /// Whether the transfer failed because a file with this name and size already exists.
+    pub(super) fn exists_with_size(&self, size_bytes: u64) -> bool {
+        let Self::Proxmox(error) = self else {
+            return false;
+        };
+        matches!(error.kind(), proxmox::Kind::Exists { size_bytes: Some(found), .. } if *found == size_bytes)
+    }
+
+    /// The SHA-256 of the file that a node received, if the error is a checksum mismatch.
+    pub(super) fn received_sha256(&self) -> Option<&str> {
+        match self {
+            Self::Proxmox(error) => match error.kind() {
+                proxmox::Kind::Checksum { got, .. } => Some(got),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    pub(super) fn retry(&self) -> Retry {
+        match self {
+            Self::Wait(_) | Self::Image(cache::Error::Busy { .. }) => Retry::NotYet,
+            // The clients have already retried transient errors.
+            _ => Retry::Permanent,
+        }
+    }
+
+    /// The error chain on one line, without the hint.
+    pub(super) fn line(&self) -> String {
+        match self {
+            Self::Factory(error) => diagnostics::chain(error),
+            Self::Proxmox(error) => diagnostics::chain(error),
+            Self::Registry(error) => diagnostics::chain(&**error),
+            Self::Image(error) => diagnostics::chain(error),
+            Self::Builder(error) => error.line(),
+            other => other.to_string(),
+        }
+    }
+
+    /// Classifies a rejected Proxmox login or an untrusted certificate.
+    pub(super) fn refused(&self) -> Option<Refused> {
+        let Self::Proxmox(error) = self else {
+            return None;
+        };
+        match error.kind() {
+            proxmox::Kind::Unauthorized { .. }
+            | proxmox::Kind::Expired { .. }
+            | proxmox::Kind::SecondFactor => Some(Refused::Login(self.observation_error())),
+            proxmox::Kind::Fingerprint { .. } | proxmox::Kind::Certificate { .. } => {
+                Some(Refused::Certificate(self.observation_error()))
+            }
+            _ => None,
+        }
+    }
+
+    /// The missing Proxmox privilege, if that is the error.
+    pub(super) fn missing_privileges(&self) -> Option<String> {
+        let Self::Proxmox(error) = self else {
+            return None;
+        };
+        match error.kind() {
+            proxmox::Kind::Forbidden(missing) => Some(missing.to_string()),
+            _ => None,
+        }
+    }
+
+    /// Why an observation failed, with the hint, on one line. It omits the observed object, so that
+    /// callers can group objects by reason.
+    pub(super) fn observation_error(&self) -> String {
+        let line = match self {
+            Self::Proxmox(error) => {
+                format!("{}: {}", error.endpoint(), diagnostics::chain(error.kind()))
+            }
+            other => other.line(),
+        };
+        let hint = self.hint();
+        let hint = hint.trim_end_matches('.');
+        if hint.is_empty() {
+            line
+        } else {
+            format!("{} ({hint})", line.trim_end_matches('.'))
+        }
+    }
+
+    fn hint(&self) -> String {
+        match self {
+            Self::Factory(error) => error.hint(),
+            Self::Proxmox(error) => match error.kind() {
+                proxmox::Kind::Fingerprint {
+                    presented: observed,
+                } => format!(
+                    "compare it with the fingerprint in the node's web interface. If they \
+                     match, set fingerprint = \"{observed}\" in the provider's proxmox block."
+                ),
+                _ => error.hint(),
+            },
+            Self::Registry(error) => error.hint().unwrap_or_default(),
+            Self::Image(error) => error.hint(),
+            Self::NoProxmox => {
+                "add a proxmox block with endpoint and api_token to the provider.".to_owned()
+            }
+            Self::Refused { hint, .. } => hint.clone(),
+            Self::Builder(_) | Self::Wait(_) => String::new(),
+        }
+    }
+
+    /// The attribute to blame, if the error alone determines it. Credentials and trust settings are
+    /// in the provider block, to which a resource's diagnostic cannot point, so the block that
+    /// needs them is used.
+    fn place(&self) -> Option<Path> {
+        match self {
+            Self::Factory(_) => Some(Path::attribute("factory_url")),
+            Self::Proxmox(_) | Self::NoProxmox => Some(storage()),
+            Self::Builder(error) => Some(builder_place(error)),
+            Self::Refused { place, .. } => place.map(Path::attribute),
+            Self::Registry(_) | Self::Image(_) | Self::Wait(_) => None,
+        }
+    }
+
+    /// The attribute to blame when `step` fails with this error.
+    pub(super) fn place_in(&self, desired: &Desired, step: &Step) -> Option<Path> {
+        let of_step = || diagnostics::path(attribute_of_step(desired, step));
+        match self {
+            Self::Factory(error) if error.is_configuration_error() => {
+                Some(Path::attribute(match step {
+                    Step::EnsureSchematic { .. } => "schematic",
+                    Step::FetchImage { .. } if matches!(desired.source, Source::Copy(_)) => {
+                        "source"
+                    }
+                    // The usual cause is that the factory has no Secure Boot signing keys.
+                    _ if desired.variant.secure_boot => "secure_boot",
+                    _ => "talos_version",
+                }))
+            }
+            Self::Factory(factory::Error::Write { .. }) => None,
+            Self::Factory(_)
+            | Self::Refused { place: None, .. }
+            | Self::Image(cache::Error::Local { .. }) => of_step(),
+            Self::Proxmox(error) => match error.kind() {
+                proxmox::Kind::Name { .. } | proxmox::Kind::Exists { .. } => {
+                    Some(Path::attribute("file_name"))
+                }
+                proxmox::Kind::Source { .. } => None,
+                _ => of_step(),
+            },
+            Self::Registry(error) => registry_place(error, desired, step),
+            Self::Image(cache::Error::Checksum { .. }) => match desired.source {
+                Source::Copy(_) => Some(Path::attribute("source")),
+                _ => Some(Path::attribute("talos_version")),
+            },
+            _ => self.place(),
+        }
+    }
+}
+
+/// The attribute for errors that concern the whole Proxmox cluster. Core cannot resolve the source
+/// line of a block, so this is the first block's `storage`.
+pub(super) fn storage() -> Path {
+    Path::attribute("proxmox").index(0).member("storage")
+}
+
+/// The attribute that names the failing registry or tag. When an installer is copied, that registry
+/// may be the factory's.
+fn registry_place(error: &registry::Error, desired: &Desired, step: &Step) -> Option<Path> {
+    use registry::Error;
+    if let (Source::Factory { url, .. }, Some(host)) = (&desired.source, error.host())
+        && url.host() == host
+    {
+        return Some(Path::attribute("factory_url"));
+    }
+    let place = attribute_of_step(desired, step);
+    if place.first().map(String::as_str) != Some("installer") {
+        return diagnostics::path(place);
+    }
+    let is_tag = matches!(error, Error::OtherContent { .. } | Error::Immutable { .. });
+    let member = if is_tag { "tag" } else { "repository" };
+    Some(Path::attribute("installer").member(member))
+}
+
+/// `builder.host` for a problem with the host, and `builder.imager` for a failed build.
+fn builder_place(error: &HostError) -> Path {
+    let builder = Path::attribute("builder");
+    let is_host = match error {
+        HostError::Connect { .. } => true,
+        HostError::Call { source, .. } => {
+            let kind = source.failure().map(Failure::kind);
+            source.is_lost() || matches!(kind, Some(Kind::EngineUnavailable | Kind::DiskFull))
+        }
+        _ => false,
+    };
+    builder.member(if is_host { "host" } else { "imager" })
+}
+
+impl ToDiagnostic for ArtifactError {
+    fn is_refusal(&self) -> bool {
+        matches!(self, Self::Refused { .. })
+    }
+
+    fn diagnostic(&self, summary: impl Into<String>) -> Diagnostic {
+        if let Self::Builder(error) = self {
+            return error.diagnostic(summary).at(builder_place(error));
+        }
+        let parts = [sentence(&self.line()), diagnostics::hint(&self.hint())];
+        diagnostics::error_at(summary, &parts, self.place())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use formats::problem::Problems;
+    use reqwest::StatusCode;
+    use talos_planner::{Config, InstallerConfig, Origin, Tagged};
+
+    use super::*;
+
+    /// An image and an installer in registries.
+    fn desired() -> Desired {
+        let config = Config {
+            talos_version: "v1.11.5".to_owned(),
+            default_factory_url: Some("https://factory.example".to_owned()),
+            artifact_repository: Some("ghcr.io/x/images".to_owned()),
+            installer: Some(InstallerConfig {
+                repository: "ghcr.io/x/installer".to_owned(),
+                ..InstallerConfig::default()
+            }),
+            ..Config::default()
+        };
+        Desired::read(&config, &mut Problems::default()).expect("a valid configuration")
+    }
+
+    fn denied(host: &str) -> ArtifactError {
+        let context = registry::RequestContext {
+            host: host.to_owned(),
+            what: "push".to_owned(),
+        };
+        registry::Error::Denied {
+            context,
+            who: "ops".to_owned(),
+            message: String::new(),
+        }
+        .into()
+    }
+
+    fn status(status: StatusCode) -> ArtifactError {
+        let url = "https://factory.example/x".to_owned();
+        let message = String::new();
+        factory::Error::Status {
+            url,
+            status,
+            message,
+        }
+        .into()
+    }
+
+    #[test]
+    fn errors_point_to_the_responsible_attribute() {
+        let desired = desired();
+        let installer = desired
+            .installer
+            .as_ref()
+            .map(|expected| expected.place.clone());
+        let installer: Tagged = installer.expect("there is one");
+        let image = desired.artifact.clone().expect("there is one");
+        let copy = Step::CopyInstaller {
+            from: "factory.example/metal-installer/x:v1.11.5".to_owned(),
+            place: installer,
+            replaces: false,
+        };
+        let publish = Step::PublishArtifact {
+            place: image,
+            replaces: false,
+        };
+        let ensure = Step::EnsureSchematic {
+            factory: "https://factory.example".to_owned(),
+            id: "x".to_owned(),
+        };
+        let fetch = Step::FetchImage {
+            origin: Origin::Factory("https://factory.example/x".to_owned()),
+            keeps_bytes: true,
+        };
+        let immutable = || -> ArtifactError {
+            let reference = "ghcr.io/x/installer:v1".parse().expect("a reference");
+            registry::Error::Immutable {
+                reference: Box::new(reference),
+                message: String::new(),
+            }
+            .into()
+        };
+        let checksum = || -> ArtifactError {
+            cache::Error::Checksum {
+                place: "x".to_owned(),
+                found: "a".to_owned(),
+                expected: "b".to_owned(),
+            }
+            .into()
+        };
+        for (fault, step, expected) in [
+            (denied("ghcr.io"), &copy, "installer.repository"),
+            (immutable(), &copy, "installer.tag"),
+            // The copy reads from the factory first.
+            (denied("factory.example"), &copy, "factory_url"),
+            (denied("ghcr.io"), &publish, "artifact_repository"),
+            (status(StatusCode::BAD_REQUEST), &ensure, "schematic"),
+            (status(StatusCode::BAD_GATEWAY), &ensure, "factory_url"),
+            (status(StatusCode::UNAUTHORIZED), &fetch, "factory_url"),
+            (status(StatusCode::NOT_FOUND), &fetch, "talos_version"),
+            (checksum(), &fetch, "talos_version"),
+        ] {
+            let place = fault.place_in(&desired, step);
+            let place = place.map(|place| place.to_string());
+            assert_eq!(place.as_deref(), Some(expected), "{fault} in {step}");
+        }
+    }
+}

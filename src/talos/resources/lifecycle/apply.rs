@@ -1,0 +1,217 @@
+//! Create and update.
+
+use std::sync::Arc;
+
+use formats::problem::Problems;
+use runtime::{
+    config::{
+        change_plan::{self, CHANGE_PLAN},
+        settings::with_settings,
+        timeouts::limits,
+        values::text,
+    },
+    diagnostics::{self, ToDiagnostic},
+    executor, session,
+    setup::ready,
+};
+use talos_planner::{self as planner_artifact, Desired, Observed, Source, Step};
+use tf_plugin::{
+    Diagnostic, Diagnostics, Value,
+    provider::{Change, Outcome},
+};
+
+use super::{
+    Kind, Target, assigns_own_ids, at_attribute, cluster_error, display_name, outcome,
+    plan::{claim_files, creation_owner},
+    server_id, stored, target,
+};
+use crate::{
+    builder::Builder,
+    context::{Context, Setup},
+    error::ArtifactError,
+    factory::Factory,
+    observe::{self, Depth},
+    state,
+    work::ArtifactWork,
+};
+
+pub(crate) async fn create(kind: Kind, setup: &Setup, change: Change) -> Outcome {
+    match try_create(kind, setup, &change).await {
+        Ok(outcome) => outcome,
+        Err(diagnostics) => Outcome::failed(diagnostics),
+    }
+}
+
+/// The schematic ID from the factory, if the factory assigns its own IDs.
+async fn factory_assigned_id(
+    kind: Kind,
+    context: &Context,
+    values: &Value,
+    prior: &Value,
+) -> Result<Option<String>, Diagnostics> {
+    let services = Some(&context.services);
+    if let Some(known) = server_id(kind, values, prior, services) {
+        return Ok(Some(known));
+    }
+    let Target { desired, .. } = target(kind, context, values, None)?;
+    let Source::Factory { url, schematic, .. } = &desired.source else {
+        return Ok(None);
+    };
+    if !assigns_own_ids(services, &desired) {
+        return Ok(None);
+    }
+    let request = async {
+        let factory = Factory::new(&context.services.factory_at(Some(url)))?;
+        factory.ensure_schematic(&schematic.canonical()).await
+    };
+    request.await.map(Some).map_err(|error| {
+        ArtifactError::from(error)
+            .diagnostic("The factory did not return the schematic ID")
+            .into()
+    })
+}
+
+async fn try_create(kind: Kind, setup: &Setup, change: &Change) -> Result<Outcome, Diagnostics> {
+    let context = ready(setup)?;
+    let id = session::new_id();
+    let (observed, mut diagnostics, desired, failed) =
+        run(kind, &context, change, (&id, Observed::default()), "create").await?;
+    let mut values = change.planned.clone();
+    values.set("id", Value::string(id));
+    if let Some(mut diagnostic) = failed {
+        let recorded = &observed.recorded;
+        if recorded.files.is_empty() && recorded.tags.is_empty() && recorded.local.is_empty() {
+            diagnostics.push(diagnostic);
+            return Err(diagnostics);
+        }
+        // An error would taint the resource, and the next apply would delete what was already
+        // written.
+        diagnostic.severity = tf_plugin::Severity::Warning;
+        diagnostics.push(diagnostic);
+    }
+    state::set_observed(&mut values, kind, &desired, &observed);
+    set_applied(&mut values, &desired, &change.prior);
+    Ok(outcome(values, &observed, diagnostics))
+}
+
+/// Drift is empty after an apply. Whatever remains is pending work.
+fn set_applied(values: &mut Value, desired: &Desired, prior: &Value) {
+    values.set("drift", Value::List(Vec::new()));
+    if values.get(CHANGE_PLAN).is_unknown() {
+        let steps = planner_artifact::describe_creation(desired);
+        change_plan::announce(values, prior, steps);
+    }
+}
+
+/// The result of a run: the last observation, warnings, the desired state, and the error that
+/// stopped it.
+type RunResult = (Observed, Diagnostics, Desired, Option<Diagnostic>);
+
+async fn run(
+    kind: Kind,
+    context: &Arc<Context>,
+    change: &Change,
+    (id, before): (&str, Observed),
+    operation: &str,
+) -> Result<RunResult, Diagnostics> {
+    let server_id = factory_assigned_id(kind, context, &change.planned, &change.prior).await?;
+    let Target { desired, host } = target(kind, context, &change.planned, server_id)?;
+    let builder = host.map(|host| Builder::new(context, host)).transpose()?;
+    let what = display_name(&desired);
+    let limits = limits(context, &change.planned, operation);
+    // Report errors that the user must resolve before starting anything slow.
+    let actual = observe::all(context, &desired, &before, Depth::Apply).await;
+    if let Some(error) = cluster_error(&actual) {
+        return Err(error.into());
+    }
+    let refusals = planner_artifact::plan(&desired, &actual).refusals;
+    if !refusals.is_empty() {
+        return Err(diagnostics::problems(Problems(refusals)));
+    }
+    let owner = if change.prior.is_null() {
+        creation_owner(&desired)
+    } else {
+        id.to_owned()
+    };
+    let conflict = claim_files(context, &owner, &desired, &actual).await;
+    if conflict.has_errors() {
+        return Err(conflict);
+    }
+    let approved = approved(change, &desired, &before);
+    let work = ArtifactWork::new(context, (id, &desired), builder, before, limits.timeout)
+        .approved(approved);
+    let result = executor::run(&work, limits).await;
+    let (observed, warnings) = work.end(result.is_ok()).await;
+    let failed = result.err().map(|error| {
+        let next = "Completed steps are kept, and the next apply continues from there.";
+        let diagnostic = diagnostics::run(&what, &error, next);
+        at_attribute(diagnostic, &desired, &observed, &error)
+    });
+    Ok((observed, warnings, desired, failed))
+}
+
+/// Recomputes the steps of an update's plan from the observation that the plan used.
+fn approved(change: &Change, desired: &Desired, before: &Observed) -> Option<Vec<Step>> {
+    let is_planned = !change.prior.is_null() && change.planned.get(CHANGE_PLAN).is_wholly_known();
+    is_planned.then(|| planner_artifact::plan(desired, before).steps)
+}
+
+pub(crate) async fn update(kind: Kind, setup: &Setup, change: Change) -> Outcome {
+    let unchanged = |private: Vec<u8>, diagnostics| Outcome {
+        state: change.prior.clone(),
+        private,
+        identity: Value::Null,
+        diagnostics,
+    };
+    if change.planned.is_wholly_known() {
+        return Outcome {
+            state: change.planned,
+            private: change.private,
+            identity: Value::Null,
+            diagnostics: Diagnostics::new(),
+        };
+    }
+    let ended = async {
+        let context = ready(setup)?;
+        let before = stored(&change.private)?;
+        let id = text(&change.prior, "id").unwrap_or_default();
+        run(kind, &context, &change, (&id, before), "update").await
+    };
+    let (mut observed, mut diagnostics, desired, failed) = match ended.await {
+        Ok(ended) => ended,
+        Err(diagnostics) => return unchanged(change.private.clone(), diagnostics),
+    };
+    if change.planned.get("forget_unreachable").as_bool() == Some(true) {
+        for place in planner_artifact::forget_unreachable(&desired, &mut observed) {
+            diagnostics.warning(
+                format!("{place} is no longer tracked"),
+                "The file is no longer configured and its storage is unreachable, so it was \
+                 removed from the state. It remains on the storage.",
+            );
+        }
+    }
+    if let Some(diagnostic) = failed {
+        diagnostics.push(diagnostic);
+        // Save the progress, so that no step is repeated and written files stay owned.
+        let state = with_settings(&change.prior, &change.planned);
+        return outcome(state, &observed, diagnostics);
+    }
+    let mut values = change.planned.clone();
+    state::set_observed(&mut values, kind, &desired, &observed);
+    set_applied(&mut values, &desired, &change.prior);
+    if let Some(name) = state::changed_output(&change.planned, &values) {
+        // Core would report the difference as a bug in the provider.
+        diagnostics.error(
+            format!(
+                "{}: the infrastructure changed since the plan",
+                display_name(&desired)
+            ),
+            format!(
+                "{name} differs from its planned value. Completed steps are saved in the \
+                 state.\nHint: Run plan again, review the new plan, and apply it."
+            ),
+        );
+        return unchanged(observed.store(), diagnostics);
+    }
+    outcome(values, &observed, diagnostics)
+}

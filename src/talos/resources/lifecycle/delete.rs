@@ -1,0 +1,198 @@
+//! Destroy, which removes only the files that the resource wrote.
+
+use planning::fact::Fact;
+use runtime::{
+    config::{timeouts::limits, values::text},
+    diagnostics::{self, sentence},
+    executor,
+    setup::ready,
+};
+use talos_planner::{self as planner_artifact, Observed, Recorded};
+use tf_plugin::{
+    Diagnostic, Diagnostics, Value,
+    provider::{Current, Outcome},
+};
+
+use super::{
+    Kind, Target, at_attribute, cluster_error, display_name, import::is_unapplied, server_id,
+    stored, target,
+};
+use crate::{
+    claims::Place,
+    context::{Context, Setup},
+    error,
+    observe::{self, Depth},
+    work::ArtifactWork,
+};
+
+/// Releases the resource's claims on adopted files.
+fn release_adopted(context: &Context, id: &str, recorded: &Recorded) {
+    for file in recorded.files.iter().filter(|file| !file.is_owned) {
+        context.claims.release(id, &Place::Volume(file.key()));
+    }
+    for local in recorded.local.iter().filter(|local| !local.is_owned) {
+        context
+            .claims
+            .release(id, &Place::Local(local.path.clone()));
+    }
+}
+
+/// Hands over files that other resources of this run use, and warns about the files that will be
+/// removed. This happens at plan time, because the delete runs in a process that may never see
+/// those resources.
+pub(crate) fn plan_delete(setup: &Setup, current: Current) -> (Vec<u8>, Diagnostics) {
+    if is_unapplied(&current.state) {
+        let warning = Diagnostic::warning(
+            "The imported files are kept",
+            "No apply has compared them with the configured image, so the resource is only \
+             removed from the state.",
+        );
+        return (current.private, warning.into());
+    }
+    let Ok(context) = ready(setup) else {
+        return (current.private, Diagnostics::new());
+    };
+    let mut observed = match stored(&current.private) {
+        Ok(observed) => observed,
+        Err(too_new) => return (current.private, too_new),
+    };
+    let id = text(&current.state, "id").unwrap_or_default();
+    context.claims.register(&id, &mut observed.recorded);
+    release_adopted(&context, &id, &observed.recorded);
+    let mut diagnostics = Diagnostics::new();
+    let (mut kept, mut removed) = (Vec::new(), Vec::new());
+    for file in &mut observed.recorded.files {
+        if !file.is_owned {
+            continue;
+        }
+        file.is_owned = !context.claims.release(&id, &Place::Volume(file.key()));
+        let list = if file.is_owned {
+            &mut removed
+        } else {
+            &mut kept
+        };
+        list.push(format!("{}:{} on {}", file.storage, file.volume, file.node));
+    }
+    for local in observed
+        .recorded
+        .local
+        .iter_mut()
+        .filter(|local| local.is_owned)
+    {
+        local.is_owned = !context
+            .claims
+            .release(&id, &Place::Local(local.path.clone()));
+        if !local.is_owned {
+            kept.push(local.path.clone());
+        }
+    }
+    if !kept.is_empty() {
+        diagnostics.warning(
+            "Files kept for another resource",
+            format!(
+                "Another resource in this configuration uses these files: {}. If it adopts them \
+                 as existing files, it will not remove them either. To rename a resource \
+                 without losing ownership of its files, use a `moved` block.",
+                kept.join(", ")
+            ),
+        );
+    }
+    if !removed.is_empty() {
+        diagnostics.warning(
+            "Files to be removed may still be in use",
+            format!(
+                "The provider cannot see other states. These files will be removed even if a \
+                 resource in another state has adopted them (with the warning \"File already \
+                 exists\") or VMs boot from them: {}.",
+                removed.join(", ")
+            ),
+        );
+    }
+    (observed.store(), diagnostics)
+}
+
+pub(crate) async fn delete(kind: Kind, setup: &Setup, current: Current) -> Outcome {
+    match try_delete(kind, setup, &current).await {
+        Ok((observed, diagnostics)) if diagnostics.has_errors() => Outcome {
+            state: current.state,
+            private: observed.store(),
+            identity: Value::Null,
+            diagnostics,
+        },
+        Ok((_, diagnostics)) => Outcome {
+            state: Value::Null,
+            private: Vec::new(),
+            identity: Value::Null,
+            diagnostics,
+        },
+        Err(diagnostics) => Outcome::unchanged(current, diagnostics),
+    }
+}
+
+async fn try_delete(
+    kind: Kind,
+    setup: &Setup,
+    current: &Current,
+) -> Result<(Observed, Diagnostics), Diagnostics> {
+    let context = ready(setup)?;
+    let before = stored(&current.private)?;
+    let state = &current.state;
+    if is_unapplied(state) {
+        return Ok((before, Diagnostics::new()));
+    }
+    let server_id = server_id(kind, state, state, Some(&context.services));
+    let Target { desired, .. } = target(kind, &context, state, server_id)?;
+    let mut actual = observe::all(&context, &desired, &before, Depth::Plan).await;
+    let id = text(state, "id").unwrap_or_default();
+    context.claims.register(&id, &mut actual.recorded);
+    release_adopted(&context, &id, &actual.recorded);
+    if let Some(error) = cluster_error(&actual)
+        && actual.recorded.files.iter().any(|file| file.is_owned)
+    {
+        return Err(error.into());
+    }
+    let forgets = state.get("forget_unreachable").as_bool() == Some(true);
+    let mut diagnostics = Diagnostics::new();
+    for file in actual.recorded.files.iter().filter(|file| file.is_owned) {
+        let Some(Fact::Unknown(reason)) = actual.storage(&file.storage, &file.node) else {
+            continue;
+        };
+        let place = format!("{}:{} on {}", file.storage, file.volume, file.node);
+        if forgets {
+            diagnostics.warning(format!("{place} is no longer tracked"), sentence(reason));
+        } else {
+            diagnostics.push(
+                Diagnostic::error(
+                    format!("Cannot remove {place}"),
+                    format!(
+                        "{}\nNothing was removed.\nHint: Run destroy again when the storage is \
+                         reachable. If it is permanently lost, set forget_unreachable = true, \
+                         apply, and destroy again.",
+                        sentence(reason)
+                    ),
+                )
+                .at(error::storage()),
+            );
+        }
+    }
+    if diagnostics.has_errors() {
+        return Err(diagnostics);
+    }
+    for sentence in planner_artifact::kept_modified_files(&actual) {
+        diagnostics.warning(planner_artifact::MODIFIED_FILE, sentence);
+    }
+    let steps = planner_artifact::plan_removal(&actual);
+    let what = display_name(&desired);
+    let limits = limits(&context, state, "delete");
+    let subject = (id.as_str(), &desired);
+    let work = ArtifactWork::new(&context, subject, None, actual, limits.timeout).removing(steps);
+    let result = executor::run(&work, limits).await;
+    let (observed, warnings) = work.end(result.is_ok()).await;
+    diagnostics.extend(warnings);
+    if let Err(error) = result {
+        let next = "The remaining files stay in the state. Run destroy again.";
+        let diagnostic = diagnostics::run(&format!("Removal of {what}"), &error, next);
+        diagnostics.push(at_attribute(diagnostic, &desired, &observed, &error));
+    }
+    Ok((observed, diagnostics))
+}

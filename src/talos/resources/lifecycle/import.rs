@@ -1,0 +1,67 @@
+//! Import of image files on Proxmox storages. The state has no arguments until the first apply.
+
+use planning::fact::Fact;
+use runtime::{diagnostics::sentence, session, setup::ready};
+use talos_planner::{ImportedFile, Observed, Recorded};
+use tf_plugin::{
+    Diagnostic, Diagnostics, Schema, Value, json,
+    provider::{Import, Outcome},
+};
+
+use super::outcome;
+use crate::{context::Setup, observe};
+
+/// Whether a state was imported and not applied yet. Every applied state has a Talos version.
+pub(super) fn is_unapplied(state: &Value) -> bool {
+    state.get("talos_version").is_null()
+}
+
+pub(crate) async fn import(setup: &Setup, schema: &Schema, target: &Import) -> Outcome {
+    match find(setup, target).await {
+        Ok(observed) => {
+            let known = serde_json::json!({ "id": session::new_id(), "proxmox": [] });
+            let state = json::from_json(&known, &schema.block.ty())
+                .expect("both schemas have these attributes");
+            outcome(state, &observed, Diagnostics::new())
+        }
+        Err(diagnostics) => Outcome::failed(diagnostics),
+    }
+}
+
+/// Observes the files of an import ID, and fails unless all of them exist.
+async fn find(setup: &Setup, target: &Import) -> Result<Observed, Diagnostics> {
+    let context = ready(setup)?;
+    let files = match target {
+        Import::Id(id) => ImportedFile::parse_id(id),
+        Import::Identity(_) => None,
+    };
+    let imported = files.ok_or_else(|| {
+        Diagnostic::error(
+            "Invalid import ID",
+            "The ID has the form NODE/VOLUME_ID[,NODE/VOLUME_ID…], such as \
+             pve01/local:iso/talos.iso,pve02/local:iso/talos.iso. For a shared storage, one node \
+             is enough.",
+        )
+    })?;
+    let recorded = Recorded {
+        imported,
+        ..Recorded::default()
+    };
+    let observed = observe::imported(&context.services, recorded).await;
+    for file in &observed.recorded.imported {
+        let detail = match observed.storage(&file.storage, &file.node) {
+            Some(Fact::Known(storage)) if storage.files.contains_key(&file.volume) => continue,
+            Some(Fact::Unknown(reason)) => format!(
+                "{}\nHint: Import again when the storage can be read.",
+                sentence(reason)
+            ),
+            _ => format!(
+                "The Proxmox cluster has no such file.\nHint: Run `pvesm list {}` on {} to list \
+                 the volume IDs.",
+                file.storage, file.node
+            ),
+        };
+        return Err(Diagnostic::error(format!("Cannot import {file}"), detail).into());
+    }
+    Ok(observed)
+}

@@ -1,0 +1,218 @@
+//! Plan, create, read, update, delete and import an artifact or a copy.
+
+mod apply;
+mod delete;
+mod import;
+mod plan;
+mod read;
+
+use runtime::{
+    config::values::text,
+    diagnostics::{self, errors, sentence},
+    executor,
+};
+use talos_planner::{self as planner_artifact, Desired, Observed, Refused, Source, Step};
+use tf_plugin::{Diagnostic, Diagnostics, Value, provider::Outcome};
+
+use super::{
+    config::{self, BuildHost},
+    error::{self, ArtifactError},
+};
+use crate::{
+    context::{Context, Setup},
+    services::Services,
+};
+
+pub(super) use apply::{create, update};
+pub(super) use delete::{delete, plan_delete};
+pub(super) use import::import;
+pub(super) use plan::plan;
+pub(super) use read::read;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// `talos_artifact`.
+    Artifact,
+    /// `talos_artifact_copy`.
+    Copy,
+}
+
+impl Kind {
+    pub(super) fn config(
+        self,
+        values: &Value,
+        services: Option<&Services>,
+        server_id: Option<String>,
+        diagnostics: &mut Diagnostics,
+    ) -> config::Read {
+        match self {
+            Self::Artifact => config::artifact(values, services, server_id, diagnostics),
+            Self::Copy => config::copy(values, diagnostics),
+        }
+    }
+}
+
+fn services(setup: &Setup) -> Option<&Services> {
+    match setup {
+        Setup::Ready(context) => Some(&context.services),
+        _ => None,
+    }
+}
+
+/// The schematic ID in the prior state, if it still applies. A factory with accounts assigns its
+/// own IDs.
+fn server_id(
+    kind: Kind,
+    values: &Value,
+    prior: &Value,
+    services: Option<&Services>,
+) -> Option<String> {
+    let local = |values: &Value| {
+        let read = kind.config(values, services, None, &mut Diagnostics::new());
+        match read.desired?.source {
+            Source::Factory { url, id, .. } => Some((url, id.to_string())),
+            _ => None,
+        }
+    };
+    let assigned = text(prior, "schematic_id")?;
+    let (_, before) = local(prior)?;
+    let (url, now) = local(values)?;
+    // A different factory may assign a different ID.
+    let served = text(prior.get("image"), "url").or_else(|| {
+        let own = prior.get("installer").is_null();
+        let image = text(prior, "installer_image").filter(|_| own)?;
+        Some(format!("//{image}"))
+    });
+    let is_same_factory = served.is_none_or(|served| {
+        let host = served.split_once("//").map_or("", |(_, rest)| rest);
+        host.split('/').next() == Some(url.host())
+    });
+    (now == before && (assigned == now || is_same_factory)).then_some(assigned)
+}
+
+/// Whether the factory may assign its own IDs, which cannot be computed locally.
+fn assigns_own_ids(services: Option<&Services>, desired: &Desired) -> bool {
+    match (&desired.source, services) {
+        (Source::Factory { url, .. }, Some(services)) => {
+            services.factory_at(Some(url)).credentials.is_some()
+        }
+        _ => false,
+    }
+}
+
+/// The name of the artifact in diagnostics.
+fn display_name(desired: &Desired) -> String {
+    if desired.has_image() {
+        format!("Talos image {}", desired.file_name)
+    } else {
+        let installer = desired.installer_image().unwrap_or_default();
+        format!("Talos installer {installer}")
+    }
+}
+
+/// A fully known, valid configuration.
+struct Target {
+    desired: Desired,
+    host: Option<BuildHost>,
+}
+
+fn target(
+    kind: Kind,
+    context: &Context,
+    values: &Value,
+    server_id: Option<String>,
+) -> Result<Target, Diagnostics> {
+    let mut diagnostics = Diagnostics::new();
+    let read = kind.config(values, Some(&context.services), server_id, &mut diagnostics);
+    let desired = read.desired.ok_or_else(|| errors(&diagnostics))?;
+    Ok(Target {
+        desired,
+        host: read.builder,
+    })
+}
+
+fn stored(private: &[u8]) -> Result<Observed, Diagnostics> {
+    Observed::load(private)
+        .map(Option::unwrap_or_default)
+        .map_err(|too_new| {
+            Diagnostic::error(
+                "The state is from a newer provider",
+                sentence(&too_new.to_string()),
+            )
+            .into()
+        })
+}
+
+fn outcome(state: Value, observed: &Observed, diagnostics: Diagnostics) -> Outcome {
+    Outcome {
+        state,
+        private: observed.store(),
+        identity: Value::Null,
+        diagnostics,
+    }
+}
+
+/// The error for a Proxmox cluster that rejects the connection or is not the recorded cluster.
+/// Neither case may be treated as a lost storage.
+fn cluster_error(observed: &Observed) -> Option<Diagnostic> {
+    if let Some(refused) = &observed.refused {
+        return Some(connection_error(refused));
+    }
+    observed
+        .is_different_cluster()
+        .then(different_cluster_error)
+}
+
+fn different_cluster_error() -> Diagnostic {
+    Diagnostic::error(
+        "The endpoint belongs to a different Proxmox cluster",
+        "The cluster at the provider's endpoint has a different CA than the cluster that holds \
+         this resource's files, so the same names refer to different files. Nothing was \
+         changed.\nHint: Restore the previous endpoint in the provider's proxmox block, or \
+         configure one provider per cluster with `alias`. To abandon the old files, remove the \
+         resource from the state (`tofu state rm ADDRESS`) and apply. It is then recreated on this \
+         cluster and adopts any existing files.",
+    )
+    .at(error::storage())
+}
+
+fn connection_error(refused: &Refused) -> Diagnostic {
+    let (summary, reason, hint) = match refused {
+        Refused::Login(reason) => (
+            "Proxmox authentication failed",
+            reason,
+            "Set api_token, or username and password, in the provider's proxmox block.",
+        ),
+        Refused::Certificate(reason) => (
+            "The certificate of the Proxmox node is not trusted",
+            reason,
+            "Set ca_file or fingerprint in the provider's proxmox block.",
+        ),
+    };
+    Diagnostic::error(
+        summary,
+        format!(
+            "{}\nThe storages could not be checked, and nothing was changed.\nHint: {hint}",
+            sentence(reason)
+        ),
+    )
+    .at(error::storage())
+}
+
+/// Attaches the diagnostic of a failed run to the responsible attribute, if there is one.
+fn at_attribute(
+    diagnostic: Diagnostic,
+    desired: &Desired,
+    observed: &Observed,
+    error: &executor::Error<Step, ArtifactError>,
+) -> Diagnostic {
+    let place = match error {
+        executor::Error::Step { step, source, .. } => source.place_in(desired, step),
+        executor::Error::Blocked(_) => {
+            let plan = planner_artifact::plan(desired, observed);
+            plan.blocked_at().cloned().and_then(diagnostics::path)
+        }
+        _ => None,
+    };
+    diagnostics::at(diagnostic, place)
+}

@@ -1,0 +1,122 @@
+//! Refresh.
+
+use std::collections::BTreeMap;
+
+use planning::fact::Fact;
+use runtime::{
+    config::{change_plan, timeouts, values::text},
+    diagnostics::sentence,
+    setup::{not_read, ready},
+};
+use talos_planner::{Desired, Observed, listed};
+use tf_plugin::{
+    Diagnostics,
+    provider::{Current, Outcome},
+};
+
+use super::{
+    Kind, Target, cluster_error, display_name, import::is_unapplied, outcome, server_id, stored,
+    target,
+};
+use crate::{
+    context::Setup,
+    observe::{self, Depth},
+    state,
+};
+
+pub(crate) async fn read(kind: Kind, setup: &Setup, current: Current) -> Outcome {
+    let Ok(context) = ready(setup) else {
+        return not_read(setup, current);
+    };
+    let mut before = match stored(&current.private) {
+        Ok(before) => before,
+        Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
+    };
+    if is_unapplied(&current.state) {
+        let observed = observe::imported(&context.services, before.recorded).await;
+        return outcome(current.state, &observed, Diagnostics::new());
+    }
+    // Register the files before anything slow, so that a concurrent delete knows about them.
+    let id = text(&current.state, "id").unwrap_or_default();
+    context.claims.register(&id, &mut before.recorded);
+    let server_id = server_id(
+        kind,
+        &current.state,
+        &current.state,
+        Some(&context.services),
+    );
+    let Target { desired, .. } = match target(kind, &context, &current.state, server_id) {
+        Ok(target) => target,
+        Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
+    };
+    let limit = timeouts::limit(&current.state, "read");
+    let observation = observe::all(&context, &desired, &before, Depth::Plan);
+    let Ok(mut observed) = tokio::time::timeout(limit, observation).await else {
+        let mut diagnostics = Diagnostics::new();
+        diagnostics.warning(
+            format!("{}: refresh timed out", display_name(&desired)),
+            format!(
+                "The refresh took longer than {} s. The last known state is used.",
+                limit.as_secs()
+            ),
+        );
+        return Outcome::unchanged(current, diagnostics);
+    };
+    let diagnostics = outage_warnings(&desired, &observed);
+    if diagnostics.has_errors() {
+        return Outcome::unchanged(current, diagnostics);
+    }
+    let actual = observed.clone();
+    observed.recorded.reconcile(&desired, &actual);
+    let mut values = current.state;
+    context.claims.register(&id, &mut observed.recorded);
+    state::set_observed(&mut values, kind, &desired, &observed);
+    // Replace the planned steps with those that the apply actually took.
+    if let Some(done) = &observed.recorded.completed_steps {
+        change_plan::correct(&mut values, done);
+    }
+    outcome(values, &observed, diagnostics)
+}
+
+/// Warns about unreachable services, once per reason. A rejected login and a different cluster are
+/// errors, because plans would otherwise report no changes forever.
+fn outage_warnings(desired: &Desired, observed: &Observed) -> Diagnostics {
+    if let Some(error) = cluster_error(observed) {
+        return error.into();
+    }
+    let mut unreachable: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    let mut note = |reason, what| unreachable.entry(reason).or_default().push(what);
+    for (id, fact) in &observed.schematics {
+        if let Fact::Unknown(reason) = fact {
+            note(reason, format!("schematic {id}"));
+        }
+    }
+    for (storage, nodes) in &observed.storages {
+        let mut alike: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for (node, fact) in nodes {
+            if let Fact::Unknown(reason) = fact {
+                alike.entry(reason).or_default().push(node.clone());
+            }
+        }
+        for (reason, nodes) in alike {
+            note(reason, format!("storage {storage} on {}", listed(&nodes)));
+        }
+    }
+    for (tag, fact) in &observed.tags {
+        if let Fact::Unknown(reason) = fact {
+            note(reason, format!("tag {tag}"));
+        }
+    }
+    let mut diagnostics = Diagnostics::new();
+    for (reason, what) in unreachable {
+        diagnostics.warning(
+            format!(
+                "{}: {} could not be checked",
+                display_name(desired),
+                what.join(", ")
+            ),
+            format!("{} The last known state is used.", sentence(reason)),
+        );
+    }
+    diagnostics
+}

@@ -1,0 +1,60 @@
+//! The build step.
+
+use talos_planner::{ImagerOutput, Source, StepOutcome};
+use tokio::time::Instant;
+
+use super::{ArtifactWork, bytes};
+use crate::error::ArtifactError;
+
+impl ArtifactWork<'_> {
+    /// Runs the imager, unless an earlier run left its output in the cache.
+    pub(super) async fn build(
+        &self,
+        output: ImagerOutput,
+        platform: &str,
+    ) -> Result<StepOutcome, ArtifactError> {
+        let Source::Imager(inputs) = &self.desired.source else {
+            return Err(ArtifactError::Wait(
+                "a build requires mode imager".to_owned(),
+            ));
+        };
+        let builder = self
+            .builder
+            .as_ref()
+            .ok_or_else(|| ArtifactError::Refused {
+                reason: "no build host is configured".to_owned(),
+                hint: "add a builder block to the resource.".to_owned(),
+                place: Some("builder"),
+            })?;
+        let is_installer = output == ImagerOutput::Installer;
+        let content = self.desired.installer_content().filter(|_| is_installer);
+        let slot = match &content {
+            Some(content) => self.lock(content).await?,
+            None => self.slot().await?,
+        };
+        let fetched = if let Some(found) = slot.cached().await {
+            found
+        } else {
+            let to = slot.unfinished();
+            let limit = self.deadline.saturating_duration_since(Instant::now());
+            let build = builder.build(inputs, output, platform, limit, &to);
+            let (fetched, is_compressed) = build.await?;
+            slot.finish(fetched, is_compressed).await?
+        };
+        let done = StepOutcome {
+            is_changed: true,
+            ..StepOutcome::default()
+        };
+        if is_installer {
+            *self.installer.lock().await = Some(slot);
+            self.last().cached_installer = content;
+            return Ok(done);
+        }
+        let image = bytes(&fetched);
+        self.keep(slot, &image).await;
+        Ok(StepOutcome {
+            bytes: Some(image),
+            ..done
+        })
+    }
+}

@@ -1,0 +1,360 @@
+//! Executes the planner's steps. Makes no decisions of its own.
+
+mod build;
+mod fetch;
+mod files;
+mod local;
+mod tags;
+
+use std::{
+    collections::BTreeSet,
+    path::PathBuf,
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use runtime::{
+    executor::{Ensure, Next, Retry, Work},
+    mutex::held,
+};
+use talos_planner::{
+    self as planner_artifact, Bytes, Desired, Observed, Recorded, RecordedFile, Step, StepOutcome,
+    VolumeKey,
+};
+use tf_plugin::{Diagnostic, Diagnostics};
+use tokio::{sync::Mutex as AsyncMutex, time::Instant};
+
+use super::{
+    builder::Builder,
+    cache::{self, JournalEntry, LockedImage},
+    error::ArtifactError,
+    factory::Fetched,
+    observe::{self, Depth},
+    progress::Progress,
+};
+use crate::context::Context;
+
+/// One apply of an artifact or a copy.
+pub(super) struct ArtifactWork<'a> {
+    pub(super) context: &'a Arc<Context>,
+    /// The resource's `id`.
+    id: String,
+    pub(super) desired: &'a Desired,
+    pub(super) builder: Option<Builder>,
+    pub(super) deadline: Instant,
+    last: Mutex<Observed>,
+    /// Files that were written before this run.
+    before: BTreeSet<VolumeKey>,
+    warnings: Mutex<Diagnostics>,
+    /// The locked cache entry of the image.
+    slot: AsyncMutex<Option<LockedImage>>,
+    /// The locked cache entry of the installer that the imager built.
+    installer: AsyncMutex<Option<LockedImage>>,
+    /// Whether this run has already logged that it is waiting for a cache lock.
+    has_waited: AtomicBool,
+    /// The steps of a destroy, which replace the planner's.
+    removal: Option<Vec<Step>>,
+    /// The steps of the plan. `None` if there is no plan to enforce, as in a create.
+    approved: Option<Vec<Step>>,
+}
+
+impl<'a> ArtifactWork<'a> {
+    pub(super) fn new(
+        context: &'a Arc<Context>,
+        (id, desired): (&str, &'a Desired),
+        builder: Option<Builder>,
+        before: Observed,
+        limit: Duration,
+    ) -> Self {
+        Self {
+            context,
+            id: id.to_owned(),
+            desired,
+            builder,
+            deadline: Instant::now() + limit,
+            before: before
+                .recorded
+                .files
+                .iter()
+                .map(RecordedFile::key)
+                .collect(),
+            last: Mutex::new(Observed {
+                recorded: Recorded {
+                    completed_steps: Some(Vec::new()),
+                    ..before.recorded
+                },
+                ..before
+            }),
+            warnings: Mutex::default(),
+            slot: AsyncMutex::new(None),
+            installer: AsyncMutex::new(None),
+            has_waited: AtomicBool::new(false),
+            removal: None,
+            approved: None,
+        }
+    }
+
+    /// Restricts the run to these steps.
+    pub(super) fn approved(mut self, steps: Option<Vec<Step>>) -> Self {
+        self.approved = steps;
+        self
+    }
+
+    /// Runs these removal steps instead of planning.
+    pub(super) fn removing(mut self, steps: Vec<Step>) -> Self {
+        self.removal = Some(steps);
+        self
+    }
+
+    fn last(&self) -> MutexGuard<'_, Observed> {
+        held(&self.last)
+    }
+
+    fn warn(&self, diagnostic: Diagnostic) {
+        let mut warnings = held(&self.warnings);
+        if !warnings.iter().any(|known| *known == diagnostic) {
+            warnings.push(diagnostic);
+        }
+    }
+
+    /// Returns the last observation and the warnings. Clears the cache entries if the apply is
+    /// complete.
+    pub(super) async fn end(self, is_complete: bool) -> (Observed, Diagnostics) {
+        if is_complete {
+            let finished = self.finished_uploads();
+            let content = self.desired.content();
+            let mut slot = self.slot.into_inner();
+            // A run that only adopted another run's upload has not locked the entry yet.
+            if slot.is_none() && cache::has(&content) {
+                let taken = LockedImage::lock(&content, &self.context.operator).await;
+                slot = taken.ok();
+            }
+            for slot in [slot, self.installer.into_inner()].into_iter().flatten() {
+                slot.clear(&finished);
+            }
+        }
+        let mut observed = self
+            .last
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner);
+        observed.cached_image = None;
+        observed.cached_installer = None;
+        if is_complete {
+            observed.unfinished_uploads.clear();
+        }
+        observed.recorded.reconcile(self.desired, &observed.clone());
+        let warnings = self.warnings.into_inner();
+        (observed, warnings.unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// The journal entries of the uploads that this run or an earlier one completed.
+    fn finished_uploads(&self) -> BTreeSet<JournalEntry> {
+        let last = self.last();
+        let written = last.recorded.files.iter().map(RecordedFile::key);
+        let files = written.chain(self.before.iter().cloned());
+        let note = |file| JournalEntry {
+            cluster: last.cluster.clone(),
+            file,
+        };
+        files.map(note).collect()
+    }
+
+    /// Takes the image's cache entry, locking it unless this run already holds it.
+    async fn slot(&self) -> Result<LockedImage, ArtifactError> {
+        match self.slot.lock().await.take() {
+            Some(slot) => Ok(slot),
+            None => self.lock(&self.desired.content()).await,
+        }
+    }
+
+    /// Locks the cache entry for `content`. Logs the current holder once.
+    async fn lock(&self, content: &str) -> Result<LockedImage, ArtifactError> {
+        let slot = LockedImage::lock(content, &self.context.operator).await;
+        if let Err(cache::Error::Busy { by }) = &slot
+            && !self.has_waited.swap(true, Ordering::Relaxed)
+        {
+            tracing::info!(by, "another operation has locked the image: waiting");
+        }
+        Ok(slot?)
+    }
+
+    /// Holds the cache entry for the steps that need the image.
+    async fn keep(&self, slot: LockedImage, image: &Bytes) {
+        *self.slot.lock().await = Some(slot);
+        self.last().cached_image = Some(image.sha256.clone());
+    }
+
+    fn bytes(&self) -> Result<Bytes, ArtifactError> {
+        let last = self.last();
+        last.bytes(self.desired)
+            .ok_or_else(|| ArtifactError::Wait("the checksum of the image is not known".to_owned()))
+    }
+
+    /// The path of the cached image.
+    async fn image(&self) -> Result<PathBuf, ArtifactError> {
+        let slot = self.slot.lock().await;
+        let slot = slot.as_ref();
+        slot.map(LockedImage::image)
+            .ok_or_else(|| ArtifactError::Wait("the image is not on this machine".to_owned()))
+    }
+
+    /// Warns that an owned file was handed over to another resource of this run.
+    fn warn_handed_over(&self, what: &str) {
+        self.warn(Diagnostic::warning(
+            format!("{what} was not removed"),
+            "Another resource in this configuration uses the file. If that resource adopted it \
+             as an existing file, it will not remove it either. Delete the file manually when \
+             you no longer need it.",
+        ));
+    }
+}
+
+fn bytes(fetched: &Fetched) -> Bytes {
+    Bytes {
+        sha256: fetched.sha256.clone(),
+        size_bytes: fetched.size_bytes,
+    }
+}
+
+fn listener(progress: Progress) -> registry::Progress {
+    registry::Progress::to(move |observed| progress.at(observed.done, Some(observed.total)))
+}
+
+/// The removal steps that are still pending.
+fn pending_removals(steps: &[Step], recorded: &Recorded) -> Next<Step> {
+    let is_left = |step: &&Step| match step {
+        Step::RemoveFile {
+            storage,
+            node,
+            volume,
+            ..
+        } => recorded.file(storage, node, volume).is_some(),
+        Step::RemoveLocal { path } => recorded.local(path).is_some(),
+        _ => false,
+    };
+    let left: Vec<Step> = steps.iter().filter(is_left).cloned().collect();
+    Next {
+        wave: left.clone(),
+        left,
+        blocked: Vec::new(),
+    }
+}
+
+#[async_trait]
+impl Work for ArtifactWork<'_> {
+    type Step = Step;
+    type Error = ArtifactError;
+
+    async fn next(&self) -> Result<Next<Step>, ArtifactError> {
+        let before = self.last().clone();
+        if let Some(steps) = &self.removal {
+            return Ok(pending_removals(steps, &before.recorded));
+        }
+        let mut observed = observe::all(self.context, self.desired, &before, Depth::Apply).await;
+        // A file that another resource of this run wrote is adopted like one from an interrupted
+        // run.
+        let content = self.desired.content();
+        observed
+            .unfinished_uploads
+            .extend(self.context.claims.written(&self.id, &content));
+        let plan = planner_artifact::plan(self.desired, &observed);
+        if let Some(approved) = &self.approved
+            && let Some(step) = planner_artifact::first_unapproved_step(
+                self.desired,
+                &observed,
+                approved,
+                &plan.steps,
+            )
+        {
+            return Err(ArtifactError::Refused {
+                reason: format!(
+                    "the infrastructure changed since the plan, which did not include \"{step}\""
+                ),
+                hint: "run plan again, review the new plan, and apply it.".to_owned(),
+                place: None,
+            });
+        }
+        *self.last() = observed;
+        for problem in &plan.warnings {
+            self.warn(Diagnostic::warning(&*problem.summary, &*problem.detail));
+        }
+        Ok(Next {
+            wave: planner_artifact::wave(&plan.steps),
+            blocked: plan.blocked(),
+            left: plan.steps,
+        })
+    }
+
+    async fn apply(&self, step: &Step) -> Result<Ensure, ArtifactError> {
+        let done = match step {
+            Step::EnsureSchematic { .. } => self.ensure_schematic().await?,
+            Step::FetchImage {
+                origin,
+                keeps_bytes,
+            } => self.fetch(origin, *keeps_bytes).await?,
+            Step::Build { output, platform } => self.build(*output, platform).await?,
+            Step::AdoptFile(place) => self.adopt(place)?,
+            Step::Upload { place, replaces } => self.upload(place, *replaces).await?,
+            Step::DownloadByNode { place, replaces } => self.download(place, *replaces).await?,
+            Step::PushInstaller { place, replaces } => {
+                self.push_installer(place, *replaces).await?
+            }
+            Step::CopyInstaller { from, place, .. } => self.copy_installer(from, place).await?,
+            Step::PublishArtifact { place, replaces } => self.publish(place, *replaces).await?,
+            Step::ResolveInstallerDigest { from } => self.resolve_installer_digest(from).await?,
+            Step::AdoptTag { place, .. } => StepOutcome {
+                bytes: (self.desired.artifact.as_ref() == Some(place))
+                    .then(|| self.last().bytes(self.desired))
+                    .flatten(),
+                ..StepOutcome::default()
+            },
+            Step::WriteLocal { path } => self.write_local(path).await?,
+            Step::AdoptLocal { .. } => StepOutcome {
+                bytes: Some(self.bytes()?),
+                ..StepOutcome::default()
+            },
+            Step::RemoveLocal { path } => self.remove_local(path).await?,
+            Step::RestoreTag { place, digest } => self.restore_tag(place, digest).await?,
+            Step::RemoveFile {
+                storage,
+                node,
+                volume,
+                ..
+            } => self.remove_file(storage, node, volume).await?,
+        };
+        let mut last = self.last();
+        last.recorded.record(self.desired, step, &done);
+        let account = last.recorded.completed_steps.get_or_insert_default();
+        account.push(step.to_string());
+        // After a removal, the file may have been handed over, and must not be registered again.
+        if !matches!(step, Step::RemoveFile { .. } | Step::RemoveLocal { .. }) {
+            self.context.claims.register(&self.id, &mut last.recorded);
+        }
+        drop(last);
+        Ok(if done.is_changed {
+            Ensure::Updated
+        } else {
+            Ensure::NotNeeded
+        })
+    }
+
+    fn lane(&self, step: &Step) -> String {
+        step.lane()
+    }
+
+    fn retry(&self, error: &ArtifactError) -> Retry {
+        match (error, &self.builder) {
+            (ArtifactError::Builder(error), Some(builder)) => builder.retry(error),
+            _ => error.retry(),
+        }
+    }
+
+    fn is_interruptible(&self, _: &Step) -> bool {
+        // An interrupted step either had no effect or is detected by the next observation.
+        true
+    }
+}
