@@ -52,7 +52,7 @@ fn reported_with(
             etcd: Some(etcd.clone()),
             ..HostFacts::default()
         };
-        let reach = left.reach(&desired).expect("a member");
+        let reach = left.reach(desired).expect("a member");
         if started.contains(&left.key.as_str()) {
             host.files.insert(reach.wal, FileFact::default());
         }
