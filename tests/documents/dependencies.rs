@@ -153,3 +153,53 @@ fn no_http_client_uses_the_resolver_of_reqwest() {
     let sources = root().join("src");
     assert_eq!(client_creators(&sources), [sources.join("core/dns/lib.rs")]);
 }
+
+#[test]
+fn crates_import_only_what_their_place_allows() {
+    const PURE: [&str; 2] = ["core/formats", "core/planning"];
+    let metadata: Json = serde_json::from_str(&cargo(&[
+        "metadata",
+        "--locked",
+        "--no-deps",
+        "--format-version=1",
+    ]))
+    .expect("JSON");
+    let sources = format!(
+        "{}/src/",
+        metadata["workspace_root"].as_str().expect("a path")
+    );
+    let place = |path: &Json| {
+        Some(
+            path.as_str()?
+                .strip_prefix(&sources)?
+                .trim_end_matches("/Cargo.toml")
+                .to_owned(),
+        )
+    };
+    let mut checked = 0;
+    for package in metadata["packages"].as_array().expect("a list") {
+        let Some(from) = place(&package["manifest_path"]) else {
+            continue;
+        };
+        let dependencies = package["dependencies"].as_array().expect("a list").iter();
+        for to in dependencies
+            .filter(|dependency| dependency["kind"] != "dev")
+            .filter_map(|dependency| place(&dependency["path"]))
+        {
+            let is_allowed = match from.as_str() {
+                "provider" => to != "node",
+                "node" => {
+                    to.starts_with("core/")
+                        && !["core/planning", "core/runtime"].contains(&to.as_str())
+                }
+                from if from.ends_with("/planner") || PURE.contains(&from) => {
+                    PURE.contains(&to.as_str())
+                }
+                from => to.starts_with("core/") || from.split('/').next() == to.split('/').next(),
+            };
+            assert!(is_allowed, "src/{from} must not depend on src/{to}");
+            checked += 1;
+        }
+    }
+    assert!(checked > 30, "{checked}");
+}

@@ -11,6 +11,8 @@ use crate::root;
 /// A crate's source directory, and a module in it whose children must form layers.
 const LAYERED: &[(&str, &str)] = &[
     ("src/core/formats", ""),
+    ("src/core/runtime", ""),
+    ("src/etcd/resources", ""),
     ("src/node", ""),
     ("src/node", "backup"),
     ("src/node", "client"),

@@ -11,3 +11,4 @@ pub mod mutex;
 pub mod session;
 pub mod setup;
 pub mod ssh;
+pub mod values;

@@ -6,12 +6,16 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use host::HostKey;
+use host::{HostKey, Secret};
 use planner::{pki::certificate::Certificate, release::checksums::Archives};
+use provisioner::token::Signer;
 use runtime::{mutex::held, session::Session, setup};
 use tf_plugin::Diagnostic;
 
-use crate::{download::Downloads, lifecycle::state_index::InState, pki::external::Signers};
+use crate::{download::Downloads, state_index::InState};
+
+/// The keys of external CAs that this run has decrypted, which is slow by design: by root, provisioner and password.
+pub(crate) type Signers = tokio::sync::Mutex<HashMap<(String, String, Secret), Arc<Signer>>>;
 
 pub(crate) struct Context {
     pub(crate) session: Arc<Session>,

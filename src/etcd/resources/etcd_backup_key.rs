@@ -7,11 +7,9 @@ use planner::{
 };
 use runtime::{
     computed::unknown,
-    config::{
-        attributes::AWS_CREDENTIALS,
-        values::{text, text_map, texts},
-    },
+    config::attributes::AWS_CREDENTIALS,
     diagnostics::{self, sentence},
+    values::{text, text_map, texts},
 };
 use store::Kms;
 use tf_plugin::{

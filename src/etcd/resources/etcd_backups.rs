@@ -9,10 +9,7 @@ use planner::{
     name::Name,
     timestamp::rfc3339,
 };
-use runtime::{
-    config::{attributes::AWS_CREDENTIALS, values::text},
-    diagnostics::sentence,
-};
+use runtime::{config::attributes::AWS_CREDENTIALS, diagnostics::sentence, values::text};
 use store::Bucket;
 use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value, provider::DataSource,

@@ -14,10 +14,10 @@ use runtime::{
     config::{
         attributes::{self, AWS_CREDENTIALS, CLUSTER_REFERENCE},
         nodes,
-        values::text,
     },
     diagnostics::{self, HostError, ToDiagnostic},
     setup::ready,
+    values::text,
 };
 use tf_plugin::{
     Attribute, Block, Diagnostics, Schema, Type, Value,
@@ -29,9 +29,8 @@ use crate::{
         bucket, kms, local_directory, passphrase,
         snapshot::{self, Taken},
     },
-    config::cluster_handle,
+    config::{cluster_handle, cluster_type::handle_type},
     context::Shared,
-    etcd_cluster::handle_type,
     lifecycle::outcome::{created, removed},
     remote::hosts::Hosts,
 };

@@ -29,8 +29,11 @@ mod lifecycle;
 mod on_hosts;
 mod pki;
 mod product;
+mod recorded;
 mod remote;
 mod restore;
+mod state_index;
+mod x509;
 
 pub use clock::simulate_clock;
 pub use product::Etcd;

@@ -10,7 +10,7 @@ use tf_plugin::{
 
 use crate::{
     config::ssh::{Role, WithSsh},
-    context::{Context, Names, Shared},
+    context::{Context, Names, Shared, Signers},
     download::{
         Delivery, Downloads,
         settings::{self, read_archives, read_delivery, read_source},
@@ -26,9 +26,8 @@ use crate::{
     etcd_snapshot::EtcdSnapshot,
     etcd_status::EtcdStatus,
     etcd_step_ca::EtcdStepCa,
-    lifecycle::state_index::InState,
     on_hosts::HostResource,
-    pki::external::Signers,
+    state_index::InState,
 };
 
 /// The resources, data sources and actions for etcd.

@@ -3,8 +3,8 @@
 use formats::problem::Problems;
 use planning::config::node::NodeConfig;
 use runtime::{
-    config::values::{text, text_map, texts},
     diagnostics,
+    values::{text, text_map, texts},
 };
 use talos_planner::{
     BuilderConfig, Config, CopyConfig, Desired, Handle, InstallerConfig, OverlayConfig,

@@ -9,7 +9,7 @@ use std::{
 
 use formats::text::{decode, normalize_pem};
 use proxmox::{Fingerprint, Trust};
-use runtime::{config::values::text_map, diagnostics::sentence, ssh};
+use runtime::{diagnostics::sentence, ssh, values::text_map};
 use talos_planner::{FactoryUrl, PUBLIC_FACTORY};
 use tf_plugin::{Attribute, Diagnostic, Diagnostics, NestedBlock, Path, Type, Value};
 

@@ -7,7 +7,7 @@ mod stored;
 
 use tf_plugin::{Diagnostics, Value};
 
-use crate::config::values::texts;
+use crate::values::texts;
 
 pub const CHANGE_PLAN: &str = "change_plan";
 

@@ -5,4 +5,3 @@ pub mod change_plan;
 pub mod nodes;
 pub mod settings;
 pub mod timeouts;
-pub mod values;

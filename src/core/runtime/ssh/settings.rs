@@ -14,7 +14,7 @@ use super::{
     at_home,
     openssh::{ConfigFile, HostConfig, Query},
 };
-use crate::{config::values::integer, ssh::BadTarget};
+use crate::{ssh::BadTarget, values::integer};
 
 const DEFAULT_USER: &str = "root";
 

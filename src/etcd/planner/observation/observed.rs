@@ -12,6 +12,9 @@ use crate::{
     observation::facts::{Fact, HostFacts},
 };
 
+/// The facts of each node.
+pub type Facts = BTreeMap<NodeKey, Fact<HostFacts>>;
+
 /// The facts of all nodes. `Unknown` says why a host could not be observed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Observed {

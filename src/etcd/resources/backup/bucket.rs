@@ -5,8 +5,8 @@ use planner::{
     problem::Problems,
 };
 use runtime::{
-    config::values::{text, texts},
     diagnostics,
+    values::{text, texts},
 };
 use store::Credentials;
 use tf_plugin::{Attribute, NestedBlock, Type, Value};

@@ -1,7 +1,7 @@
 //! The settings that make KMS independent of the bucket: its region and its credentials.
 
 use planner::{backup::Kms, problem::Problems};
-use runtime::config::values::text;
+use runtime::values::text;
 use store::Credentials;
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
 

@@ -3,7 +3,7 @@
 use std::path::{Component, Path, PathBuf};
 
 use planner::problem::Problems;
-use runtime::config::values::text;
+use runtime::values::text;
 use tf_plugin::Value;
 
 /// The absolute path, with links and `..` resolved. The path need not exist.

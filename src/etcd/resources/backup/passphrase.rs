@@ -1,7 +1,7 @@
 //! The `passphrase` block. Its value is write-only, so a state shows only that the block is present.
 
 use planner::{backup::Encryption, problem::Problems};
-use runtime::{config::values::text, diagnostics::sentence};
+use runtime::{diagnostics::sentence, values::text};
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
 
 pub(crate) const NAME: &str = "passphrase";

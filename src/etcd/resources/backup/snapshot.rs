@@ -14,7 +14,7 @@ use planner::{
     name::NodeKey,
     problem::Problems,
 };
-use runtime::{config::values::text, diagnostics::HostError};
+use runtime::{diagnostics::HostError, values::text};
 use store::{Bucket, Credentials, Directory, Places, Written, back_up};
 use tf_plugin::{Attribute, Diagnostics, Type, Value};
 use tokio::sync::mpsc;

@@ -7,7 +7,7 @@ use planner::{
     etcd_backup_schedule::{Cluster, Member},
     name::{Name, NodeKey},
 };
-use runtime::config::values::text;
+use runtime::values::text;
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use crate::config::issuer_handle::{self, Handle};

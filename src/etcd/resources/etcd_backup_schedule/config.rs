@@ -9,11 +9,9 @@ use planner::{
     problem::Problems,
 };
 use runtime::{
-    config::{
-        nodes::{self, Nodes},
-        values::{integer, record, text, texts},
-    },
+    config::nodes::{self, Nodes},
     diagnostics,
+    values::{integer, record, text, texts},
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value, json};
 
@@ -301,7 +299,7 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
     let of_retention = |name| Path::attribute("retention").member(name);
     let block = values.get("point_in_time_recovery");
     let point_in_time = block.as_map().map(|_| PointInTimeConfig {
-        interval: runtime::config::values::text(block, "interval"),
+        interval: runtime::values::text(block, "interval"),
         days: number(
             block,
             Path::attribute("point_in_time_recovery").member("days"),
@@ -327,9 +325,9 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
             monthly: number(retention, of_retention("monthly"), "monthly"),
             deletes_versions: retention.get("delete_versions").as_bool() == Some(true),
         },
-        cleaner: runtime::config::values::text(retention, "node"),
-        rehearser: runtime::config::values::text(rehearsal, "node"),
-        rehearsal_schedule: runtime::config::values::text(rehearsal, "schedule"),
+        cleaner: runtime::values::text(retention, "node"),
+        rehearser: runtime::values::text(rehearsal, "node"),
+        rehearsal_schedule: runtime::values::text(rehearsal, "schedule"),
         secrets_version: number(
             values,
             Path::attribute("secrets_version"),

@@ -8,8 +8,7 @@ use tf_plugin::{Attribute, Block, NestedBlock, Schema, Type};
 
 use crate::{
     backup::{bucket, kms, passphrase},
-    config::issuer_handle,
-    etcd_cluster::handle_type,
+    config::{cluster_type::handle_type, issuer_handle},
 };
 
 pub(super) fn schema() -> Schema {

@@ -6,11 +6,9 @@ use planner::{
     problem::Problems,
 };
 use runtime::{
-    config::{
-        nodes::{self, Nodes},
-        values::{record, text, texts},
-    },
+    config::nodes::{self, Nodes},
     diagnostics,
+    values::{record, text, texts},
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
@@ -19,7 +17,7 @@ use crate::{
     config::cluster_handle,
     context::{Context, When},
     on_hosts::Read,
-    pki::root_certificate,
+    x509::root_certificate,
 };
 
 /// Attributes for the files, in the order of [`default_paths`].

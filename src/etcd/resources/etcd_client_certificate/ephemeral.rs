@@ -8,10 +8,7 @@ use host::proto::{Consumer, SignRequest};
 use planner::{config::duration, pki::common_name, problem::Problems};
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
 use runtime::{
-    computed,
-    config::{attributes::CLUSTER_REFERENCE, values::text},
-    diagnostics,
-    setup::ready,
+    computed, config::attributes::CLUSTER_REFERENCE, diagnostics, setup::ready, values::text,
 };
 use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value, provider::DataSource,
@@ -19,11 +16,11 @@ use tf_plugin::{
 
 use super::{config::check_common_name, schema};
 use crate::{
-    config::cluster_handle,
+    config::{cluster_handle, cluster_type::handle_type},
     context::Shared,
-    etcd_cluster::handle_type,
-    pki::{issuance, root_certificate},
+    pki::issuance,
     remote::hosts::Hosts,
+    x509::root_certificate,
 };
 
 pub(crate) struct EphemeralCertificate(pub(crate) Arc<Shared>);

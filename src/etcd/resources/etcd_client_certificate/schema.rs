@@ -6,7 +6,7 @@ use runtime::config::{
 };
 use tf_plugin::{Attribute, Block, Schema, Type};
 
-use crate::{etcd_cluster::handle_type, pki::revocation};
+use crate::{config::cluster_type::handle_type, pki::revocation};
 
 pub(super) fn schema() -> Schema {
     Schema {

@@ -8,17 +8,15 @@ use planner::{
     release::{checksums::Archives, version},
 };
 use runtime::{
-    config::{
-        nodes::{self, Nodes},
-        values::{integer, record, text, text_map, texts},
-    },
+    config::nodes::{self, Nodes},
     diagnostics,
+    values::{integer, record, text, text_map, texts},
 };
 use semver::Version;
 use tf_plugin::{Diagnostics, Path, Value, provider::Change};
 
 use super::schema;
-use crate::{config::issuer_handle, on_hosts::Read, pki::root_certificate};
+use crate::{config::issuer_handle, on_hosts::Read, x509::root_certificate};
 
 /// The attribute that names the backup from which the data was restored.
 pub(super) const RESTORED: &str = "restored_from";

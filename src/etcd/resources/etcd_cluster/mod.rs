@@ -36,7 +36,6 @@ use runtime::{
 use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
 
 pub(crate) use abandoned::{has_left, is_abandoned, remove_unfinished};
-pub(crate) use schema::cluster_argument as handle_type;
 
 use crate::{
     config::issuer_handle,

@@ -8,7 +8,13 @@ use runtime::config::{
 use tf_plugin::{Attribute, Block, Schema, Type};
 
 use super::final_snapshot;
-use crate::{config::issuer_handle, restore};
+use crate::{
+    config::{
+        cluster_type::{client_certificate, cluster, member},
+        issuer_handle,
+    },
+    restore,
+};
 
 pub(super) fn schema() -> Schema {
     Schema {
@@ -28,63 +34,6 @@ pub(super) fn schema() -> Schema {
             blocks: vec![restore::block(), final_snapshot::block(), timeouts::block()],
         },
     }
-}
-
-/// The type of an entry of `members`.
-pub(super) fn member() -> Type {
-    Type::object([
-        ("name", Type::String),
-        ("host", Type::String),
-        ("address", Type::String),
-        ("peer_url", Type::String),
-        ("client_url", Type::String),
-        ("unit", Type::String),
-        ("data_directory", Type::String),
-        ("configuration_file", Type::String),
-        ("client_certificate", client_certificate()),
-    ])
-}
-
-fn client_certificate() -> Type {
-    Type::object([
-        ("ca_file", Type::String),
-        ("certificate_file", Type::String),
-        ("key_file", Type::String),
-    ])
-}
-
-/// The type of the `cluster` argument of other resources. The value may come from an older state, so the members that
-/// later releases added are optional.
-pub(crate) fn cluster_argument() -> Type {
-    let mut ty = cluster();
-    if let Type::Object(handle) = &mut ty {
-        handle.optional = [
-            "admin_user",
-            "certificate_revocation",
-            "http_gateway",
-            "password_only_clients",
-        ]
-        .map(str::to_owned)
-        .to_vec();
-    }
-    ty
-}
-
-/// The type of the `cluster` output.
-fn cluster() -> Type {
-    Type::object([
-        ("name", Type::String),
-        ("id", Type::String),
-        ("client_name", Type::String),
-        ("admin_user", Type::String),
-        ("certificate_revocation", Type::Bool),
-        ("http_gateway", Type::Bool),
-        ("password_only_clients", Type::Bool),
-        ("client_port", Type::Number),
-        ("peer_port", Type::Number),
-        ("members", Type::map(member())),
-        ("issuer", issuer_handle::ty()),
-    ])
 }
 
 pub(super) fn attributes() -> Vec<Attribute> {

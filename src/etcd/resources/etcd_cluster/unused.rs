@@ -1,6 +1,6 @@
 //! Remembers the clusters that this run creates without data. No client can be using one yet.
 
-use runtime::config::values::text;
+use runtime::values::text;
 use tf_plugin::Value;
 
 use crate::context::{Context, When};

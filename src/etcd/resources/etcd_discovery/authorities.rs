@@ -13,7 +13,7 @@ use planner::{
 };
 use tf_plugin::Value;
 
-use crate::{etcd_status::HostAccess, lifecycle::recorded::Recorded, remote::facts};
+use crate::{etcd_status::HostAccess, recorded::Recorded, remote::facts};
 
 /// The unmanaged CAs on the inspected hosts, and the certificates of their unmanaged members.
 #[derive(Default)]

@@ -3,7 +3,7 @@
 use tf_plugin::{Attribute, Mode, Value};
 
 use super::hcl::{Body, literal, quoted};
-use crate::lifecycle::recorded::{Recorded, hosts_in, schema};
+use crate::recorded::{Recorded, hosts_in, schema};
 
 /// Renders the resource and import blocks in the given order.
 pub(super) fn resources(all: &[Recorded]) -> String {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use planner::config::node::NodeConfig;
 use runtime::{
-    config::values::{text, texts},
     setup::ready,
+    values::{text, texts},
 };
 use tf_plugin::{Attribute, Block, Diagnostics, Schema, Type, Value, provider::DataSource};
 
 use super::inventory::{Inventory, node_for_host};
-use crate::{context::Shared, etcd_status::HostAccess, lifecycle::recorded::Recorded};
+use crate::{context::Shared, etcd_status::HostAccess, recorded::Recorded};
 
 pub(crate) struct EtcdDiscovery(pub(crate) Arc<Shared>);
 

@@ -18,7 +18,7 @@ use planner::{
 use super::{authorities::Authorities, configuration, takeover};
 use crate::{
     etcd_status::HostAccess,
-    lifecycle::recorded::Recorded,
+    recorded::Recorded,
     remote::{credentials, facts},
 };
 

@@ -8,7 +8,7 @@ use planner::{
     etcd_cluster, etcd_step_ca,
     lifecycle::on_hosts::OnHosts as _,
 };
-use runtime::{config::values::texts, setup::ready};
+use runtime::{setup::ready, values::texts};
 use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value,
     provider::{ListResource, Listed},

@@ -4,7 +4,7 @@ use planner::{config::node::NodeConfig, etcd_cluster::Config, options};
 use tf_plugin::Value;
 
 use super::authorities::Adoption;
-use crate::lifecycle::recorded::{Recorded, hosts_in};
+use crate::recorded::{Recorded, hosts_in};
 
 /// Adds the cluster and its CA: the one that it has, or else a new one. A new CA is not shared because, while the members still use the certificates of the
 /// previous tool, they accept every certificate that it issues.

@@ -6,7 +6,7 @@ use planner::{
     etcd_rbac::{Config, Desired, Permission, PermissionConfig, Rules, UserConfig},
     problem::Problems,
 };
-use runtime::config::values::{text, texts};
+use runtime::values::{text, texts};
 use tf_plugin::Value;
 
 use super::maps;

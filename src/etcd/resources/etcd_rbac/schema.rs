@@ -6,7 +6,7 @@ use runtime::config::{
 };
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Schema, Type};
 
-use crate::etcd_cluster::handle_type;
+use crate::config::cluster_type::handle_type;
 
 const DESCRIPTION: &str = "Manages all users and roles of a cluster, and enables authentication. The changes are made \
     from a member's host, so the machine that runs the apply needs no access to etcd's ports. See the [RBAC \

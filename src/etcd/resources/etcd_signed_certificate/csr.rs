@@ -5,7 +5,7 @@ use rustls::pki_types::{CertificateSigningRequestDer, pem::PemObject as _};
 use tf_plugin::{Diagnostic, Path};
 use x509_parser::{certification_request::X509CertificationRequest, prelude::FromDer as _};
 
-use crate::pki::ca_certificate::pem;
+use crate::x509::ca_certificate::pem;
 
 /// The modulus of a 2048-bit RSA key, with the zero byte that keeps it positive.
 const MIN_MODULUS_BYTES: usize = 257;

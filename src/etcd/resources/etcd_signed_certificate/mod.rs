@@ -12,7 +12,7 @@ use planner::{
     name::Name,
     problem::Problems,
 };
-use runtime::{computed, config::values::text, diagnostics, session::new_id, setup::ready};
+use runtime::{computed, diagnostics, session::new_id, setup::ready, values::text};
 use tf_plugin::{
     Diagnostic, Diagnostics, Path, Schema, Value,
     provider::{Change, Current, Outcome, Plan, Resource},
@@ -23,8 +23,9 @@ use crate::{
     config::{cluster_handle, issuer_handle::Handle},
     context::Shared,
     lifecycle::outcome::{created, deleted},
-    pki::{ca_certificate, issuance, revocation, root_certificate},
+    pki::{issuance, revocation},
     remote::hosts::Hosts,
+    x509::{ca_certificate, root_certificate},
 };
 
 /// The attributes that change when the certificate is reissued.

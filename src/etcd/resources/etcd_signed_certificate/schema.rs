@@ -3,7 +3,10 @@
 use runtime::config::attributes::{self, CLUSTER_REFERENCE};
 use tf_plugin::{Attribute, Block, Schema, Type};
 
-use crate::{config::ssh, etcd_cluster::handle_type, pki::revocation};
+use crate::{
+    config::{cluster_type::handle_type, ssh},
+    pki::revocation,
+};
 
 pub(super) fn schema() -> Schema {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);

@@ -9,8 +9,8 @@ use presentation::{
     terminal::{self, Style},
 };
 use runtime::{
-    config::values::{text, texts},
     setup::ready,
+    values::{text, texts},
 };
 use tf_plugin::{Attribute, Block, Diagnostics, Schema, Type, Value, provider::DataSource};
 

@@ -4,7 +4,7 @@ use serde::Deserialize;
 use tf_plugin::json;
 
 use super::resource::Resource;
-use crate::lifecycle::recorded::schema;
+use crate::recorded::schema;
 
 /// The state format version of both OpenTofu and Terraform.
 const VERSION: u64 = 4;

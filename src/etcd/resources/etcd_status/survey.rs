@@ -24,7 +24,7 @@ use super::{
     batch::{self, Part},
     resource::{Depth, Desired, Resource},
 };
-use crate::{clock::now_ms, lifecycle::recorded::Recorded, remote::facts};
+use crate::{clock::now_ms, recorded::Recorded, remote::facts};
 
 /// The number of recent operations that `status --watch` shows.
 const RECENT_OPERATIONS: u32 = 8;

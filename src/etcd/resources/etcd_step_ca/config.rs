@@ -6,15 +6,13 @@ use planner::{
     release::checksums::Archives,
 };
 use runtime::{
-    config::{
-        nodes,
-        values::{integer, record, text, texts},
-    },
+    config::nodes,
     diagnostics,
+    values::{integer, record, text, texts},
 };
 use tf_plugin::{Diagnostics, Path, Value};
 
-use crate::{on_hosts::Read, pki::ca_certificate};
+use crate::{on_hosts::Read, x509::ca_certificate};
 
 use super::{origin, schema};
 

@@ -6,13 +6,10 @@ use planner::{
     problem::Problems,
     text::normalize_pem,
 };
-use runtime::{
-    config::{attributes::certificate_domain, values::text},
-    diagnostics,
-};
+use runtime::{config::attributes::certificate_domain, diagnostics, values::text};
 use tf_plugin::{Attribute, Diagnostics, Type, Value};
 
-use crate::pki::ca_certificate;
+use crate::x509::ca_certificate;
 
 pub(super) fn attributes() -> [Attribute; 8] {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);

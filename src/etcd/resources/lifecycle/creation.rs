@@ -7,9 +7,9 @@ use planner::{
     observation::{facts::Fact, observed::Observed},
 };
 use runtime::{
-    config::values::text,
     diagnostics::{HostError, ToDiagnostic},
     setup::ready,
+    values::text,
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 

@@ -14,8 +14,8 @@ use tf_plugin::{
 use crate::{
     context::{Context, Setup},
     lifecycle::outcome::present,
-    pki::ca_certificate,
     remote::hosts::{Hosts, observe_hosts},
+    x509::ca_certificate,
 };
 
 /// The label that a cluster's creation generates for the names in its certificates.

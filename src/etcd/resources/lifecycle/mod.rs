@@ -6,5 +6,3 @@ pub(crate) mod import;
 pub(crate) mod outcome;
 #[cfg(test)]
 mod properties;
-pub(crate) mod recorded;
-pub(crate) mod state_index;

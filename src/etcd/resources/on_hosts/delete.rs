@@ -8,9 +8,10 @@ use planner::{
     observation::observed::Observed,
 };
 use runtime::{
-    config::{timeouts, values},
+    config::timeouts,
     diagnostics::{self, ToDiagnostic},
     setup::ready,
+    values,
 };
 use tf_plugin::{
     Diagnostics, Value,

@@ -7,10 +7,7 @@ use planner::{
     lifecycle::{on_hosts::OnHosts as _, state_age::StateAge},
     observation::{generation::Generation, observed::Observed},
 };
-use runtime::{
-    config::{settings::SETTINGS, values::text},
-    diagnostics,
-};
+use runtime::{config::settings::SETTINGS, diagnostics, values::text};
 use serde_json::Value as Json;
 use tf_plugin::{Attribute, Diagnostics, Type, Value, json::to_json, provider::Change};
 

@@ -13,12 +13,10 @@ use planner::{
 };
 use runtime::{
     computed,
-    config::{
-        change_plan, nodes,
-        values::{text, texts},
-    },
+    config::{change_plan, nodes},
     diagnostics::{self, errors},
     setup::ready,
+    values::{text, texts},
 };
 use tf_plugin::{
     Diagnostic, Diagnostics, Mode, Path, Value,

@@ -9,11 +9,10 @@ use planner::{
     lifecycle::on_hosts::owner,
     pki::{certificate::Certificate, issuer::Issuer},
 };
-use runtime::{config::values::text, mutex::held};
+use runtime::mutex::held;
 use tokio::time::timeout;
 
-use super::ca_certificate::parse;
-use crate::{context::Context, lifecycle::recorded::Recorded, remote::hosts::Hosts};
+use crate::{context::Context, remote::hosts::Hosts, x509::ca_certificate::parse};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -47,9 +46,14 @@ pub(crate) async fn installed(ca: &Hosts, issuer: &Issuer) -> Option<Vec<Certifi
         .await
         .ok()?
         .ok()?;
-    let records = response.owners.iter().filter_map(Recorded::read);
-    let configured =
-        records.flat_map(|ca| ["signed_chain", "parent_root"].map(|name| text(&ca.values, name)));
+    let parse_json = |text: &str| serde_json::from_str::<serde_json::Value>(text).ok();
+    let records = response
+        .owners
+        .iter()
+        .filter_map(|ca| parse_json(parse_json(&ca.manifest)?["record"].as_str()?));
+    let configured = records.flat_map(|record| {
+        ["signed_chain", "parent_root"].map(|name| record[name].as_str().map(str::to_owned))
+    });
     let texts = response
         .files
         .into_iter()

@@ -1,7 +1,7 @@
 //! An external step-ca. Its provisioner can sign any name, so the password stays on the controller, and each host gets a
 //! one-time token for its own certificate.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use host::{
     Secret,
@@ -9,12 +9,11 @@ use host::{
 };
 use planner::{name::NodeKey, pki::issuer::Issuer};
 use provisioner::token::{self, Grant, Signer};
-use runtime::{config::values::text, diagnostics::HostError};
+use runtime::{diagnostics::HostError, values::text};
 use rustls::pki_types::{CertificateSigningRequestDer, pem::PemObject as _};
 use tf_plugin::Value;
-use tokio::sync::Mutex;
 
-use crate::{clock::now_ms, pki::root_certificate, remote::hosts::Hosts};
+use crate::{clock::now_ms, remote::hosts::Hosts, x509::root_certificate};
 
 /// The default of the step CLI.
 const TOKEN_LIFETIME_S: i64 = 300;
@@ -22,17 +21,12 @@ const TOKEN_LIFETIME_S: i64 = 300;
 /// Only the hosts need a route to the CA, so the controller does not wait long for it.
 const DIRECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-#[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Provisioner {
     urls: Vec<String>,
     root_fingerprint: String,
     name: String,
     password: Secret,
 }
-
-/// The keys that this run has decrypted, which is slow by design.
-#[derive(Default)]
-pub(crate) struct Signers(Mutex<HashMap<Provisioner, Arc<Signer>>>);
 
 impl Provisioner {
     /// `None` for a managed CA. `handle` is the `issuer` object, and `config` has the write-only password.
@@ -97,8 +91,13 @@ impl Provisioner {
     }
 
     async fn signer(&self, hosts: &Hosts, key: &NodeKey) -> Result<Arc<Signer>, HostError> {
-        let mut signers = hosts.context().signers.0.lock().await;
-        if let Some(signer) = signers.get(self) {
+        let mut signers = hosts.context().signers.lock().await;
+        let id = (
+            self.root_fingerprint.clone(),
+            self.name.clone(),
+            self.password.clone(),
+        );
+        if let Some(signer) = signers.get(&id) {
             return Ok(Arc::clone(signer));
         }
         let (encrypted, password) = (self.encrypted_key(hosts, key).await?, self.password.clone());
@@ -110,7 +109,7 @@ impl Provisioner {
                 .unwrap_or(Err("its decryption was aborted"))
                 .map_err(|why| self.unusable(why))?,
         );
-        signers.insert(self.clone(), Arc::clone(&signer));
+        signers.insert(id, Arc::clone(&signer));
         Ok(signer)
     }
 

@@ -15,11 +15,9 @@ use planner::{
 use runtime::{diagnostics::HostError, executor::Ensure, hosts::join_with_grace};
 
 use crate::{
-    pki::{
-        external::{self, Provisioner},
-        root_certificate,
-    },
+    pki::external::{self, Provisioner},
     remote::{hosts::Hosts, requests::ensured},
+    x509::root_certificate,
 };
 
 /// The root certificate from a consumer's host, or `None` if it is missing or has a different

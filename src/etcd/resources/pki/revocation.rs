@@ -13,8 +13,8 @@ use planner::{
     revocation,
 };
 use runtime::{
-    config::values::text,
     diagnostics::{self, HostError},
+    values::text,
 };
 use tf_plugin::{Attribute, Diagnostic, Diagnostics, Path, Type, Value};
 

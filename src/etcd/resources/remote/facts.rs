@@ -12,12 +12,13 @@ use planner::observation::facts::{
     JournalFact, MemberFact, OwnerFact, PortConflict, PortFact, Process, SpaceFact, TlsFault,
     UnitFact,
 };
+pub(crate) use planner::observation::observed::Facts;
 use planner::observation::{generation::Generation, previous_ca::PreviousCa};
 
 use crate::{
     download::Architecture,
-    pki::{ca_certificate, root_certificate},
     remote::session,
+    x509::{ca_certificate, root_certificate},
 };
 
 /// The supported architectures among the observed hosts.
@@ -351,10 +352,6 @@ fn port(fact: proto::PortFact) -> Option<(u16, PortFact)> {
     };
     Some((u16::try_from(fact.port).ok()?, port))
 }
-
-/// Facts by node key.
-pub(crate) type Facts =
-    BTreeMap<planner::name::NodeKey, planner::observation::facts::Fact<HostFacts>>;
 
 /// A request to observe one file, optionally with its content.
 pub(crate) fn file_request(path: &str, content: bool) -> proto::ObserveRequest {

@@ -15,10 +15,7 @@ use planner::{
     name::Name,
     problem::Problems,
 };
-use runtime::{
-    config::{attributes::AWS_CREDENTIALS, values::text},
-    diagnostics::sentence,
-};
+use runtime::{config::attributes::AWS_CREDENTIALS, diagnostics::sentence, values::text};
 use store::{Bucket, KmsCiphertext};
 use tf_plugin::{Attribute, Block, Diagnostic, NestedBlock, Nesting, Path, Type, Value};
 use tokio::sync::OnceCell;

@@ -10,7 +10,7 @@ use planner::{
     },
     problem::Problems,
 };
-use runtime::config::values::text;
+use runtime::values::text;
 use store::Bucket;
 use tf_plugin::{Attribute, Type, Value};
 

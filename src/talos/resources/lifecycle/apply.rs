@@ -8,11 +8,11 @@ use runtime::{
         change_plan::{self, CHANGE_PLAN},
         settings::with_settings,
         timeouts::limits,
-        values::text,
     },
     diagnostics::{self, ToDiagnostic},
     executor, session,
     setup::ready,
+    values::text,
 };
 use talos_planner::{self as planner_artifact, Desired, Observed, Source, Step};
 use tf_plugin::{

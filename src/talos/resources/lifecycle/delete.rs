@@ -2,10 +2,11 @@
 
 use planning::fact::Fact;
 use runtime::{
-    config::{timeouts::limits, values::text},
+    config::timeouts::limits,
     diagnostics::{self, sentence},
     executor,
     setup::ready,
+    values::text,
 };
 use talos_planner::{self as planner_artifact, Observed, Recorded};
 use tf_plugin::{

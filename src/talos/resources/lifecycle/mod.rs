@@ -7,9 +7,9 @@ mod plan;
 mod read;
 
 use runtime::{
-    config::values::text,
     diagnostics::{self, errors, sentence},
     executor,
+    values::text,
 };
 use talos_planner::{self as planner_artifact, Desired, Observed, Refused, Source, Step};
 use tf_plugin::{Diagnostic, Diagnostics, Value, provider::Outcome};

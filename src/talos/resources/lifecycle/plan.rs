@@ -5,12 +5,10 @@ use std::{sync::Arc, time::Duration};
 use formats::problem::Problems;
 use runtime::{
     computed,
-    config::{
-        change_plan,
-        values::{self, text},
-    },
+    config::change_plan,
     diagnostics::{self, ToDiagnostic, errors, sentence},
     setup::ready,
+    values::{self, text},
 };
 use talos_planner::{
     self as planner_artifact, Desired, FactoryCatalog, Observed, Source, Step, check_catalog,

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use planning::fact::Fact;
 use runtime::{
-    config::{change_plan, timeouts, values::text},
+    config::{change_plan, timeouts},
     diagnostics::sentence,
     setup::{not_read, ready},
+    values::text,
 };
 use talos_planner::{Desired, Observed, listed};
 use tf_plugin::{

@@ -1,7 +1,7 @@
 //! Extracts a CA's root certificate from untrusted text.
 
 use planner::pki::trusted_roots::Roots;
-use runtime::config::values::texts;
+use runtime::values::texts;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use sha2::{Digest, Sha256};
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};

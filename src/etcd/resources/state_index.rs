@@ -10,12 +10,10 @@ use std::{
     time::Duration,
 };
 
-use planner::observation::facts::Fact;
+use planner::observation::{facts::Fact, observed::Facts};
 use runtime::mutex::held;
 use tf_plugin::Value;
 use tokio::{sync::watch, time::timeout};
-
-use crate::remote::facts::Facts;
 
 /// The attributes that decide whether an object may be deleted.
 const KEPT_DATA_NOTE: [&str; 3] = ["id", "name", "deletion_protection"];
