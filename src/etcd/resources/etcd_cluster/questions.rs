@@ -67,10 +67,12 @@ pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers
     if stage == Stage::Creation || target.desired.issuer.fingerprint.is_some() {
         answers.registered = registered(target, &mut warnings).await;
         let issuer = &target.desired.issuer;
-        if stage == Stage::PlanCreation
-            && warnings.iter().next().is_none()
-            && authorities::planned(target.hosts.context(), issuer).is_none()
-        {
+        let is_planned = authorities::planned(target.hosts.context(), issuer).is_some();
+        // The same apply may restore the CA, whose own plan reports its state.
+        if is_planned && target.desired.restore.is_some() {
+            warnings = Diagnostics::new();
+        }
+        if stage == Stage::PlanCreation && warnings.iter().next().is_none() && !is_planned {
             answers.authorities = authorities::installed(&target.ca, issuer)
                 .await
                 .unwrap_or_default();

@@ -45,8 +45,7 @@ use crate::{
 };
 
 const READY: &str = "ready";
-const AFTER_RESTORE: &str =
-    "after the restore, correct every user and role that differs from the configuration";
+const AFTER_RESTORE: &str = "after the restore, set the configured passwords, and correct every user and role that differs from the configuration";
 
 pub(crate) struct EtcdRbac(pub(crate) Arc<Shared>);
 

@@ -7,7 +7,7 @@ use planner::{
         check::Stage,
         clock,
         identity::consent_if_rebuilt,
-        on_hosts::{OnHosts, View, check_departures, departures},
+        on_hosts::{OnHosts, View, check_departures, departures, leave_command},
     },
     observation::{generation::Generation, observed::Observed},
 };
@@ -247,6 +247,10 @@ async fn plan_change<K: Kind>(
         .as_ref()
         .is_some_and(|before| before.is_recreated(desired, &machines.known))
     {
+        diagnostics.warning(
+format!("{}: the previous hosts must stay off", titled::<K::Desired>(desired.name().as_str())),
+format!("One that returns would serve its old data, and its backups would count as the latest.\nHint: Erase their \
+                 disks, or run this on each before it reaches the network:\n  {}", leave_command(&desired.owner(), desired.id())));
         computed::unknown(planned, &["status"]);
         preview_creation::<K>(setup, &change.config, planned, read, desired, diagnostics).await;
         return Consent::default();

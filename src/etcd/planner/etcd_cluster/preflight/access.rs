@@ -27,6 +27,9 @@ pub(super) fn announce(before: Option<&Desired>, desired: &Desired, problems: &m
         before.is_some_and(|before| before.trusted_roots != desired.trusted_roots);
     let (mut gains, mut losses) = (Vec::new(), Vec::new());
     for caller in Caller::ALL {
+        if caller == Caller::RevokedClient && !old.checks_revocation && !new.checks_revocation {
+            continue;
+        }
         let was = match caller {
             // Other CAs have signed other certificates.
             Caller::Nameless | Caller::NeighbourClient | Caller::NeighbourMember
@@ -113,7 +116,7 @@ fn gain_hint(caller: Caller, policy: AccessPolicy) -> Option<&'static str> {
              has issued none; kubeadm does."
         }
         (Caller::Anonymous, Admission::Password) => {
-            "Anyone can try passwords and read /metrics, so restrict the port with a firewall."
+            "Keys need a login, but anyone can try passwords and read /metrics, so restrict the port with a firewall."
         }
         _ => return None,
     })
@@ -186,7 +189,10 @@ mod tests {
                 .unwrap_or_default();
             for caller in Caller::ALL {
                 let (was, is) = (before.access().of(caller), after.access().of(caller));
-                if is >= Access::User {
+                let exists = caller != Caller::RevokedClient
+                    || before.checks_revocation
+                    || after.checks_revocation;
+                if exists && is >= Access::User {
                     assert_eq!(
                         gains.contains(caller.label()),
                         is > was,
@@ -219,7 +225,7 @@ mod tests {
 
             Other clusters of the CA can administer this cluster
             Members accept every certificate of the CA. The members of any cluster with admin_user are root here too, and its clients get the roles of the user with their common name.
-            Hint: Admit only this cluster's certificates. Until then, use verify_client_name = false, and no other cluster under this CA.
+            Hint: Admit only this cluster's certificates once all clients have one. Until then, keep other clusters off this CA.
             Cluster k8s changes who has access
             Gain access: clients of the CA's other clusters; members of the CA's other clusters; certificates without subject alternative names; certificates that a previous tool requested.
             Can act as root: certificates of current and former members; members of the CA's other clusters.
@@ -230,13 +236,13 @@ mod tests {
             Cluster k8s changes who has access
             Gain access: users with a password but no certificate; anyone who can reach the port.
             Lose access: clients that a certificate identifies; client certificates with additional names; certificates of current and former members.
-            Hint: Anyone can try passwords and read /metrics, so restrict the port with a firewall. First give every client a password in etcd_rbac, and add a user with the role root for operators. kube-apiserver cannot log in with a password.
+            Hint: Keys need a login, but anyone can try passwords and read /metrics, so restrict the port with a firewall. First give every client a password in etcd_rbac, and add a user with the role root for operators. kube-apiserver cannot log in with a password.
 
             Cluster k8s changes who has access
-            Gain access: clients that a certificate identifies; client certificates with additional names; revoked certificates; certificates of current and former members.
+            Gain access: clients that a certificate identifies; client certificates with additional names; certificates of current and former members.
             Lose access: HTTP clients, such as Patroni; users with a password but no certificate; anyone who can reach the port.
             Can act as root: certificates of current and former members.
-            Hint: Keep certificate_revocation until revoked certificates have expired, or rotate the CA first. Give each service that uses a member's certificate an etcd_client_certificate. Members keep their keys, so if one was ever copied off its host, replace that member first. To keep HTTP clients, set http_gateway = true. First give each password user an etcd_client_certificate with an empty common_name.
+            Hint: Give each service that uses a member's certificate an etcd_client_certificate. Members keep their keys, so if one was ever copied off its host, replace that member first. To keep HTTP clients, set http_gateway = true. First give each password user an etcd_client_certificate with an empty common_name.
         "]].assert_eq(&texts.join("\n"));
     }
 

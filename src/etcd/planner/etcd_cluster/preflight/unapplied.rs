@@ -60,7 +60,8 @@ pub(crate) fn check_any_host_observed(
             "{}. The provider cannot determine whether changes are needed. Nothing was \
              changed.\nHint: Check that the hosts are running and reachable from this machine, \
              and plan again. If this configuration creates or starts them, apply those resources \
-             first with -target. To delete a cluster whose hosts are permanently lost, set \
+             first with -target. If the hosts are permanently lost, see \"All hosts are lost\" in the \
+             guide \"Disaster recovery\". To delete the cluster instead, set \
              forget_unreachable = true and deletion_protection = false, apply, and then destroy.",
             sentences(&unobserved_hosts(desired, observed)).join(". ")
         ),

@@ -181,7 +181,7 @@ impl AccessPolicy {
                 summary: "Other clusters of the CA can administer this cluster",
                 detail: "Members accept every certificate of the CA. The members of any cluster with admin_user are root here \
                          too, and its clients get the roles of the user with their common name.\nHint: Admit only this \
-                         cluster's certificates. Until then, use verify_client_name = false, and no other cluster under this CA.",
+                         cluster's certificates once all clients have one. Until then, keep other clusters off this CA.",
             }),
             _ => None,
         }

@@ -524,7 +524,16 @@ fn is_access_valid(config: &Config, spec: &Spec, problems: &mut Problems) -> boo
         .flaw()
         .filter(|_| config.client_admission.is_some())
     {
-        problems.error(&[flaw.attribute], flaw.summary, flaw.detail);
+        let alias = if spec.is_password_only {
+            "password_only_clients = true"
+        } else {
+            "verify_client_name = false"
+        };
+        let detail = format!(
+            "{} To accept this combination, replace client_admission with {alias}.",
+            flaw.detail
+        );
+        problems.error(&["client_admission"], flaw.summary, detail);
         return false;
     }
     password_only::is_valid(spec, problems)

@@ -211,7 +211,10 @@ fn a_named_admission_refuses_what_its_alias_only_warns_of() {
     };
     assert_eq!(refused_at(Some("ca"), None, None), "");
     assert_eq!(refused_at(None, Some(false), Some("root")), "");
-    assert_eq!(refused_at(Some("ca"), None, Some("root")), "admin_user");
+    assert_eq!(
+        refused_at(Some("ca"), None, Some("root")),
+        "client_admission"
+    );
     assert_eq!(
         refused_at(Some("cluster"), Some(false), None),
         "verify_client_name"
