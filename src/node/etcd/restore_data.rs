@@ -155,7 +155,7 @@ impl<'a> NewData<'a> {
                 Tree::open(&root.checked_path(kept)?)?,
                 Tree::open(Path::new(parent))?,
             );
-            kept.private(name)?.change_owner(self.ids)?;
+            kept.private(name)?.give_to(self.ids)?;
             let moved = kept.move_entry(name.as_ref(), &parent, name.as_ref());
             moved.map_err(|error| {
                 Failed::io("moving the restored data to", Path::new(path), &error)
