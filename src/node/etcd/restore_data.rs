@@ -142,7 +142,7 @@ impl<'a> NewData<'a> {
         sync(wal)
     }
 
-    /// Takes back what was built before the stop, and then moved aside with the old data.
+    /// Retrieves the data that was built before the stop, and then moved aside with the old data.
     fn retrieve(&self, root: &Root) -> Result<(), Failed> {
         for (kept, path) in self
             .request

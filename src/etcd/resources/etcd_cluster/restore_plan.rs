@@ -23,7 +23,7 @@ pub(super) async fn query(
         &view.desired.name,
         Path::attribute("restore").member("from"),
     );
-    let begun = backup_in_progress(&view.desired, &view.observed);
+    let in_progress = backup_in_progress(&view.desired, &view.observed);
     if !is_new && (restore.trigger.is_none() || view.desired.change.is_restore_applied) {
         return;
     }
@@ -33,7 +33,7 @@ pub(super) async fn query(
             Diagnostic::warning(format!("Cluster {name} will not be restored again"), detail)
                 .at(Path::attribute("restore").member("trigger")),
         );
-        view.answers.backup = Some((begun.unwrap_or_else(|| restore.from.clone()), None));
+        view.answers.backup = Some((in_progress.unwrap_or_else(|| restore.from.clone()), None));
         return;
     }
     if let Some(source_member) = restore.source_member() {
@@ -53,7 +53,7 @@ pub(super) async fn query(
         return;
     }
 
-    let chosen = begun.unwrap_or_else(|| restore.from.clone());
+    let chosen = in_progress.unwrap_or_else(|| restore.from.clone());
     let found = match restore::find(config, Subject::cluster(&view.desired), &chosen).await {
         Ok(found) => found,
         // The apply that creates a cluster may also create its backup. An existing cluster must not be stopped for a missing one.

@@ -20,7 +20,7 @@ const CREATING: &str = "creating";
 pub(crate) const FINISHED: &str = "made";
 
 /// Drops the journal entries of finished creations, so that a run treats them as existing resources. A result that Core
-/// did not save cannot be told from one that is in another state.
+/// did not save is indistinguishable from one that is in another state.
 pub(crate) fn drop_finished(facts: &mut Facts) {
     for fact in facts.values_mut() {
         if let Fact::Known(host) = fact {

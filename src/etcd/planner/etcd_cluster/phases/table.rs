@@ -55,7 +55,7 @@ pub(crate) const PHASES: &[Phase] = &[
     // Marks members for the rolling restart below.
     Phase::Steps(When::Existing, restart_on_request::plan),
 
-    // Ends what `reconnect::plan` has begun.
+    // Completes a reconnection that `reconnect::plan` started.
     Phase::Gate(When::Existing, reconnect::update_peer_urls),
 
     // Users, binaries, certificates and files. No client notices these steps.

@@ -26,7 +26,7 @@ pub(crate) enum Caller {
     ClientWithSans,
     HttpClient,
     RevokedClient,
-    /// Its certificate cannot be told from that of a former member (ADR 37).
+    /// Its certificate is indistinguishable from that of a former member (ADR 37).
     Member,
     NeighbourClient,
     NeighbourMember,
