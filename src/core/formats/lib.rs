@@ -13,6 +13,7 @@ pub mod ca;
 pub mod digest;
 pub mod domain;
 pub mod etcd_request;
+pub mod health;
 pub mod issuer;
 pub mod member;
 pub mod name;

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use formats::{
+    health::{MemberHealth, Probe},
     member::{self, Placed},
     quorum::Quorum,
 };
@@ -74,7 +75,7 @@ async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
             ..own.clone()
         };
         let other = observe::member(root, &query).await;
-        if !is_healthy(&other) || other.leader_id != fact.leader_id {
+        if !allows_maintenance(&other) || other.leader_id != fact.leader_id {
             return Ok(format!("postponed: {} is not healthy", member.name));
         }
         healthy.push(member.id);
@@ -115,15 +116,20 @@ async fn defragment(root: &Root, query: &EtcdQuery) -> Result<(), Failed> {
     client.defragment().await.map(|_| ()).map_err(failed)
 }
 
-/// Whether the member is a voter with quorum and no CORRUPT alarm.
-fn is_healthy(fact: &EtcdFact) -> bool {
-    let is_corrupt = fact.alarms.iter().any(|alarm| alarm.kind == "CORRUPT");
-    fact.reachable && fact.linearizable && !fact.is_learner && !is_corrupt
+/// Whether the member is healthy and reports no CORRUPT alarm, during which no member may be disrupted.
+fn allows_maintenance(fact: &EtcdFact) -> bool {
+    let health = MemberHealth::of(Probe {
+        is_reachable: fact.reachable,
+        is_learner: fact.is_learner,
+        leader_id: fact.leader_id,
+        is_linearizable: fact.linearizable,
+    });
+    health.is_healthy() && fact.alarms.iter().all(|alarm| alarm.kind != "CORRUPT")
 }
 
 /// The reason to skip the defragmentation, if there is one.
 fn skip_reason(fact: &EtcdFact) -> Option<String> {
-    if !is_healthy(fact) {
+    if !allows_maintenance(fact) {
         return Some("postponed: the local member is not healthy".to_owned());
     }
     if !fact.error.is_empty() {
@@ -150,6 +156,7 @@ mod tests {
         let summary = |size_mib: i64, used_mib: i64, linearizable| {
             skip_reason(&EtcdFact {
                 reachable: true,
+                leader_id: 1,
                 linearizable,
                 database_size_bytes: size_mib << 20,
                 database_size_in_use_bytes: used_mib << 20,
@@ -165,9 +172,31 @@ mod tests {
     }
 
     #[test]
+    fn maintenance_needs_a_known_leader_and_no_corrupt_alarm() {
+        for (leader_id, alarm, is_allowed) in [
+            (1, "NOSPACE", true),
+            (0, "NOSPACE", false),
+            (1, "CORRUPT", false),
+        ] {
+            let fact = EtcdFact {
+                reachable: true,
+                linearizable: true,
+                leader_id,
+                alarms: vec![crate::proto::EtcdAlarm {
+                    member_id: 0,
+                    kind: alarm.to_owned(),
+                }],
+                ..EtcdFact::default()
+            };
+            assert_eq!(allows_maintenance(&fact), is_allowed, "{fact:?}");
+        }
+    }
+
+    #[test]
     fn nothing_is_defragmented_without_the_member_list() {
         let summary = skip_reason(&EtcdFact {
             reachable: true,
+            leader_id: 1,
             linearizable: true,
             database_size_bytes: 900 << 20,
             error: "member list: timed out".to_owned(),

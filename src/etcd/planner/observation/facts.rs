@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use formats::health::{MemberHealth, Probe};
 pub use planning::fact::Fact;
 use serde::{Deserialize, Serialize};
 
@@ -444,6 +445,23 @@ pub struct EtcdFact {
     /// The response from its peer URL. Only asked of an old member, before the first join.
     #[serde(skip)]
     pub peer: Option<Box<Self>>,
+}
+
+impl EtcdFact {
+    /// The health that this response shows.
+    pub fn health(&self) -> MemberHealth {
+        MemberHealth::of(Probe {
+            is_reachable: self.reachable,
+            is_learner: self.is_learner,
+            leader_id: self.leader_id,
+            is_linearizable: self.linearizable,
+        })
+    }
+
+    /// Whether etcd's authentication denies even the status request. Such a member may still be healthy.
+    pub(crate) fn hides_status(&self) -> bool {
+        !self.reachable && !self.denied.is_empty()
+    }
 }
 
 /// Why a TLS connection to a member failed.

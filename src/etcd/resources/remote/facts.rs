@@ -293,10 +293,10 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
 }
 
 /// The healthy voters among the remote members. The local member is queried first.
-fn healthy_remote_voters(etcd: &[proto::EtcdFact]) -> BTreeSet<u64> {
-    let others = etcd.iter().skip(1);
-    let healthy = others.filter(|etcd| etcd.reachable && etcd.linearizable && !etcd.is_learner);
-    healthy.map(|etcd| etcd.member_id).collect()
+fn healthy_remote_voters(responses: &[proto::EtcdFact]) -> BTreeSet<u64> {
+    let others = responses.iter().skip(1).cloned().map(etcd);
+    let healthy = others.filter(|other| other.health().is_healthy());
+    healthy.map(|other| other.member_id).collect()
 }
 
 fn ca(fact: proto::CaFact) -> CaFact {

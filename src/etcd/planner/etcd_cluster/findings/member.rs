@@ -1,5 +1,6 @@
 //! Findings about the member itself: its membership, data, unit, health and options.
 
+use crate::observation::facts::EtcdFact;
 use formats::quorum::Quorum;
 
 use crate::{
@@ -77,10 +78,7 @@ pub(super) fn running(
     let file = host.files.get(&format!("/etc/systemd/system/{name}"));
     let is_overridden = unit.is_some_and(|unit| drop_in::overriding(unit, file).is_some());
     // A member that denies the request may still be healthy.
-    let refuses = host
-        .etcd
-        .as_ref()
-        .is_some_and(|etcd| !etcd.reachable && !etcd.denied.is_empty());
+    let refuses = host.etcd.as_ref().is_some_and(EtcdFact::hides_status);
     if let Some(relief) = relief(state, key) {
         let sentence = relief.sentence(desired, key);
         found.push(drifted(sentence, Remedy::Relieve(relief)));

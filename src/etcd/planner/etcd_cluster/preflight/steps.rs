@@ -1,5 +1,6 @@
 //! Checks of the steps that a change would take, so that the plan reports what the apply would run into.
 
+use crate::observation::facts::EtcdFact;
 use formats::quorum::Quorum;
 use semver::Version;
 
@@ -123,7 +124,7 @@ fn needs_root_role(preview: &Preview, plan: &Plan) -> Option<String> {
             .nodes
             .keys()
             .filter_map(|key| observed.host(key)?.etcd.as_ref());
-        let is_hidden = hosts.any(|etcd| !etcd.reachable && !etcd.denied.is_empty());
+        let is_hidden = hosts.any(EtcdFact::hides_status);
         let starts = |step: &Step| matches!(step, Step::StartMembers { .. });
         let is_stuck = !plan.blocked.is_empty() && !plan.steps.iter().any(starts);
         return (is_hidden && is_stuck).then(|| "check the health of the members".to_owned());

@@ -134,12 +134,10 @@ impl Observed {
         })
     }
 
-    /// Whether a response is from a voter in the member list that has quorum.
+    /// Whether a response is from a healthy member that the member list has as a voter.
     pub(crate) fn is_serving_voter(&self, etcd: &EtcdFact) -> bool {
         let mut listed = self.members().into_iter().flatten();
-        etcd.reachable
-            && etcd.linearizable
-            && etcd.leader_id != 0
+        etcd.health().is_healthy()
             && listed.any(|member| member.id == etcd.member_id && !member.is_learner)
     }
 
@@ -172,10 +170,10 @@ impl Observed {
                 .is_some_and(|host| host.units.values().any(|unit| unit.has_stale_data))
     }
 
-    /// Whether a node's member is a reachable voter with quorum.
+    /// Whether a node's member is known to be healthy.
     pub fn is_healthy(&self, key: &NodeKey) -> bool {
         self.member(key)
-            .is_some_and(|etcd| etcd.linearizable && !etcd.is_learner && etcd.leader_id != 0)
+            .is_some_and(|etcd| etcd.health().is_healthy())
     }
 
     /// Whether a node's member reports itself as the leader.
@@ -231,7 +229,7 @@ impl Observed {
 mod tests {
     use super::*;
     use crate::etcd_cluster::fixture::{
-        config, desired, etcd_mut, host_mut, key, lose, observed, read, silence,
+        config, desired, etcd_mut, host_mut, key, lose, observed, read, silence, unlist,
     };
 
     #[test]
@@ -252,6 +250,29 @@ mod tests {
         for node in ["1", "2", "3"] {
             assert!(!facts.is_healthy(&key(node)), "{node}");
         }
+    }
+
+    #[test]
+    fn facts_about_the_whole_cluster_do_not_make_a_member_unhealthy() {
+        let changes: [fn(&mut EtcdFact); 3] = [
+            |etcd| etcd.members.clear(),
+            |etcd| etcd.error = "alarms: timed out".to_owned(),
+            |etcd| etcd.alarms = vec![(0, "CORRUPT".to_owned())],
+        ];
+        for change in changes {
+            let mut facts = observed(&desired(1));
+            change(etcd_mut(&mut facts, "1"));
+            assert!(facts.is_healthy(&key("1")), "{:?}", facts.member(&key("1")));
+        }
+    }
+
+    #[test]
+    fn an_old_member_counts_only_while_it_is_a_listed_voter() {
+        let mut facts = observed(&desired(3));
+        let response = etcd_mut(&mut facts, "3").clone();
+        assert!(facts.is_serving_voter(&response));
+        unlist(&mut facts, "3");
+        assert!(!facts.is_serving_voter(&response));
     }
 
     #[test]

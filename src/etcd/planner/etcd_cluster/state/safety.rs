@@ -50,7 +50,7 @@ pub(crate) fn may_disrupt_now(state: &ClusterState<'_>, node: &NodeKey) -> Resul
         .observed
         .host(node)
         .and_then(|host| host.etcd.as_ref());
-    if let Some(etcd) = own.filter(|etcd| !etcd.reachable && !etcd.denied.is_empty()) {
+    if let Some(etcd) = own.filter(|etcd| etcd.hides_status()) {
         // Its return could not be observed.
         let why = etcd.denied.clone();
         return Err(Unsafe::Unanswered { why });

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use formats::quorum::Quorum;
+use formats::{health::MemberHealth, quorum::Quorum};
 
 use crate::{
     etcd_cluster::{
@@ -73,9 +73,9 @@ pub(crate) fn unavailable(desired: &Desired, observed: &Observed) -> Option<Unav
     {
         return None;
     }
-    let is_denied = |etcd: &EtcdFact| !etcd.reachable && !etcd.denied.is_empty();
+
     let mut members = keys().filter_map(|key| observed.host(key)?.etcd.as_ref());
-    if members.any(is_denied) {
+    if members.any(EtcdFact::hides_status) {
         return Some(Unavailable::Denied);
     }
     let unreachable = keys().filter(|key| observed.host(key).is_none()).count();
@@ -124,13 +124,13 @@ pub(crate) fn why_not_healthy(desired: &Desired, observed: &Observed, key: &Node
     match observed.hosts.get(key) {
         None => format!("{label} was not observed"),
         Some(Fact::Unknown(why)) => format!("{label} is unreachable: {why}"),
-        Some(Fact::Known(host)) => match &host.etcd {
-            Some(etcd) if etcd.is_learner => format!("{label} is a learner"),
-            Some(etcd) if etcd.reachable && etcd.leader_id == 0 => {
-                format!("{label} has no leader")
+        Some(Fact::Known(host)) => match host.etcd.as_ref().map(|etcd| (etcd.health(), etcd)) {
+            Some((MemberHealth::Learner, _)) => format!("{label} is a learner"),
+            Some((MemberHealth::NoLeader, _)) => format!("{label} has no leader"),
+            Some((MemberHealth::NoQuorum | MemberHealth::Healthy, _)) => {
+                format!("{label} has no quorum")
             }
-            Some(etcd) if etcd.reachable => format!("{label} has no quorum"),
-            Some(etcd) if !etcd.denied.is_empty() => {
+            Some((_, etcd)) if etcd.hides_status() => {
                 format!("{label} denies access to its status ({})", etcd.denied)
             }
             Some(_) | None => {

@@ -81,10 +81,9 @@ fn response<'a>(
             etcd.denied
         ));
     }
-    let is_healthy = |etcd: &&EtcdFact| {
-        etcd.linearizable && !etcd.is_learner && etcd.leader_id != 0 && etcd.error.is_empty()
-    };
-    if let Some(etcd) = all().map(|(_, _, etcd)| etcd).find(is_healthy) {
+    // The later checks need its alarms, which a response with an error lacks.
+    let is_complete = |etcd: &&EtcdFact| etcd.health().is_healthy() && etcd.error.is_empty();
+    if let Some(etcd) = all().map(|(_, _, etcd)| etcd).find(is_complete) {
         return Ok(etcd);
     }
     Err(match all().next() {
