@@ -9,7 +9,6 @@
 
 #![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
 
-mod auth;
 mod carrier;
 mod codec;
 mod error;

@@ -3,6 +3,7 @@
 //! The host key is always checked. The launcher decides what runs over the connection.
 
 mod algorithms;
+mod auth;
 mod dial;
 mod peer;
 
@@ -22,10 +23,10 @@ use tokio::time::timeout;
 
 use algorithms::{ALGORITHMS, CIPHERS, key_exchanges, same_type, without};
 use dial::dial;
-pub(crate) use peer::Peer;
+use peer::Peer;
 
 use crate::{
-    Error, FirstUse, HostKey, Identity, Target, Timing, auth,
+    Error, FirstUse, HostKey, Identity, Target, Timing,
     error::{HostKeyError, LOGGING_IN},
     known_hosts::{self, KnownKeys},
     profile::{self, Bastion},

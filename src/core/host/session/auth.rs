@@ -21,11 +21,11 @@ use russh::{
     },
 };
 
+use super::peer::Peer;
 use crate::{
     Error, Identity, Secret,
     host_key::type_and_key,
     private_key::{self, KeyError},
-    session::Peer,
 };
 
 /// The most rounds of a keyboard-interactive login; each may have several prompts.
