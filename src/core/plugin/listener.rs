@@ -18,7 +18,7 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 
 use crate::{
-    connection::{Connection, Transport},
+    connection::{ClientGuard, Clients, Connection, Transport},
     handshake::Address,
 };
 
@@ -157,84 +157,5 @@ impl Listener {
             }
         });
         tokio_stream::wrappers::ReceiverStream::new(receiver)
-    }
-}
-
-/// Open connections.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Clients {
-    has_connected: bool,
-    connected: usize,
-}
-
-impl Clients {
-    /// Returns when Core has exited without calling Shutdown: all connections are closed, or none
-    /// was made before `timeout`.
-    pub(crate) async fn disconnected(mut clients: watch::Receiver<Self>, timeout: impl Future) {
-        let connected = tokio::select! {
-            connected = clients.wait_for(|clients| clients.has_connected) => connected.is_ok(),
-            _ = timeout => false,
-        };
-        if connected {
-            // The sender is dropped only together with the listener and all connections.
-            let _ = clients.wait_for(|clients| clients.connected == 0).await;
-        }
-    }
-}
-
-/// Counts a connection until it is dropped.
-pub(crate) struct ClientGuard(watch::Sender<Clients>);
-
-impl ClientGuard {
-    fn enter(clients: watch::Sender<Clients>) -> Self {
-        clients.send_modify(|clients| {
-            clients.has_connected = true;
-            clients.connected += 1;
-        });
-        Self(clients)
-    }
-}
-
-impl Drop for ClientGuard {
-    fn drop(&mut self) {
-        self.0.send_modify(|clients| clients.connected -= 1);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::future::{pending, ready};
-
-    use futures::FutureExt;
-
-    use super::*;
-
-    #[test]
-    fn detects_that_the_last_connection_closed() {
-        let clients = watch::Sender::new(Clients::default());
-        let mut disconnected =
-            Box::pin(Clients::disconnected(clients.subscribe(), pending::<()>()));
-        assert!(
-            disconnected.as_mut().now_or_never().is_none(),
-            "no client has connected yet"
-        );
-        let (first, second) = (
-            ClientGuard::enter(clients.clone()),
-            ClientGuard::enter(clients.clone()),
-        );
-        drop(first);
-        assert!(
-            disconnected.as_mut().now_or_never().is_none(),
-            "one connection is still open"
-        );
-        drop(second);
-        assert!(disconnected.as_mut().now_or_never().is_some());
-    }
-
-    #[test]
-    fn times_out_if_no_client_connects() {
-        let clients = watch::Sender::new(Clients::default());
-        let disconnected = Clients::disconnected(clients.subscribe(), ready(()));
-        assert!(disconnected.now_or_never().is_some());
     }
 }

@@ -17,13 +17,14 @@ use tokio_rustls::TlsAcceptor;
 use tonic::transport::Server;
 
 use crate::{
+    connection::Clients,
     go_plugin::{
         grpc_broker_server::GrpcBrokerServer, grpc_controller_server::GrpcControllerServer,
         grpc_stdio_server::GrpcStdioServer,
     },
     handshake::{self, Address, Handshake},
     health::health_server::HealthServer,
-    listener::{Clients, Listener},
+    listener::Listener,
     log,
     provider::Provider,
     rpc::{Rpc, Work},
