@@ -2,9 +2,7 @@
 
 use std::str::FromStr;
 
-use age::{Decryptor, Identity, pq, x25519};
-
-use crate::sealed::seal;
+use age::{Identity, pq, x25519};
 
 /// Why a text is not an identity file. It never quotes the text, which is secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -67,25 +65,9 @@ fn cause(line: &str) -> &'static str {
     }
 }
 
-/// Checks that an identity file decrypts what is encrypted for `recipients`. If those are invalid or there are none, it
-/// checks only the file.
-///
-/// # Errors
-/// The text is not an identity file, or is that of other recipients.
-pub fn check_identity(text: &str, recipients: &[String]) -> Result<(), InvalidIdentity> {
-    let identities = parse_identities(text)?;
-    let Ok(sample) = seal(&[], recipients) else {
-        return Ok(());
-    };
-    let keys = identities.iter().map(|identity| &**identity);
-    let opened = Decryptor::new(&sample[..]).and_then(|file| file.decrypt(keys));
-    opened.map(|_| ()).map_err(|_| InvalidIdentity::Unrelated)
-}
-
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::sealed::new_identity;
+    use crate::sealed::{check_identity, new_identity};
 
     #[test]
     fn accepts_files_as_editors_save_them() {

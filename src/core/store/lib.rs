@@ -15,6 +15,7 @@ mod directory;
 mod download;
 mod envelope;
 mod error;
+mod file_key;
 mod http;
 mod identity;
 pub mod in_process;
@@ -32,15 +33,17 @@ pub use bucket::{Bucket, Created, Deleted};
 pub use checked::{Checked, Content, WithChecksum};
 pub use delta::NewDelta;
 pub use directory::{Directory, File};
-pub use download::{Download, FileKey, Link};
+pub use download::{Download, Link};
 pub use envelope::{check_envelope, open_envelope};
 pub use error::{Error, Kind, chain};
+pub use file_key::FileKey;
 pub use formats::backup::Credentials;
-pub use identity::{InvalidIdentity, check_identity};
+pub use identity::InvalidIdentity;
 pub use kms::{Kms, KmsCiphertext, default_region};
 pub use passphrase::{InvalidPassphrase, check_passphrase, passphrase_id, protect_key, unlock_key};
 pub use proxy::check_proxy;
 pub use salted::Salted;
 pub use sealed::{
-    InvalidRecipient, Opened, Pieces, Transient, check_recipients, copy_in_pieces, seal,
+    InvalidRecipient, Opened, Pieces, Transient, check_identity, check_recipients, copy_in_pieces,
+    seal,
 };

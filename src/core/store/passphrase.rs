@@ -127,7 +127,7 @@ fn failed(kind: Kind, why: impl Into<String>) -> Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::identity::check_identity;
+    use crate::sealed::check_identity;
 
     const PASSPHRASE: &str = "correct horse battery staple";
 

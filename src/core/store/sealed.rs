@@ -15,9 +15,9 @@ use tokio::sync::mpsc;
 
 use crate::{
     compression::decompressed,
-    download::FileKey,
     error::{Error, Kind},
-    identity::parse_identities,
+    file_key::FileKey,
+    identity::{InvalidIdentity, parse_identities},
 };
 
 /// Why a string is not a valid recipient.
@@ -289,6 +289,21 @@ impl Read for Opened {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
         self.0.read(bytes)
     }
+}
+
+/// Checks that an identity file decrypts what is encrypted for `recipients`. If those are invalid or there are none, it
+/// checks only the file.
+///
+/// # Errors
+/// The text is not an identity file, or is that of other recipients.
+pub fn check_identity(text: &str, recipients: &[String]) -> Result<(), InvalidIdentity> {
+    let identities = parse_identities(text)?;
+    let Ok(sample) = seal(&[], recipients) else {
+        return Ok(());
+    };
+    let keys = identities.iter().map(|identity| &**identity);
+    let opened = Decryptor::new(&sample[..]).and_then(|file| file.decrypt(keys));
+    opened.map(|_| ()).map_err(|_| InvalidIdentity::Unrelated)
 }
 
 #[cfg(test)]

@@ -1,7 +1,5 @@
 //! Downloads one backup without credentials or an identity: from a presigned URL, with its file key.
 
-mod file_key;
-
 use std::time::Duration;
 
 use reqwest::Response;
@@ -9,11 +7,10 @@ use tokio::{sync::mpsc, task::spawn_blocking};
 
 use crate::{
     error::{Error, Kind, chain},
+    file_key::FileKey,
     sealed::{Opened, copy_in_pieces},
     web,
 };
-
-pub use file_key::FileKey;
 
 /// How long the store may send nothing.
 const SILENCE: Duration = Duration::from_secs(30);
