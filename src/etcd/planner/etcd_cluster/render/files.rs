@@ -9,9 +9,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        render::{
-            certificate::admitted, defragmentation, gateway::GatewayFiles, revocation, token_key,
-        },
+        render::{certificate::admitted, defragmentation, gateway::GatewayFiles, revocation},
         spec::{
             access::Admission,
             disks::Disks,
@@ -191,6 +189,18 @@ pub fn fingerprint(desired: &Desired, key: &NodeKey, node: &Node) -> String {
     sha256(text.as_bytes())
 }
 
+/// The `auth-token` option. The method is asymmetric because facts contain the SHA-256 of the key file, and HMAC would
+/// use that very hash as its key.
+fn auth_token(desired: &Desired, key: &NodeKey) -> Option<(&'static str, String)> {
+    let path = desired.token_key_path(key);
+    let ttl = match desired.options.number("auth-token-ttl") {
+        0 => String::new(),
+        seconds => format!(",ttl={seconds}s"),
+    };
+    let value = quote(&format!("jwt,sign-method=ES256,priv-key={path}{ttl}"));
+    desired.is_password_only.then_some(("auth-token", value))
+}
+
 fn line(text: &mut String, name: &str, value: &str) {
     let _ = writeln!(text, "{name}: {value}");
 }
@@ -230,7 +240,7 @@ fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
         .serves_http
         .then(|| (GATEWAY, "true".to_owned()));
     let options = options.into_iter().chain(gateway);
-    let options: Vec<_> = options.chain(token_key::option(desired, key)).collect();
+    let options: Vec<_> = options.chain(auth_token(desired, key)).collect();
     desired.options.in_file(&desired.version, &options)
 }
 

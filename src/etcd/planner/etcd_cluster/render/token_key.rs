@@ -9,7 +9,6 @@ use crate::{
     etcd_cluster::{change::Desired, names, render::running::has_arrived},
     name::NodeKey,
     observation::{facts::FileFact, observed::Observed},
-    options::quote,
 };
 
 /// What to do with the token key on a node's host.
@@ -23,18 +22,6 @@ pub enum TokenKeyAction {
     Generate,
     /// No member uses the key any more.
     Remove,
-}
-
-/// The `auth-token` option. The method is asymmetric because facts contain the SHA-256 of the key file, and HMAC would
-/// use that very hash as its key.
-pub(super) fn option(desired: &Desired, key: &NodeKey) -> Option<(&'static str, String)> {
-    let path = desired.token_key_path(key);
-    let ttl = match desired.options.number("auth-token-ttl") {
-        0 => String::new(),
-        seconds => format!(",ttl={seconds}s"),
-    };
-    let value = quote(&format!("jwt,sign-method=ES256,priv-key={path}{ttl}"));
-    desired.is_password_only.then_some(("auth-token", value))
 }
 
 /// Decides what preparing a node's host does with the token key.
