@@ -26,7 +26,7 @@ use tf_plugin::{
 
 use crate::{
     backup::{
-        bucket, kms, local_directory, passphrase,
+        bucket, encryption, kms, local_directory, passphrase,
         snapshot::{self, Taken},
     },
     config::{cluster_handle, cluster_type::handle_type},
@@ -126,7 +126,7 @@ impl Place {
         let key = NodeKey::parse(&node).map_err(|error| {
             problems.error(&["node"], "Invalid node key", error.to_string());
         });
-        let encryption = bucket::keys(values).checked(None, &mut problems);
+        let encryption = encryption::keys(values).checked(None, &mut problems);
         let compression = Compression::read(values.get("compression").as_str(), &mut problems);
         match key.ok().zip(encryption) {
             Some((key, encryption)) if !problems.has_errors() => {

@@ -1,7 +1,7 @@
-//! Backup storage and encryption settings: the `s3` block and the key attributes beside it.
+//! Backup storage settings: the `s3` block and the attributes beside it.
 
 use planner::{
-    backup::{Keys, S3, S3Config},
+    backup::{S3, S3Config},
     problem::Problems,
 };
 use runtime::{
@@ -11,35 +11,6 @@ use runtime::{
 use store::Credentials;
 use tf_plugin::{Attribute, NestedBlock, Type, Value};
 
-use super::{kms, passphrase};
-
-/// The encryption attributes. `needs` starts the sentence that says who needs `kms:Encrypt`.
-pub(crate) fn key_attributes(needs: &str) -> Vec<Attribute> {
-    let text = |name, description: &str| Attribute::optional(name, Type::String, description);
-    vec![
-        Attribute::optional(
-            "recipients",
-            Type::list(Type::String),
-            "The [age](https://age-encryption.org) public keys to encrypt backups to, as printed \
-             by `age-keygen`. Keep the private keys off the hosts, so that a host can write \
-             backups but cannot read them. Backups need exactly one kind of \
-             encryption: `recipients`, `kms_key_id` or, where it is available, `passphrase`.",
-        ),
-        text(
-            "kms_key_id",
-            &format!(
-                "ID, ARN or alias of the AWS KMS key that encrypts each backup's data key. \
-                 {needs} `kms:Encrypt`, and a restore needs `kms:Decrypt`."
-            ),
-        ),
-        text(
-            "kms_endpoint",
-            "Custom endpoint URL for the KMS API. Default: the AWS endpoint of the key's region.",
-        ),
-        kms::region_attribute(),
-    ]
-}
-
 pub(crate) fn compression_attribute() -> Attribute {
     Attribute::optional(
         "compression",
@@ -47,17 +18,6 @@ pub(crate) fn compression_attribute() -> Attribute {
         "Compression to apply before encryption: `zstd` or `none`. `zstd` is recommended. A restore \
          detects the compression by itself. Default: `none`.",
     )
-}
-
-pub(crate) fn keys(values: &Value) -> Keys {
-    Keys {
-        recipients: texts(values, "recipients"),
-        has_passphrase: !values.get(passphrase::NAME).is_null(),
-        kms_key_id: text(values, "kms_key_id"),
-        kms_endpoint: text(values, "kms_endpoint"),
-        kms_region: text(values, "kms_region"),
-        has_kms_credentials: !values.get(kms::CREDENTIALS).is_null(),
-    }
 }
 
 /// Validates the recipients and the CA certificate, which the planner cannot parse.

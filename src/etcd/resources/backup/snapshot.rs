@@ -21,7 +21,7 @@ use tokio::sync::mpsc;
 use tonic::{Response, Status};
 
 use crate::{
-    backup::{bucket, local_directory},
+    backup::{bucket, encryption, local_directory},
     clock::now_ms,
     config::cluster_handle,
     remote::hosts::Hosts,
@@ -43,7 +43,7 @@ pub(crate) fn attributes() -> Vec<Attribute> {
          directory. Under Terragrunt that directory is a disposable cache, so use an absolute \
          path.",
     )];
-    attributes.extend(bucket::key_attributes("The caller needs"));
+    attributes.extend(encryption::key_attributes("The caller needs"));
     attributes.push(bucket::compression_attribute());
     attributes
 }
@@ -53,7 +53,7 @@ pub(crate) fn destination(values: &Value) -> Result<Destination, Problems> {
     let (mut problems, s3) = (bucket::check(values), values.get("s3"));
     let s3 = s3.as_map().map(|_| bucket::read(s3));
     let directory = text(values, "directory");
-    let (keys, compression) = (bucket::keys(values), values.get("compression").as_str());
+    let (keys, compression) = (encryption::keys(values), values.get("compression").as_str());
     let found = Destination::read(s3.as_ref(), directory, &keys, compression, &mut problems);
     found.filter(|_| !problems.has_errors()).ok_or(problems)
 }

@@ -17,7 +17,7 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value, json};
 
 use super::schema;
 use crate::{
-    backup::{bucket, kms, passphrase},
+    backup::{bucket, encryption, kms, passphrase},
     config::{cluster_handle, issuer_handle},
     on_hosts::Read,
 };
@@ -312,7 +312,7 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         nodes: nodes.entries.clone(),
         schedule: text("schedule"),
         enabled: values.get("enabled").as_bool(),
-        keys: bucket::keys(values),
+        keys: encryption::keys(values),
         compression: text("compression"),
         s3: s3.as_map().map(|_| bucket::read(s3)),
         directory: text("directory"),

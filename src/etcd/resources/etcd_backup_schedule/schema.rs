@@ -7,7 +7,7 @@ use runtime::config::{
 use tf_plugin::{Attribute, Block, NestedBlock, Schema, Type};
 
 use crate::{
-    backup::{bucket, kms, passphrase},
+    backup::{bucket, encryption, kms, passphrase},
     config::{cluster_type::handle_type, issuer_handle},
 };
 
@@ -105,7 +105,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
              values to the hosts.",
         ),
     ];
-    attributes.extend(bucket::key_attributes("The hosts need"));
+    attributes.extend(encryption::key_attributes("The hosts need"));
     attributes.push(bucket::compression_attribute());
     attributes.extend(attributes::deletion(
         "backup schedule",
