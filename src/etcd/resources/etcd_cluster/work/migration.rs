@@ -9,7 +9,7 @@ use runtime::{diagnostics::HostError, executor::Ensure};
 
 use super::{ClusterWork, held};
 use crate::{
-    etcd_cluster::{migration::old_member, observe},
+    etcd_cluster::observe::{self, old_member},
     remote::requests::ensured,
 };
 

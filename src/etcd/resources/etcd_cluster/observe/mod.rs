@@ -1,5 +1,7 @@
 //! The observation requests for the hosts of members.
 
+mod old_members;
+
 use std::{net::SocketAddr, time::Duration};
 
 use futures::future::join_all;
@@ -19,6 +21,8 @@ use planner::{
 };
 use runtime::diagnostics::HostError;
 use tokio::time::{Instant, sleep};
+
+pub(super) use old_members::{add_old_members, old_member};
 
 use crate::remote::{
     facts::{Facts, from_response},
@@ -137,7 +141,7 @@ async fn of_nodes(
             observed.hosts.insert(key.clone(), fact);
         }
     }
-    super::migration::add_old_members(hosts, desired, &mut observed, limit).await;
+    add_old_members(hosts, desired, &mut observed, limit).await;
     // Last, so that no member list is newer than this observation.
     for key in without_data(desired, &observed) {
         if let Some(mut fact) = again(&observed, key).await {
