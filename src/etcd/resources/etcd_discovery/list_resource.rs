@@ -15,7 +15,7 @@ use tf_plugin::{
 };
 
 use super::inventory::{Inventory, node_for_host};
-use crate::{context::Shared, etcd_status::HostAccess, lifecycle::import};
+use crate::{context::Shared, etcd_status::HostAccess, lifecycle::identity};
 
 const GUIDE: &str = "Requires Terraform 1.14 or later. OpenTofu users can run the `discover` command instead. See \
     [Take over an existing cluster](../guides/take-over-an-existing-cluster.md#with-terraform-query).";
@@ -166,7 +166,7 @@ impl ListResource for ListOnHosts {
             .filter(|resource| is_unfiltered || names.contains(&resource.name))
             .map(|resource| Listed {
                 display_name: resource.name,
-                identity: import::identity_of(&resource.values),
+                identity: identity::of(&resource.values),
                 state: resource.values,
             });
         (listed.collect(), diagnostics)

@@ -5,10 +5,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use host::proto::ObserveRequest;
 use planner::config::node::NodeConfig;
-use runtime::{config::nodes, diagnostics::ToDiagnostic, setup::ready};
+use runtime::{diagnostics::ToDiagnostic, setup::ready};
 use tf_plugin::{
     Diagnostic, Diagnostics, Schema, Value, json,
-    provider::{Identity, Import, Outcome},
+    provider::{Import, Outcome},
 };
 
 use crate::{
@@ -25,36 +25,6 @@ const SCOPE: &str = "certificate_scope";
 const LOGIN: [&str; 3] = ["user", "ssh_profile", "host_key"];
 
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// The identity schema of a resource on hosts.
-pub(crate) fn identity() -> Identity {
-    Identity {
-        version: 0,
-        attributes: vec![
-            ("name", "Name of the resource."),
-            (
-                "hosts",
-                "Comma-separated hosts of the resource's nodes, ordered by node key.",
-            ),
-        ],
-    }
-}
-
-pub(crate) fn identity_of(state: &Value) -> Value {
-    let read = nodes::read(state.get("nodes"), &mut Diagnostics::new());
-    let hosts: Vec<&str> = read
-        .entries
-        .values()
-        .map(|config| config.host.as_str())
-        .collect();
-    if read.is_unknown {
-        return Value::Null;
-    }
-    Value::object([
-        ("name", state.get("name").clone()),
-        ("hosts", Value::string(hosts.join(","))),
-    ])
-}
 
 /// Parses an import ID or identity into a name and hosts.
 pub(super) fn split(target: &Import) -> Option<(String, Vec<String>)> {

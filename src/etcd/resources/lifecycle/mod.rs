@@ -2,6 +2,7 @@
 
 pub(crate) mod creation;
 pub(crate) mod deletion;
+pub(crate) mod identity;
 pub(crate) mod import;
 pub(crate) mod outcome;
 #[cfg(test)]

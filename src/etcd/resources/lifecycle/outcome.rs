@@ -6,11 +6,11 @@ use tf_plugin::{
     provider::{Change, Current, Outcome},
 };
 
-use crate::lifecycle::import;
+use crate::lifecycle::identity;
 
 /// An object with its identity.
 pub(crate) fn present(state: Value, private: Vec<u8>, diagnostics: Diagnostics) -> Outcome {
-    let identity = import::identity_of(&state);
+    let identity = identity::of(&state);
     Outcome {
         state,
         private,

@@ -13,7 +13,7 @@ use tf_plugin::{Attribute, Diagnostics, Type, Value, json::to_json, provider::Ch
 
 use super::{Kind, OBSERVE_TIMEOUT, Target, titled};
 use crate::{
-    lifecycle::{import, outcome::without_hosts},
+    lifecycle::{identity, outcome::without_hosts},
     remote::{hosts::observe_hosts, requests::ensure},
 };
 
@@ -61,7 +61,7 @@ pub(super) fn check<K: Kind>(state: &Value, config: Option<&Value>, age: &StateA
         return Diagnostics::new();
     }
     let name = text(state, "name").unwrap_or_default();
-    let hosts = text(&import::identity_of(state), "hosts").unwrap_or_default();
+    let hosts = text(&identity::of(state), "hosts").unwrap_or_default();
     let (what, digest) = (titled::<K::Desired>(&name), config.map(digest::<K>));
     diagnostics::problems(age.check(&what, &format!("{name}@{hosts}"), digest.as_deref()))
 }

@@ -48,7 +48,7 @@ use crate::{
     backup::bucket,
     config::issuer_handle,
     context::{Context, Shared},
-    lifecycle::{import, outcome::present},
+    lifecycle::{identity, import, outcome::present},
     remote::{
         facts::Facts,
         hosts::{Hosts, observe_hosts},
@@ -354,7 +354,7 @@ impl<K: Kind> Resource for HostResource<K> {
     }
 
     fn identity(&self) -> Option<Identity> {
-        Some(import::identity())
+        Some(identity::schema())
     }
 
     async fn validate(&self, config: &Value) -> Diagnostics {

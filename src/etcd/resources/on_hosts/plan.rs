@@ -32,7 +32,7 @@ use super::{
 use crate::{
     clock::now_ms,
     context::{Setup, known_archives},
-    lifecycle::{creation, import, outcome::stores_settings},
+    lifecycle::{creation, identity, outcome::stores_settings},
     remote::session,
 };
 
@@ -98,7 +98,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
         }
         diagnostics.extend(found);
     }
-    let identity = import::identity_of(&planned);
+    let identity = identity::of(&planned);
     Plan {
         planned,
         private,
