@@ -17,9 +17,11 @@ use planner::observation::{generation::Generation, previous_ca::PreviousCa};
 
 use crate::{
     download::Architecture,
-    remote::session,
     x509::{ca_certificate, root_certificate},
 };
+
+/// The journal phase of a finished creation, until a refresh sees the resource in a state.
+pub(super) const FINISHED: &str = "made";
 
 /// The supported architectures among the observed hosts.
 pub(crate) fn architectures(facts: &Facts) -> BTreeSet<Architecture> {
@@ -84,7 +86,7 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
                 id: entry.id,
                 fingerprint: entry.fingerprint,
                 by: entry.by,
-                is_finished: entry.phase == session::FINISHED,
+                is_finished: entry.phase == FINISHED,
                 since_ms: entry.started_ms,
             }),
         generation: generation.and_then(|file| serde_json::from_str(&file.content?).ok()),

@@ -11,13 +11,14 @@ use runtime::{diagnostics::HostError, executor::Ensure};
 
 pub(crate) use locking::{Locked, lock, lock_reached};
 
-use crate::remote::{facts::Facts, hosts::Hosts, requests::ensured};
+use crate::remote::{
+    facts::{FINISHED, Facts},
+    hosts::Hosts,
+    requests::ensured,
+};
 
 /// The journal phase of a creation in progress.
 const CREATING: &str = "creating";
-
-/// The journal phase of a finished creation, until a refresh sees the resource in a state.
-pub(crate) const FINISHED: &str = "made";
 
 /// Drops the journal entries of finished creations, so that a run treats them as existing resources. A result that Core
 /// did not save is indistinguishable from one that is in another state.

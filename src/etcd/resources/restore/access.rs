@@ -8,19 +8,12 @@ use planner::backup::{
 };
 use store::Bucket;
 
-use super::{Error, Keys, backup::Key};
+use super::{
+    Error, Keys,
+    backup::{Key, Saved},
+};
 
 const MAX_RECORD_BYTES: u64 = 16 << 20;
-
-#[derive(Default)]
-pub(crate) struct Saved {
-    /// `None` without a record.
-    pub(crate) revoked: Option<BTreeSet<u64>>,
-    /// With the time of their record, in Unix milliseconds.
-    pub(crate) rules: Option<(Rules, i64)>,
-    /// Why a record could not be used. That must not prevent a recovery.
-    pub(crate) error: Option<String>,
-}
 
 /// Reads the newest record of each schedule. `files` is the listing of `folder`.
 pub(super) async fn find(

@@ -1,12 +1,13 @@
 //! A located backup, and how to read it.
 
 use std::{
+    collections::BTreeSet,
     io::{self, Cursor, Read},
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use planner::backup::Manifest;
+use planner::backup::{Manifest, access::Rules};
 use store::{
     Bucket, FileKey, Kms, Link, Opened, Salted, WithChecksum, check_envelope, open_envelope,
 };
@@ -56,7 +57,18 @@ pub(crate) struct Backup {
     /// snapshot: the SHA-256 of that file, or empty if it is unknown.
     pub(crate) offline_sha256: Option<String>,
     pub(crate) replay: Replay,
-    pub(crate) saved: super::access::Saved,
+    pub(crate) saved: Saved,
+}
+
+/// The newest saved users, roles and revocations of the cluster.
+#[derive(Default)]
+pub(crate) struct Saved {
+    /// `None` without a record.
+    pub(crate) revoked: Option<BTreeSet<u64>>,
+    /// With the time of their record, in Unix milliseconds.
+    pub(crate) rules: Option<(Rules, i64)>,
+    /// Why a record could not be used. That must not prevent a recovery.
+    pub(crate) error: Option<String>,
 }
 
 /// What follows the snapshot in a point-in-time recovery.

@@ -68,7 +68,7 @@ pub(super) async fn open(keys: &Keys<'_>, place: Place, name: &str) -> Result<Ba
         None
     };
     Ok(Backup {
-        saved: super::access::Saved::default(),
+        saved: super::backup::Saved::default(),
         place,
         name: name.to_owned(),
         manifest: None,

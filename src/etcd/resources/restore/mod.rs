@@ -511,7 +511,7 @@ impl Keys<'_> {
             whole: OnceCell::new(),
             stored_size: 0,
             replay: Replay::default(),
-            saved: access::Saved::default(),
+            saved: backup::Saved::default(),
             offline_sha256: None,
         })
     }
