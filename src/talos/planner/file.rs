@@ -1,8 +1,25 @@
-//! Image formats, and Proxmox's rules for file, storage and node names.
+//! Image files: their formats, checksums and locations, and Proxmox's rules for file, storage and node names.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+
+/// The checksum and size that identify one build of an image.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Bytes {
+    pub sha256: String,
+    pub size_bytes: u64,
+}
+
+/// The location of a file on a Proxmox storage.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct VolumeKey {
+    pub storage: String,
+    /// Empty on a shared storage.
+    pub node: String,
+    /// `iso/NAME`.
+    pub volume: String,
+}
 
 /// The `image_format` attribute.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]

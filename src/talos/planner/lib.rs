@@ -15,6 +15,7 @@ mod findings;
 mod fixture;
 mod imager;
 mod import;
+mod imported_file;
 mod observed;
 mod overlay;
 mod plan;
@@ -37,16 +38,16 @@ pub use config::{
 };
 pub use desired::{Desired, Installer, Source, Tagged, Target, Transfer};
 pub use extension::{Lookup, look_up};
-pub use file::{ContentKind, Format, volid};
+pub use file::{Bytes, ContentKind, Format, VolumeKey, volid};
 pub use findings::{MODIFIED_FILE, Wait, forget_unreachable};
 pub use imager::{
     ImagerInputs, ImagerLayout, ImagerOutput, ImagerOverlay, ImagerRun, default_base_installer,
     default_imager,
 };
-pub use import::{ImportedFile, check_imported};
+pub use import::check_imported;
+pub use imported_file::ImportedFile;
 pub use observed::{
-    Absent, Bytes, Observed, ObservedLocalFile, ObservedStorage, ObservedTag, Refused, VolumeKey,
-    schematic_at,
+    Absent, Observed, ObservedLocalFile, ObservedStorage, ObservedTag, Refused, schematic_at,
 };
 pub use overlay::check_overlay;
 pub use plan::{

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     desired::{Desired, Source},
+    file::{Bytes, VolumeKey},
     recorded::Recorded,
     reference::FactoryUrl,
     schematic::SchematicId,
@@ -63,16 +64,6 @@ pub enum Refused {
     Login(String),
     /// The cluster's certificate is not trusted.
     Certificate(String),
-}
-
-/// The location of a file on a Proxmox storage.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct VolumeKey {
-    pub storage: String,
-    /// Empty on a shared storage.
-    pub node: String,
-    /// `iso/NAME`.
-    pub volume: String,
 }
 
 /// An object that the Proxmox cluster reports as nonexistent.
@@ -147,13 +138,6 @@ impl ObservedLocalFile {
             && self.size_bytes == bytes.size_bytes
             && sha256.is_none_or(|sha256| *sha256 == bytes.sha256)
     }
-}
-
-/// The checksum and size that identify one build of an image.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Bytes {
-    pub sha256: String,
-    pub size_bytes: u64,
 }
 
 /// The key of a schematic in [`Observed::schematics`].
@@ -245,5 +229,35 @@ impl Observed {
         let tag = self.tags.get(&desired.artifact.as_ref()?.to_string())?;
         let actual = tag.known()?.as_ref()?;
         (actual.content.as_deref() == Some(&desired.content())).then_some(actual)
+    }
+}
+
+impl Recorded {
+    /// Drops obsolete files that are missing or were overwritten. Records the Proxmox cluster, and
+    /// the nodes that see each shared file.
+    pub fn reconcile(&mut self, desired: &Desired, actual: &Observed) {
+        self.files.retain(|file| {
+            let fact = actual.storage(&file.storage, &file.node);
+            let is_missing_or_modified = matches!(fact, Some(Fact::Known(storage))
+                if storage.files.get(&file.volume) != Some(&file.bytes.size_bytes));
+            desired.includes(file) || !is_missing_or_modified
+        });
+        self.local.retain(|local| {
+            let is_missing = matches!(actual.local.get(&local.path), Some(Fact::Known(None)));
+            desired.local_file.as_ref() == Some(&local.path) || (local.is_owned && !is_missing)
+        });
+        if self.files.is_empty() {
+            self.cluster = None;
+        } else if self.cluster.is_none() {
+            self.cluster.clone_from(&actual.cluster);
+        }
+        for file in self.files.iter_mut().filter(|file| file.is_shared) {
+            let nodes = actual.storages.get(&file.storage).into_iter().flatten();
+            let viewers = nodes.filter(|(_, fact)| {
+                let actual = fact.known().filter(|actual| actual.is_shared);
+                actual.is_some_and(|actual| actual.files.contains_key(&file.volume))
+            });
+            file.seen_from.extend(viewers.map(|(node, _)| node.clone()));
+        }
     }
 }

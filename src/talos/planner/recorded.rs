@@ -3,13 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use planning::fact::Fact;
 use serde::{Deserialize, Serialize};
 
 use super::{
     desired::{Desired, Source, Tagged},
-    import::ImportedFile,
-    observed::{Bytes, Observed, VolumeKey},
+    file::{Bytes, VolumeKey},
+    imported_file::ImportedFile,
     step::{Step, StepOutcome},
 };
 
@@ -22,7 +21,7 @@ pub struct Recorded {
     pub schematic_factory: Option<String>,
     /// The most recently fetched or built image.
     pub image: Option<RecordedImage>,
-    /// The Proxmox cluster that has the files. See [`Observed::cluster`].
+    /// The Proxmox cluster that has the files. See [`crate::Observed::cluster`].
     #[serde(default)]
     pub cluster: Option<String>,
     pub files: Vec<RecordedFile>,
@@ -262,34 +261,6 @@ impl Recorded {
                 volume,
                 ..
             } => self.files.retain(|file| !file.is_at(storage, node, volume)),
-        }
-    }
-
-    /// Drops obsolete files that are missing or were overwritten. Records the Proxmox cluster, and
-    /// the nodes that see each shared file.
-    pub fn reconcile(&mut self, desired: &Desired, actual: &Observed) {
-        self.files.retain(|file| {
-            let fact = actual.storage(&file.storage, &file.node);
-            let is_missing_or_modified = matches!(fact, Some(Fact::Known(storage))
-                if storage.files.get(&file.volume) != Some(&file.bytes.size_bytes));
-            desired.includes(file) || !is_missing_or_modified
-        });
-        self.local.retain(|local| {
-            let is_missing = matches!(actual.local.get(&local.path), Some(Fact::Known(None)));
-            desired.local_file.as_ref() == Some(&local.path) || (local.is_owned && !is_missing)
-        });
-        if self.files.is_empty() {
-            self.cluster = None;
-        } else if self.cluster.is_none() {
-            self.cluster.clone_from(&actual.cluster);
-        }
-        for file in self.files.iter_mut().filter(|file| file.is_shared) {
-            let nodes = actual.storages.get(&file.storage).into_iter().flatten();
-            let viewers = nodes.filter(|(_, fact)| {
-                let actual = fact.known().filter(|actual| actual.is_shared);
-                actual.is_some_and(|actual| actual.files.contains_key(&file.volume))
-            });
-            file.seen_from.extend(viewers.map(|(node, _)| node.clone()));
         }
     }
 

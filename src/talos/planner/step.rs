@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     desired::Tagged,
+    file::{Bytes, VolumeKey},
     imager::ImagerOutput,
-    observed::{Bytes, VolumeKey},
 };
 
 /// One action of an apply. Every step is safe to repeat and to interrupt.

@@ -7,7 +7,8 @@ use planning::fact::Fact;
 use super::{Finding, other_build, problem};
 use crate::{
     desired::{Desired, Target, Transfer},
-    observed::{Absent, Bytes, Observed, ObservedStorage},
+    file::Bytes,
+    observed::{Absent, Observed, ObservedStorage},
     recorded::RecordedFile,
     step::{FilePlace, Step, listed},
 };

@@ -12,7 +12,8 @@ use planning::fact::Fact;
 
 use super::{
     desired::{Desired, Source},
-    observed::{Bytes, Observed},
+    file::Bytes,
+    observed::Observed,
     recorded::Recorded,
     step::Step,
 };

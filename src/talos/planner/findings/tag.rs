@@ -5,8 +5,9 @@ use planning::fact::Fact;
 use super::Finding;
 use crate::{
     desired::{Desired, Installer, Source, Tagged},
+    file::Bytes,
     imager::ImagerOutput,
-    observed::{Bytes, Observed, ObservedTag},
+    observed::{Observed, ObservedTag},
     step::Step,
 };
 
