@@ -13,6 +13,7 @@
 
 mod api;
 mod connection;
+mod encode;
 mod error;
 #[cfg(test)]
 mod properties;

@@ -2,7 +2,7 @@
 
 use reqwest::Method;
 
-use crate::api::{encode, refusal::Subject};
+use crate::{api::refusal::Subject, encode};
 
 /// A request without a streamed body.
 #[derive(Debug)]

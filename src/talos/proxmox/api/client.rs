@@ -11,6 +11,7 @@ use crate::{
     Error, Kind, Setting, Settings,
     api::{
         answer::{self, Answer},
+        body::FileBody,
         call::Call,
         refusal::Subject,
     },
@@ -18,7 +19,6 @@ use crate::{
         login::{Auth, Login, TicketAnswer},
         trust,
     },
-    transfer::body::FileBody,
 };
 
 /// A client for one cluster. Clones are cheap and share the login and connections.

@@ -6,7 +6,7 @@ use reqwest::header::{AUTHORIZATION, COOKIE, HeaderMap, HeaderName, HeaderValue}
 use serde::Deserialize;
 use tokio::sync::Mutex;
 
-use crate::{Credentials, Kind, Secret, Setting};
+use crate::{Credentials, Kind, Secret, Setting, encode};
 
 /// When a ticket is renewed. Tickets are valid for two hours (`pveum.adoc`), which leaves a margin
 /// for long requests.
@@ -112,13 +112,13 @@ impl Login {
         {
             return Ok(auth.clone());
         }
-        let form = crate::api::encode::form(&[("username", user), ("password", password.expose())]);
+        let form = encode::form(&[("username", user), ("password", password.expose())]);
         let answer = obtain(form).await?;
         if answer.needs_second_factor != 0 {
             return Err(Kind::SecondFactor.into());
         }
         held.serial += 1;
-        let ticket = Secret::new(crate::api::encode::percent(&answer.ticket));
+        let ticket = Secret::new(encode::percent(&answer.ticket));
         let auth = Auth::Ticket {
             serial: held.serial,
             cookie: sensitive(&format!("PVEAuthCookie={}", ticket.expose()))?,

@@ -1,6 +1,5 @@
 //! Uploads, and downloads by a node.
 
-pub(crate) mod body;
 pub(crate) mod distribute;
 pub(crate) mod download;
 pub(crate) mod leftover;

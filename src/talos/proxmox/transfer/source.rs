@@ -1,11 +1,11 @@
 //! The data of an upload, which is reopened for every attempt.
 
-use std::{fmt, io, path::Path, pin::Pin, sync::Arc};
+use std::{fmt, io, path::Path, sync::Arc};
 
 use futures::future::BoxFuture;
 use tokio::{fs::File, io::AsyncRead};
 
-pub(crate) type Reader = Pin<Box<dyn AsyncRead + Send + Sync>>;
+use crate::api::body::Reader;
 
 type Open = Arc<dyn Fn() -> BoxFuture<'static, io::Result<Reader>> + Send + Sync>;
 

@@ -14,11 +14,11 @@ use tracing::{info, warn};
 use crate::{
     Action, Client, ContentKind, Error, Kind, Leftover, Source, Upid, Volume,
     api::{
+        body::{FileBody, Meter},
         call,
         refusal::{self, Subject},
     },
     storage::name,
-    transfer::body::{FileBody, Meter},
 };
 
 /// The destination and options of an upload.

@@ -17,9 +17,11 @@ use std::{
 
 use bytes::{Bytes, BytesMut};
 use http_body::{Body, Frame, SizeHint};
-use tokio::io::ReadBuf;
+use tokio::io::{AsyncRead, ReadBuf};
 
-use crate::{ContentKind, transfer::source::Reader};
+use crate::ContentKind;
+
+pub(crate) type Reader = Pin<Box<dyn AsyncRead + Send + Sync>>;
 
 /// The size of the read buffer. Apart from TLS and socket buffers, this is all the memory that an
 /// upload uses.
