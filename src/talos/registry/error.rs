@@ -4,12 +4,46 @@ use std::{error::Error as StdError, fmt, io, path::PathBuf, time::Duration};
 
 use crate::{
     credentials::CredentialsError,
-    digest::Digest,
+    digest::{Digest, DigestError},
     manifest::ManifestError,
     reference::{Reference, ReferenceError},
-    source::ImageError,
     tls::CaError,
 };
+
+/// A local file or directory is not a valid image.
+#[derive(Debug, thiserror::Error)]
+pub enum ImageError {
+    #[error("failed to read {}", path.display())]
+    Read { path: PathBuf, source: io::Error },
+    #[error("the archive {} is compressed; decompress it first", path.display())]
+    Compressed { path: PathBuf },
+    #[error("{} is not an image: it has neither the manifest.json of a Docker archive nor the \
+     oci-layout file of an OCI layout", path.display())]
+    UnknownFormat { path: PathBuf },
+    #[error("{} does not contain {name}", path.display())]
+    Missing { path: PathBuf, name: String },
+    #[error("{name} in {} is invalid: {reason}", path.display())]
+    Part {
+        path: PathBuf,
+        name: String,
+        reason: String,
+    },
+    /// A file does not match the digest in its name.
+    #[error("{name} in {} is corrupted: its digest is {found}", path.display())]
+    Corrupted {
+        path: PathBuf,
+        name: String,
+        /// The actual digest.
+        found: Digest,
+    },
+    #[error(transparent)]
+    Digest(#[from] DigestError),
+    #[error("invalid manifest in {}", path.display())]
+    Manifest {
+        path: PathBuf,
+        source: ManifestError,
+    },
+}
 
 /// The operation that failed.
 #[derive(Clone, Debug, PartialEq, Eq)]

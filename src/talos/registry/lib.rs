@@ -35,7 +35,7 @@ pub use artifact::{Artifact, FoundArtifact, TITLE, hash};
 pub use client::{Registries, Settings};
 pub use credentials::{Credentials, CredentialsError, CredentialsFileError, HelperError, Keychain};
 pub use digest::{Digest, DigestError, Hasher};
-pub use error::{Error, RequestContext};
+pub use error::{Error, ImageError, RequestContext};
 pub use image::Image;
 pub use manifest::{
     Body, Descriptor, ImageManifest, Index, Manifest, ManifestError, Platform, media_type,
@@ -44,6 +44,5 @@ pub use progress::{Progress, Transferred};
 pub use push::{Outcome, Pushed};
 pub use reference::{Reference, ReferenceError, Repository};
 pub use secret::Secret;
-pub use source::ImageError;
 pub use tag::Found;
 pub use tls::CaError;
