@@ -15,10 +15,9 @@ use tokio::{fs::File, io::AsyncWriteExt};
 use tonic::{Response, Status};
 
 use super::{
-    cache::{self, IMAGE_LIMIT_BYTES},
+    cache::{self, Fetched, IMAGE_LIMIT_BYTES},
     config::BuildHost,
     error::ArtifactError,
-    factory::Fetched,
     progress::Progress,
 };
 use crate::context::Context;

@@ -13,8 +13,6 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use talos_planner::VolumeKey;
 
-use super::factory::Fetched;
-
 /// A failed operation on a local image file.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
@@ -334,6 +332,14 @@ fn rename(from: &Path, to: &Path) -> Result<(), Error> {
         path: to.to_owned(),
         source,
     })
+}
+
+/// The size and checksum of a fetched image.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Fetched {
+    pub(crate) size_bytes: u64,
+    /// Lowercase hexadecimal.
+    pub(crate) sha256: String,
 }
 
 /// A writer that hashes what it forwards.

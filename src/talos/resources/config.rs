@@ -14,6 +14,29 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use crate::services::Services;
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// `talos_artifact`.
+    Artifact,
+    /// `talos_artifact_copy`.
+    Copy,
+}
+
+impl Kind {
+    pub(super) fn config(
+        self,
+        values: &Value,
+        services: Option<&Services>,
+        server_id: Option<String>,
+        diagnostics: &mut Diagnostics,
+    ) -> Read {
+        match self {
+            Self::Artifact => artifact(values, services, server_id, diagnostics),
+            Self::Copy => copy(values, diagnostics),
+        }
+    }
+}
+
 /// A parsed configuration.
 pub(super) struct Read {
     /// `None` if the configuration is invalid or not fully known.
@@ -63,7 +86,7 @@ fn keeps_previous(values: &Value) -> bool {
 }
 
 /// Parses a `talos_artifact`. `services` is `None` until the provider is configured.
-pub(super) fn artifact(
+fn artifact(
     values: &Value,
     services: Option<&Services>,
     server_id: Option<String>,

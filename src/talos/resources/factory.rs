@@ -15,7 +15,10 @@ use sha2::{Digest, Sha256};
 use talos_planner::FactoryUrl;
 use tokio::{fs::File, io::AsyncWriteExt};
 
-use super::{cache::Hashing, progress::Progress};
+use super::{
+    cache::{Fetched, Hashing},
+    progress::Progress,
+};
 use store::web as http;
 
 /// The connection settings of a factory.
@@ -124,14 +127,6 @@ fn is_auth_failure(status: StatusCode) -> bool {
         status,
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::PAYMENT_REQUIRED
     )
-}
-
-/// The size and checksum of a fetched image.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Fetched {
-    pub(crate) size_bytes: u64,
-    /// Lowercase hexadecimal.
-    pub(crate) sha256: String,
 }
 
 /// What to do with a downloaded image.

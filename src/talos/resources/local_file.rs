@@ -12,10 +12,7 @@ use planning::fact::Fact;
 use rustix::fs::Access;
 use talos_planner::{Desired, Observed, ObservedLocalFile};
 
-use super::{
-    cache::{Error, Hashing, blocking},
-    factory::Fetched,
-};
+use super::cache::{Error, Fetched, Hashing, blocking};
 
 /// Observes the configured and the recorded files.
 pub(super) async fn observe(

@@ -9,12 +9,7 @@ use tf_plugin::{
     provider::{Change, Current, Import, Outcome, Plan, Resource},
 };
 
-use crate::{
-    context::Shared,
-    copy,
-    lifecycle::{self, Kind},
-    schema,
-};
+use crate::{config::Kind, context::Shared, copy, lifecycle, schema};
 
 /// Implements both resource types.
 pub(crate) struct TalosArtifact {

@@ -4,7 +4,7 @@ use runtime::computed;
 use talos_planner::{Desired, ImagerOutput, Observed, Step, drift, status};
 use tf_plugin::Value;
 
-use super::{handle, lifecycle::Kind, schema};
+use super::{config::Kind, handle, schema};
 
 /// The outputs that derive from the content ID. They are unknown until the factory has assigned it.
 pub(super) const FROM_ID: [&str; 6] = [

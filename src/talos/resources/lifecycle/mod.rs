@@ -15,7 +15,7 @@ use talos_planner::{self as planner_artifact, Desired, Observed, Refused, Source
 use tf_plugin::{Diagnostic, Diagnostics, Value, provider::Outcome};
 
 use super::{
-    config::{self, BuildHost},
+    config::{self, BuildHost, Kind},
     error::{self, ArtifactError},
 };
 use crate::{
@@ -28,29 +28,6 @@ pub(super) use delete::{delete, plan_delete};
 pub(super) use import::import;
 pub(super) use plan::plan;
 pub(super) use read::read;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
-    /// `talos_artifact`.
-    Artifact,
-    /// `talos_artifact_copy`.
-    Copy,
-}
-
-impl Kind {
-    pub(super) fn config(
-        self,
-        values: &Value,
-        services: Option<&Services>,
-        server_id: Option<String>,
-        diagnostics: &mut Diagnostics,
-    ) -> config::Read {
-        match self {
-            Self::Artifact => config::artifact(values, services, server_id, diagnostics),
-            Self::Copy => config::copy(values, diagnostics),
-        }
-    }
-}
 
 fn services(setup: &Setup) -> Option<&Services> {
     match setup {

@@ -6,9 +6,9 @@ use talos_planner::{Handle, Origin, Source, StepOutcome};
 
 use super::{ArtifactWork, bytes, listener};
 use crate::{
-    cache::{self, LockedImage},
+    cache::{self, Fetched, LockedImage},
     error::ArtifactError,
-    factory::{Factory, Fetched, Keep},
+    factory::{Factory, Keep},
     local_file,
     observe::reference,
     progress::Progress,

@@ -30,9 +30,8 @@ use tokio::{sync::Mutex as AsyncMutex, time::Instant};
 
 use super::{
     builder::Builder,
-    cache::{self, JournalEntry, LockedImage},
+    cache::{self, Fetched, JournalEntry, LockedImage},
     error::ArtifactError,
-    factory::Fetched,
     observe::{self, Depth},
     progress::Progress,
 };
