@@ -1,54 +1,22 @@
-//! The modules of the planner and the helper are layered: none imports a module that depends on it.
+//! Sibling modules form layers, in every folder of every crate: none imports a sibling that depends
+//! on it. The items of a parent module belong to no child, so importing them forms no cycle.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 use crate::root;
 
-/// A crate's source directory, and a module in it whose children must form layers.
-const LAYERED: &[(&str, &str)] = &[
-    ("src/core/formats", ""),
-    ("src/core/runtime", ""),
-    ("src/etcd/resources", ""),
-    ("src/node", ""),
-    ("src/node", "backup"),
-    ("src/node", "client"),
-    ("src/node", "ensure"),
-    ("src/node", "etcd"),
-    ("src/node", "files"),
-    ("src/node", "imager"),
-    ("src/node", "observe"),
-    ("src/node", "pki"),
-    ("src/node", "pki::ca"),
-    ("src/node", "server"),
-    ("src/node", "state"),
-    ("src/node", "system"),
-    ("src/node", "system::unit"),
-    ("src/etcd/planner", ""),
-    ("src/core/planning", "config"),
-    ("src/etcd/planner", "observation"),
-    ("src/etcd/planner", "host"),
-    ("src/etcd/planner", "release"),
-    ("src/etcd/planner", "pki"),
-    ("src/etcd/planner", "lifecycle"),
-    ("src/etcd/planner", "etcd_cluster"),
-    ("src/etcd/planner", "etcd_cluster::phases"),
-    ("src/etcd/planner", "etcd_cluster::phases::transitions"),
-    ("src/etcd/planner", "etcd_cluster::state"),
-    ("src/etcd/planner", "etcd_step_ca"),
-];
-
 /// Test-only modules, which may import anything.
 const TESTS: [&str; 5] = ["tests", "properties", "fixture", "test_host", "fake_engine"];
 
-/// Modules, and what each imports.
+/// Sibling modules, and the siblings that each imports.
 type Imports = BTreeMap<String, BTreeSet<String>>;
 
 /// Expands a `use` tree: `a::{b, c::d}` becomes `a::b` and `a::c::d`.
-fn named(tree: &str) -> Vec<String> {
+fn expand(tree: &str) -> Vec<String> {
     let (mut found, mut open, mut path) = (Vec::new(), Vec::new(), String::new());
     for letter in format!("{tree},").chars() {
         match letter {
@@ -68,67 +36,96 @@ fn named(tree: &str) -> Vec<String> {
     found
 }
 
-/// The modules that a file imports, as paths from the crate root. `module` is the file's own path.
-fn imports(code: &str, module: &[&str]) -> Vec<Vec<String>> {
-    let code = code.split("#[cfg(test)]\nmod tests").next();
-    let uses = code.unwrap_or_default().split(';').filter_map(|item| {
-        let (before, tree) = item.split_once("use ")?;
-        let line = before.rsplit('\n').next().unwrap_or_default();
-        (line.is_empty() || line.trim_start().starts_with("pub")).then(|| named(tree))
-    });
-    let absolute = |path: String| {
-        let mut from = module.to_vec();
-        let mut names = path.split("::").peekable();
-        match names.next()? {
-            "crate" => from.clear(),
-            "self" => {}
-            "super" => {
-                from.pop();
-                while names.next_if_eq(&"super").is_some() {
-                    from.pop();
-                }
-            }
-            _ => return None,
-        }
-        Some(from.into_iter().chain(names).map(str::to_owned).collect())
-    };
-    uses.flatten().filter_map(absolute).collect()
+/// A file without its comment lines and its test module.
+fn production_code(file: &str) -> String {
+    let lines = file.lines();
+    let code = lines
+        .take_while(|line| !line.ends_with("mod tests {"))
+        .filter(|line| !line.trim_start().starts_with("//"));
+    code.collect::<Vec<_>>().join("\n")
 }
 
-/// Records which children of `parent` the files below a directory import.
-fn read(source: &Path, directory: &Path, parent: &str, found: &mut Imports) {
+/// The path or `use` tree at the start of the code.
+fn leading_tree(code: &str) -> &str {
+    let end = code.find(|letter| !is_in_path(letter));
+    let (path, rest) = code.split_at(end.unwrap_or(code.len()));
+    if path.ends_with("::") && rest.starts_with('{') {
+        code.split(';').next().unwrap_or_default()
+    } else {
+        path.trim_end_matches(':')
+    }
+}
+
+fn is_in_path(letter: char) -> bool {
+    letter.is_alphanumeric() || letter == '_' || letter == ':'
+}
+
+/// What a file names in its own crate, in a `use` or inline, as paths from the crate root. `module`
+/// is the file's own path.
+fn imports(file: &str, module: &[String]) -> Vec<Vec<String>> {
+    let code = production_code(file);
+    let starts = code
+        .match_indices("crate::")
+        .chain(code.match_indices("super::"))
+        .map(|(start, _)| code.split_at(start))
+        .filter(|(before, _)| !before.ends_with(is_in_path) && !before.ends_with("pub(in "));
+    let absolute = |path: String| {
+        let mut found = module.to_vec();
+        for name in path.split("::") {
+            match name {
+                "crate" => found.clear(),
+                "super" => drop(found.pop()),
+                _ => found.push(name.to_owned()),
+            }
+        }
+        found
+    };
+    let paths = starts.flat_map(|(_, rest)| expand(leading_tree(rest)));
+    paths.map(absolute).collect()
+}
+
+/// Records the imports between siblings in the files below a directory, by the siblings' folder.
+/// `source` and `parent` are the directory's crate, and its module path in that crate.
+fn read(
+    directory: &Path,
+    source: &Path,
+    parent: &[String],
+    folders: &mut BTreeMap<PathBuf, Imports>,
+) {
+    let is_crate = directory.join("Cargo.toml").exists();
+    let (source, parent) = if is_crate {
+        (directory, [].as_slice())
+    } else {
+        (source, parent)
+    };
     for entry in fs::read_dir(directory).expect("a directory of sources") {
         let path = entry.expect("an entry").path();
-        let inside = path.strip_prefix(source).expect("below the source");
-        let mut module: Vec<&str> = inside.iter().filter_map(|name| name.to_str()).collect();
-        let last = module.pop().expect("a name").trim_end_matches(".rs");
-        if TESTS.contains(&last) {
+        let name = path.file_stem().expect("a name").to_string_lossy();
+        if name == "target" || TESTS.contains(&name.as_ref()) {
             continue;
         }
-        module.extend((last != "mod").then_some(last));
+        let mut module = parent.to_vec();
+        module.extend((name != "mod").then(|| name.into_owned()));
         if path.is_dir() {
-            read(source, &path, parent, found);
+            read(&path, source, &module, folders);
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let file = fs::read_to_string(&path).expect("a source");
+            for import in imports(&file, &module) {
+                // The two paths part at a pair of siblings.
+                let mut pairs = module.iter().zip(&import).enumerate();
+                if let Some((depth, (from, to))) = pairs.find(|(_, (from, to))| from != to) {
+                    let folder = source.join(module[..depth].join("/"));
+                    let siblings = folders.entry(folder).or_default();
+                    siblings.entry(from.clone()).or_default().insert(to.clone());
+                }
+            }
         }
-        let prefix: Vec<&str> = parent.split_terminator("::").collect();
-        let depth = prefix.len();
-        let is_inside = module.starts_with(&prefix);
-        let is_source = path.extension().is_some_and(|extension| extension == "rs");
-        let Some(child) = module.get(depth).filter(|_| is_inside && is_source) else {
-            continue;
-        };
-        let code = fs::read_to_string(&path).expect("a source");
-        let others = imports(&code, &module).into_iter().filter(|path| {
-            path.iter().take(depth).eq(&prefix)
-                && path.get(depth).is_some_and(|other| other != child)
-        });
-        let others = others.map(|path| path[depth].clone());
-        found.entry((*child).to_owned()).or_default().extend(others);
     }
 }
 
 /// The modules in import cycles: what remains after repeatedly removing those with no imports or no
 /// importers.
-fn circles(mut imports: Imports) -> Imports {
+fn in_cycles(mut imports: Imports) -> Imports {
     loop {
         let rest: BTreeSet<String> = imports.keys().cloned().collect();
         let imported: BTreeSet<String> = imports.values().flatten().cloned().collect();
@@ -143,22 +140,45 @@ fn circles(mut imports: Imports) -> Imports {
 }
 
 #[test]
-fn no_module_imports_a_higher_layer() {
-    let planted = "use crate::{a as b, c::{self, d}};\npub(crate) use super::e::f;";
-    let found = imports(planted, &["x", "y"]);
+fn finds_use_trees_and_inline_paths() {
+    let file = "\
+use crate::{a as b, c::{self, d}};
+pub(crate) use super::e::f;
+/// See [`crate::comment`].
+pub(in crate::x) fn g() { super::super::h::i::<u8>(other_crate::j) }
+#[cfg(test)]
+mod tests {
+    use crate::k;
+}";
+    let found = imports(file, &["x".to_owned(), "y".to_owned()]);
     let found: Vec<String> = found.iter().map(|path| path.join("::")).collect();
-    assert_eq!(found, ["a", "c::self", "c::d", "x::e::f"]);
+    assert_eq!(found, ["a", "c::self", "c::d", "x::e::f", "h::i"]);
+}
 
-    for (source, parent) in LAYERED {
-        let source = root().join(source);
-        let mut imports = Imports::new();
-        read(&source, &source, parent, &mut imports);
-        assert!(imports.len() > 2, "{imports:?}");
-        let left = circles(imports);
-        assert!(
-            left.is_empty(),
-            "{}/{parent}: these import each other. Move what both need into a module below them: {left:#?}",
-            source.display()
-        );
-    }
+#[test]
+fn reports_only_the_modules_of_a_cycle() {
+    let imports = [("a", "b"), ("b", "c"), ("c", "b"), ("d", "e")];
+    let imports = imports.map(|(from, to)| (from.to_owned(), BTreeSet::from([to.to_owned()])));
+    let found: Vec<String> = in_cycles(imports.into()).into_keys().collect();
+    assert_eq!(found, ["b", "c"]);
+}
+
+#[test]
+fn no_module_imports_a_higher_layer() {
+    let sources = root().join("src");
+    let mut folders = BTreeMap::new();
+    read(&sources, &sources, &[], &mut folders);
+    assert!(folders.len() > 50, "{folders:?}");
+
+    let cycles: Vec<String> = folders
+        .into_iter()
+        .map(|(folder, imports)| (folder, in_cycles(imports)))
+        .filter(|(_, cycle)| !cycle.is_empty())
+        .map(|(folder, cycle)| format!("{}: {cycle:?}", folder.display()))
+        .collect();
+    assert!(
+        cycles.is_empty(),
+        "These modules import each other. Move what they share into a module below them.\n{}",
+        cycles.join("\n")
+    );
 }
