@@ -66,11 +66,12 @@ pub(crate) fn interrupt(
     limit: Duration,
 ) -> Result<Outcome, Failed> {
     check_name(unit)?;
-    let (pid, since_ms) = (one(unit)?.main_pid, clock::now_ms());
+    let before = one(unit)?;
+    let (pid, since_ms) = (before.main_pid, clock::now_ms());
     if pid == 0 {
-        return apply_verb(unit, verb, false, limit);
+        return apply_verb_since(unit, before, verb, false, limit, since_ms);
     }
-    apply_verb(unit, verb, true, limit)?;
+    apply_verb_since(unit, before, verb, true, limit, since_ms)?;
     if limits_drain {
         end_member(pid);
     }
@@ -80,7 +81,7 @@ pub(crate) fn interrupt(
     } else {
         verb
     };
-    apply_verb_since(unit, last, false, limit, since_ms).map(|_| Outcome::Updated)
+    apply_verb_since(unit, one(unit)?, last, false, limit, since_ms).map(|_| Outcome::Updated)
 }
 
 /// Fails unless `owner` owns the unit.
@@ -186,19 +187,20 @@ pub(crate) fn apply_verb(
     no_block: bool,
     limit: Duration,
 ) -> Result<Outcome, Failed> {
-    apply_verb_since(unit, verb, no_block, limit, clock::now_ms())
+    check_name(unit)?;
+    let since_ms = clock::now_ms();
+    apply_verb_since(unit, one(unit)?, verb, no_block, limit, since_ms)
 }
 
-/// An error quotes the journal from `since_ms` on.
+/// `before` is the unit's current state. An error quotes the journal from `since_ms` on.
 fn apply_verb_since(
     unit: &str,
+    mut before: UnitFact,
     verb: Verb,
     no_block: bool,
     limit: Duration,
     since_ms: i64,
 ) -> Result<Outcome, Failed> {
-    check_name(unit)?;
-    let mut before = one(unit)?;
     if verb == Verb::Start && before.active_state == "deactivating" {
         stop::wait(unit, before.main_pid)?;
         before = one(unit)?;
