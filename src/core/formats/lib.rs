@@ -12,6 +12,7 @@ pub mod backup;
 pub mod ca;
 pub mod digest;
 pub mod domain;
+pub mod error;
 pub mod etcd_request;
 pub mod health;
 pub mod issuer;

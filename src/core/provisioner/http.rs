@@ -1,7 +1,6 @@
 //! Reads step-ca's responses, within limits.
 
-use std::{error::Error, iter::successors};
-
+use formats::error::chain;
 use reqwest::{Client, Url};
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -88,11 +87,7 @@ pub async fn read(
 }
 
 fn causes(error: reqwest::Error) -> String {
-    let error: &dyn Error = &error.without_url();
-    successors(Some(error), |&error| error.source())
-        .map(ToString::to_string)
-        .collect::<Vec<_>>()
-        .join(": ")
+    chain(&error.without_url())
 }
 
 /// Reads a body up to a limit.

@@ -3,6 +3,7 @@
 use std::error::Error as StdError;
 
 use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
+use formats::error::chain;
 
 /// The class of a failure, which determines the hint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -223,19 +224,4 @@ pub(crate) fn kind(code: &str, status: u16) -> Kind {
             _ => Kind::Other,
         },
     }
-}
-
-/// An error and its causes, outermost first and without repetitions. A library's own message often
-/// omits the cause.
-pub fn chain(error: &dyn StdError) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.contains(&cause_text) {
-            text = format!("{text}: {cause_text}");
-        }
-        source = cause.source();
-    }
-    text
 }

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use formats::error::chain;
 use reqwest::Response;
 use tokio::{sync::mpsc, task::spawn_blocking};
 
 use crate::{
-    error::{Error, Kind, chain},
+    error::{Error, Kind},
     file_key::FileKey,
     sealed::{Opened, copy_in_pieces},
     web,

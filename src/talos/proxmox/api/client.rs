@@ -340,14 +340,5 @@ fn connection_kind(error: &reqwest::Error, timeout: Duration) -> Kind {
 
 /// Joins the error's sources, omitting the URL and duplicate messages.
 fn chain(error: &(dyn std::error::Error + 'static)) -> String {
-    let mut parts: Vec<String> = Vec::new();
-    let mut next = error.source().or(Some(error));
-    while let Some(error) = next {
-        let text = error.to_string();
-        if !parts.iter().any(|part| part.contains(&text)) {
-            parts.push(text);
-        }
-        next = error.source();
-    }
-    parts.join(": ")
+    formats::error::chain(error.source().unwrap_or(error))
 }
