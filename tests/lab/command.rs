@@ -46,16 +46,21 @@ pub fn isolate_from_aws(command: &mut Command) -> &mut Command {
 pub(crate) fn with_lowest_priority(original: &Command) -> Command {
     let mut nice = command(&["nice", "-n", "19"]);
     nice.arg(original.get_program()).args(original.get_args());
-    for (name, value) in original.get_envs() {
-        match value {
-            Some(value) => nice.env(name, value),
-            None => nice.env_remove(name),
-        };
-    }
+    copy_environment(original, &mut nice);
     if let Some(directory) = original.get_current_dir() {
         nice.current_dir(directory);
     }
     nice
+}
+
+/// Sets and removes the same environment variables in `to` as `from` does.
+pub fn copy_environment(from: &Command, to: &mut Command) {
+    for (name, value) in from.get_envs() {
+        match value {
+            Some(value) => to.env(name, value),
+            None => to.env_remove(name),
+        };
+    }
 }
 
 /// A command of `argv`, with nothing on its standard input, isolated from AWS.

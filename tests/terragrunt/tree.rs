@@ -11,6 +11,7 @@ use std::{
 use lab::{
     Home, Host,
     bucket::{self, Bucket},
+    command::copy_environment,
     provider::{Cli, Provider},
 };
 use proxmox_server::{ROOT_TOKEN, Server, Spec};
@@ -143,12 +144,7 @@ impl Tree {
         shell
             .args(["-c", commands])
             .current_dir(self.live(directory));
-        for (name, value) in terragrunt.get_envs() {
-            match value {
-                Some(value) => shell.env(name, value),
-                None => shell.env_remove(name),
-            };
-        }
+        copy_environment(&terragrunt, &mut shell);
         shell
             .env("TG_NO_COLOR", "true")
             .env("TG_LOG_FORMAT", "bare")
