@@ -5,16 +5,14 @@ use std::sync::{Arc, Mutex};
 use async_trait::async_trait;
 use etcd_resources::Etcd;
 use host::{Dial, HelperSource};
+use model::{Block, Path, Problems, Schema, Value};
 use runtime::{
     mutex::held,
     session::Session,
     ssh::{self, Logins},
 };
 use talos_resources::Talos;
-use tf_plugin::{
-    Block, Diagnostics, Schema, Value,
-    provider::{Action, DataSource, Function, ListResource, Provider, Resource},
-};
+use tf_plugin::provider::{Action, DataSource, Function, ListResource, Provider, Resource};
 
 use crate::helper;
 
@@ -56,9 +54,10 @@ impl EtcdProvider {
         }
     }
 
-    fn open_session(&self, config: &Value, diagnostics: &mut Diagnostics) -> Session {
+    fn open_session(&self, config: &Value, diagnostics: &mut Problems) -> Session {
         let helpers = helper::source().unwrap_or_else(|error| {
             diagnostics.error(
+                Path::NONE,
                 "The helper for hosts cannot be read",
                 format!("{error}. Hint: check that ETCD_NODE_PATH points to the etcd-node binary."),
             );
@@ -117,8 +116,8 @@ impl Provider for EtcdProvider {
         Talos::functions()
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
-        let mut diagnostics = Diagnostics::new();
+    async fn validate(&self, config: &Value) -> Problems {
+        let mut diagnostics = Problems::new();
         if config.is_wholly_known() {
             Logins::read(config, &mut diagnostics);
             Etcd::validate(config, &mut diagnostics);
@@ -127,8 +126,8 @@ impl Provider for EtcdProvider {
         diagnostics
     }
 
-    async fn configure(&self, config: Value) -> Diagnostics {
-        let mut diagnostics = Diagnostics::new();
+    async fn configure(&self, config: Value) -> Problems {
+        let mut diagnostics = Problems::new();
         let session = config
             .is_wholly_known()
             .then(|| Arc::new(self.open_session(&config, &mut diagnostics)));

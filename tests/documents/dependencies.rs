@@ -156,7 +156,7 @@ fn no_http_client_uses_the_resolver_of_reqwest() {
 
 #[test]
 fn crates_import_only_what_their_place_allows() {
-    const PURE: [&str; 2] = ["core/formats", "core/planning"];
+    const PURE: [&str; 4] = ["core/derive", "core/model", "core/formats", "core/planning"];
     let metadata: Json = serde_json::from_str(&cargo(&[
         "metadata",
         "--locked",

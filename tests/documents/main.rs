@@ -20,9 +20,9 @@ use std::{
     sync::Arc,
 };
 
+use model::Schema;
 use provider::EtcdProvider;
 use tf_plugin::{
-    Schema,
     docs::{Page, function_page, page, undescribed},
     provider::{Provider, Resource},
 };

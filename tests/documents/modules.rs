@@ -6,7 +6,7 @@ use std::{
     fs,
 };
 
-use tf_plugin::{Attribute, Block, Mode, Type};
+use model::{Attribute, Block, Mode, Type};
 
 use crate::{resources, root};
 

@@ -58,7 +58,7 @@ async fn a_destruction_is_refused_while_the_object_is_protected() -> Outcome {
         lifecycle.stored.state = crate::plan::as_if_applied(&lifecycle.plan(&config).await?.state);
         let refused = errors(
             &lifecycle
-                .request_plan(&tf_plugin::Value::Null)
+                .request_plan(&model::Value::Null)
                 .await?
                 .diagnostics,
         );

@@ -1,10 +1,10 @@
 //! Backup settings that are refused or warned about without contacting a host.
 
+use model::Value;
 use tests::{
     Outcome,
     client::{Failure, Lifecycle, Plugin, configuration, errors},
 };
-use tf_plugin::Value;
 
 use crate::{
     plan::as_if_applied,

@@ -6,12 +6,12 @@
 
 use std::{fs, path::Path};
 
+use model::Value;
 use tests::{
     Outcome,
     client::{Lifecycle, Plugin},
     frozen::state::{check_update, configuration, load},
 };
-use tf_plugin::Value;
 
 use crate::provider::{running, trusting};
 

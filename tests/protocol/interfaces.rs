@@ -3,15 +3,13 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
+use model::Type;
 use tests::{
     Outcome,
     client::{Failure, Trust},
     frozen,
 };
-use tf_plugin::{
-    Type,
-    tfplugin5::schema::{Block, nested_block::NestingMode},
-};
+use tf_plugin::tfplugin5::schema::{Block, nested_block::NestingMode};
 use tokio::process::Command;
 
 use crate::provider::{program, start};

@@ -5,12 +5,13 @@ use std::{
     path::Path,
 };
 
+use model::{Type, Value};
 use rustix::fs::{CWD, FileType, Mode, mknodat};
 use tests::{
     Outcome,
     client::{COOKIE, Failure, List, Plugin, Start, Trust, errors, write},
 };
-use tf_plugin::{Type, Value, tfplugin5 as wire};
+use tf_plugin::tfplugin5 as wire;
 
 use crate::provider::{ca, closed_port, configure, program};
 

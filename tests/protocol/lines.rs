@@ -1,7 +1,7 @@
 //! The provider's log on standard error, which must not contain secrets.
 
+use model::Value;
 use tests::{Outcome, client::Trust};
-use tf_plugin::Value;
 
 use crate::provider::{ca, ca_with_short_timeout, configure, start};
 

@@ -1,10 +1,10 @@
 //! Validation and planning without reaching a host.
 
+use model::{Refinement, Type, Value};
 use tests::{
     Outcome,
     client::{Lifecycle, errors, unknown_everywhere},
 };
-use tf_plugin::{Refinement, Type, Value};
 
 use crate::provider::{ca, cluster, each, nodes, running};
 

@@ -1,14 +1,12 @@
 //! Startup and shutdown of the provider process.
 
+use model::{Type, Value};
 use rustix::process::Signal;
 use tests::{
     Outcome,
     client::{COOKIE, ClientCertificate, Failure, Plugin, Trust},
 };
-use tf_plugin::{
-    Type, Value,
-    tfplugin5::{self as wire, provider_client::ProviderClient},
-};
+use tf_plugin::{tfplugin5 as wire, tfplugin5::provider_client::ProviderClient};
 use tokio::{
     net::{TcpListener, TcpStream},
     task::JoinHandle,

@@ -5,10 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use model::{Type, Value};
 use tests::client::{
     Failure, Lifecycle, Plugin, Start, Trust, block_type, configuration, errors, write,
 };
-use tf_plugin::{Type, Value, tfplugin5 as wire};
+use tf_plugin::tfplugin5 as wire;
 
 /// The variable that holds the path of the provider binary.
 const PATH: &str = "ETCD_PROVIDER_PATH";
@@ -81,7 +82,7 @@ pub(crate) fn nodes<const N: usize>(members: [(&str, Value); N]) -> Value {
         Value::Number(_) => Type::Number,
         _ => Type::String,
     };
-    let types = Type::Object(tf_plugin::Object {
+    let types = Type::Object(model::Object {
         members: members
             .iter()
             .map(|(name, value)| ((*name).to_owned(), ty(value)))

@@ -1,10 +1,10 @@
 //! Resources with unreachable hosts: what a plan reports, and what can still be stored.
 
+use model::Value;
 use tests::{
     Outcome,
     client::{Lifecycle, List, errors},
 };
-use tf_plugin::Value;
 
 use crate::{
     plan::as_if_applied,

@@ -19,7 +19,6 @@ pub mod issuer;
 pub mod member;
 pub mod name;
 pub mod pin;
-pub mod problem;
 #[cfg(test)]
 mod properties;
 pub mod quorum;

@@ -1,6 +1,8 @@
 //! Names of system users and groups, as `useradd(8)` accepts them.
 
-use crate::{digest::sha256, problem::Problems};
+use model::Problems;
+
+use crate::digest::sha256;
 
 /// The maximum length of a name.
 pub const LONGEST: usize = 32;

@@ -5,4 +5,3 @@
 pub mod config;
 pub mod fact;
 pub mod private_state;
-pub mod refusal;

@@ -2,11 +2,9 @@
 
 use std::fmt::Write;
 
-use crate::{
-    provider::Signature,
-    schema::{Attribute, Block, Mode, NestedBlock, Nesting, Schema},
-    types::{Object, Type},
-};
+use model::{Attribute, Block, Mode, NestedBlock, Nesting, Schema, Type};
+
+use crate::provider::Signature;
 
 /// The parts of a page that do not come from the schema.
 #[derive(Clone, Debug)]
@@ -180,28 +178,6 @@ fn line(text: &mut String, attribute: &Attribute) {
     );
 }
 
-impl Attribute {
-    /// Appends a list of the nested attributes to the description, because protocol 5 has no
-    /// descriptions inside a type. A name is a path such as `nodes.host`, and follows its parent.
-    #[must_use]
-    pub fn with_nested(mut self, descriptions: &[(&str, &str)]) -> Self {
-        for (path, description) in descriptions {
-            let ty = path
-                .split('.')
-                .try_fold(&self.ty, |ty, name| object(ty)?.members.get(name))
-                .expect("the type has every described attribute");
-            let indent = "  ".repeat(path.matches('.').count());
-            let name = path.rsplit('.').next().unwrap_or(path);
-            let _ = write!(
-                self.description,
-                "\n{indent}- `{name}` ({}): {description}",
-                type_name(ty)
-            );
-        }
-        self
-    }
-}
-
 /// A description with these words refers to another list of nested attributes instead of repeating it.
 const REFERENCE: &str = "same attributes as";
 
@@ -235,7 +211,10 @@ fn find_undescribed(
     if !is_sentence(description) {
         missing.push(path.to_owned());
     }
-    let Some(object) = object(ty).filter(|_| !description.contains(REFERENCE)) else {
+    let Some(object) = ty
+        .element_object()
+        .filter(|_| !description.contains(REFERENCE))
+    else {
         return;
     };
     let deeper = format!("{indent}  ");
@@ -255,15 +234,6 @@ fn find_undescribed(
 fn is_sentence(text: &str) -> bool {
     let line = text.lines().next().unwrap_or_default();
     line.contains(' ') && line.ends_with(['.', ':']) && !line.starts_with(char::is_lowercase)
-}
-
-/// The object type of a value, or of its elements.
-fn object(ty: &Type) -> Option<&Object> {
-    match ty {
-        Type::Object(object) => Some(object),
-        Type::List(inner) | Type::Map(inner) | Type::Set(inner) => object(inner),
-        _ => None,
-    }
 }
 
 fn type_name(ty: &Type) -> String {

@@ -1,9 +1,6 @@
 //! Makes the provider's values conform to its schema.
 
-use crate::{
-    types::{Object, Type},
-    value::Value,
-};
+use model::{Object, Type, Value};
 
 /// Makes `value` conform to `ty`: a value of the wrong type becomes null, and an unknown attribute
 /// is dropped. Returns the affected paths. Each is a bug in the provider, which would otherwise

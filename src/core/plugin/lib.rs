@@ -11,25 +11,20 @@
 
 mod cli;
 mod connection;
-mod diagnostic;
 pub mod docs;
 mod fit;
 mod handshake;
-pub mod json;
 mod listener;
 mod log;
 pub mod msgpack;
-mod number;
-mod path;
 mod printable;
 pub mod provider;
 mod rpc;
-mod schema;
 mod server;
 mod services;
 mod tls;
-mod types;
-mod value;
+mod to_wire;
+mod typed;
 
 #[allow(
     warnings,
@@ -62,11 +57,6 @@ pub mod go_plugin;
 pub mod health;
 
 pub use cli::Cli;
-pub use diagnostic::{Diagnostic, Diagnostics, Severity};
 pub use handshake::is_started_by_core;
-pub use number::Number;
-pub use path::Path;
-pub use schema::{Attribute, Block, Mode, NestedBlock, Nesting, Schema};
 pub use server::serve;
-pub use types::{InvalidType, Object, Type};
-pub use value::{Refinement, Value};
+pub use typed::Typed;

@@ -3,14 +3,8 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use model::{Problem, Problems, Schema, State, Type, Value};
 use tokio::sync::mpsc;
-
-use crate::{
-    diagnostic::{Diagnostic, Diagnostics},
-    schema::Schema,
-    types::Type,
-    value::Value,
-};
 
 #[async_trait]
 pub trait Provider: Send + Sync + 'static {
@@ -38,18 +32,18 @@ pub trait Provider: Send + Sync + 'static {
         Vec::new()
     }
     /// Validates the provider block offline. Values may be unknown.
-    async fn validate(&self, _config: &Value) -> Diagnostics {
-        Diagnostics::new()
+    async fn validate(&self, _config: &Value) -> Problems {
+        Problems::new()
     }
     /// Configures the provider. During a plan, values may be unknown.
-    async fn configure(&self, config: Value) -> Diagnostics;
+    async fn configure(&self, config: Value) -> Problems;
     /// Asks running operations to stop at their next safe point. Returns immediately.
     fn stop(&self);
 }
 
-/// A resource type. Its state, plan and configuration are values of its schema's type.
+/// A resource type. Its state, plan and configuration are of type `M`; [`Typed`](crate::Typed) serves one whose `M` is a model.
 #[async_trait]
-pub trait Resource: Send + Sync + 'static {
+pub trait Resource<M: State = Value>: Send + Sync + 'static {
     /// The full type name, such as `etcd_cluster`.
     fn type_name(&self) -> &'static str;
     fn schema(&self) -> Schema;
@@ -59,12 +53,12 @@ pub trait Resource: Send + Sync + 'static {
         None
     }
     /// Validates a configuration offline. Values may be unknown.
-    async fn validate(&self, _config: &Value) -> Diagnostics {
-        Diagnostics::new()
+    async fn validate(&self, _config: &M) -> Problems {
+        Problems::new()
     }
     /// Upgrades a state from an older schema version.
-    async fn upgrade(&self, version: i64, _raw: serde_json::Value) -> Result<Value, Diagnostics> {
-        Err(Diagnostic::error(
+    async fn upgrade(&self, version: i64, _raw: serde_json::Value) -> Result<M, Problems> {
+        Err(Problem::error(
             format!("Cannot read the state of {}", self.type_name()),
             format!(
                 "The state has schema version {version}, which this provider does not support."
@@ -73,20 +67,20 @@ pub trait Resource: Send + Sync + 'static {
         .into())
     }
     /// Refreshes the state from the remote object.
-    async fn read(&self, current: Current) -> Outcome;
+    async fn read(&self, current: Current<M>) -> Outcome<M>;
     /// Plans a change. Must be deterministic, because Core plans again during apply and compares
     /// the results.
-    async fn plan(&self, change: Change) -> Plan;
+    async fn plan(&self, change: Change<M>) -> Plan<M>;
     /// Plans a destroy, and returns the private state that [`Self::delete`] receives.
-    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
-        (current.private, Diagnostics::new())
+    async fn plan_delete(&self, current: Current<M>) -> (Vec<u8>, Problems) {
+        (current.private, Problems::new())
     }
-    async fn create(&self, change: Change) -> Outcome;
-    async fn update(&self, change: Change) -> Outcome;
-    async fn delete(&self, current: Current) -> Outcome;
+    async fn create(&self, change: Change<M>) -> Outcome<M>;
+    async fn update(&self, change: Change<M>) -> Outcome<M>;
+    async fn delete(&self, current: Current<M>) -> Outcome<M>;
     /// Imports an existing object by ID or identity. Core refreshes it immediately afterwards.
-    async fn import(&self, _target: Import) -> Outcome {
-        Outcome::failed(Diagnostic::error(
+    async fn import(&self, _target: Import) -> Outcome<M> {
+        Outcome::failed(Problem::error(
             format!("{} cannot be imported", self.type_name()),
             "This resource type does not support import.",
         ))
@@ -104,7 +98,7 @@ pub struct Identity {
 impl Identity {
     /// The type of an identity value.
     pub fn ty(&self) -> Type {
-        Type::Object(crate::types::Object {
+        Type::Object(model::Object {
             members: self
                 .attributes
                 .iter()
@@ -117,9 +111,9 @@ impl Identity {
 
 /// A resource instance as stored in the state.
 #[derive(Clone, Debug)]
-pub struct Current {
+pub struct Current<M = Value> {
     /// Wholly known.
-    pub state: Value,
+    pub state: M,
     /// The private state.
     pub private: Vec<u8>,
     /// Null if the resource has no identity.
@@ -128,13 +122,13 @@ pub struct Current {
 
 /// The input of a plan or an apply.
 #[derive(Clone, Debug)]
-pub struct Change {
+pub struct Change<M = Value> {
     /// Null on create.
-    pub prior: Value,
+    pub prior: M,
     /// Core's proposed state during a plan, and the planned state during an apply.
-    pub planned: Value,
+    pub planned: M,
     /// The only value that includes write-only attributes.
-    pub config: Value,
+    pub config: M,
     /// The prior private state during a plan, and the planned one during an apply.
     pub private: Vec<u8>,
     /// Null if the resource has no identity yet.
@@ -143,33 +137,33 @@ pub struct Change {
 
 /// The result of a plan.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct Plan<M = Value> {
     /// The planned state. Values that only the apply can determine are unknown.
-    pub planned: Value,
+    pub planned: M,
     /// The private state that is passed to the apply.
     pub private: Vec<u8>,
     pub identity: Value,
-    pub diagnostics: Diagnostics,
+    pub diagnostics: Problems,
 }
 
 /// The result of a read, an apply or an import.
-#[derive(Clone, Debug)]
-pub struct Outcome {
+#[derive(Clone)]
+pub struct Outcome<M: State = Value> {
     /// Null if the object does not exist.
-    pub state: Value,
+    pub state: M::OrNull,
     /// The private state.
     pub private: Vec<u8>,
     /// Null if the resource has no identity.
     pub identity: Value,
     /// Core stores `state` and `private` even if there is an error.
-    pub diagnostics: Diagnostics,
+    pub diagnostics: Problems,
 }
 
-impl Outcome {
+impl<M: State> Outcome<M> {
     /// An outcome without an object.
-    pub fn failed(diagnostics: impl Into<Diagnostics>) -> Self {
+    pub fn failed(diagnostics: impl Into<Problems>) -> Self {
         Self {
-            state: Value::Null,
+            state: M::OrNull::default(),
             private: Vec::new(),
             identity: Value::Null,
             diagnostics: diagnostics.into(),
@@ -177,9 +171,9 @@ impl Outcome {
     }
 
     /// An outcome that keeps the current state.
-    pub fn unchanged(current: Current, diagnostics: Diagnostics) -> Self {
+    pub fn unchanged(current: Current<M>, diagnostics: Problems) -> Self {
         Self {
-            state: current.state,
+            state: current.state.into(),
             private: current.private,
             identity: current.identity,
             diagnostics,
@@ -197,15 +191,15 @@ pub enum Import {
 
 /// A data source type.
 #[async_trait]
-pub trait DataSource: Send + Sync + 'static {
+pub trait DataSource<M: State = Value>: Send + Sync + 'static {
     /// The full type name.
     fn type_name(&self) -> &'static str;
     fn schema(&self) -> Schema;
     /// Validates a configuration offline. Values may be unknown.
-    async fn validate(&self, _config: &Value) -> Diagnostics {
-        Diagnostics::new()
+    async fn validate(&self, _config: &M) -> Problems {
+        Problems::new()
     }
-    async fn read(&self, config: Value) -> (Value, Diagnostics);
+    async fn read(&self, config: M) -> (M::OrNull, Problems);
 }
 
 /// Finds existing objects of a resource type, for `terraform query`.
@@ -216,10 +210,10 @@ pub trait ListResource: Send + Sync + 'static {
     /// The schema of the `config` block.
     fn schema(&self) -> Schema;
     /// Validates a configuration offline. Values may be unknown.
-    async fn validate(&self, _config: &Value) -> Diagnostics {
-        Diagnostics::new()
+    async fn validate(&self, _config: &Value) -> Problems {
+        Problems::new()
     }
-    async fn list(&self, config: Value) -> (Vec<Listed>, Diagnostics);
+    async fn list(&self, config: Value) -> (Vec<Listed>, Problems);
 }
 
 /// An object that a [`ListResource`] found.
@@ -240,13 +234,13 @@ pub trait Action: Send + Sync + 'static {
     /// The schema of the `config` block. Core stores write-only values in the plan unless they are ephemeral.
     fn schema(&self) -> Schema;
     /// Validates a configuration offline. Values may be unknown.
-    async fn validate(&self, _config: &Value) -> Diagnostics {
-        Diagnostics::new()
+    async fn validate(&self, _config: &Value) -> Problems {
+        Problems::new()
     }
     /// Checks the action during the plan, and not again during the apply. Values may be unknown.
-    async fn plan(&self, config: &Value) -> Diagnostics;
+    async fn plan(&self, config: &Value) -> Problems;
     /// Performs the action. All values are known.
-    async fn invoke(&self, config: Value, progress: &Progress) -> Diagnostics;
+    async fn invoke(&self, config: Value, progress: &Progress) -> Problems;
 }
 
 /// Sends lines that the CLI prints while an action runs.

@@ -1,6 +1,6 @@
 //! Computed attributes: their observed values, and the values that are known only after apply.
 
-use tf_plugin::{Diagnostics, Value};
+use model::{Path, Problems, Value};
 
 /// Sets `drift` and `status`, sanitized because they may quote files and output from the hosts.
 pub fn set_sentences(state: &mut Value, drift: &[String], status: &str) {
@@ -18,18 +18,12 @@ pub fn unknown(planned: &mut Value, names: &[&str]) {
 
 /// Warns that unknown values keep the plan from listing its steps, so disruptive steps may run
 /// unannounced.
-pub fn warn_unannounced(what: &str, may: &str, unknown: &[&str], diagnostics: &mut Diagnostics) {
+pub fn warn_unannounced(what: &str, may: &str, unknown: &[&str], diagnostics: &mut Problems) {
     if diagnostics.has_errors() || unknown.is_empty() {
         return;
     }
     let verb = if unknown.len() == 1 { "is" } else { "are" };
-    diagnostics.warning(
-        format!("{what}: the steps of this change are not known yet"),
-        format!(
-            "{} {verb} known only after apply. The provider will plan the steps during the apply \
-             and run them immediately. They may {may}.\nHint: To review the steps first, apply \
-             the dependencies with -target, and then plan again.",
-            unknown.join(", ")
-        ),
-    );
+    diagnostics.warning(Path::NONE, format!("{what}: the steps of this change are not known yet"), format!("{} {verb} known only after apply. The provider will plan the steps during the apply \
+             and run them immediately. They may {may}.", unknown.join(", "))).hint("To review the steps first, apply \
+             the dependencies with -target, and then plan again.");
 }

@@ -1,19 +1,14 @@
-//! Turns the planner's problems and failures on hosts into diagnostics that point at the user's
-//! attributes.
+//! Turns failures on hosts and of the executor into problems for the user.
 
 use std::{
     error::Error as StdError,
     fmt::{Debug, Display},
 };
 
-use formats::{
-    name::NodeKey,
-    problem::{Place, Problems},
-};
+use formats::name::NodeKey;
 use host::{NodeError, proto::failure::Kind};
-use planning::refusal::Refusal;
+use model::{Path, Problem};
 pub use store::chain;
-use tf_plugin::{Diagnostic, Diagnostics, Path, Severity};
 
 use crate::executor::{self, Retry};
 
@@ -52,31 +47,28 @@ pub enum HostError {
     #[error("{0}")]
     NotYet(String),
     /// The observed state does not allow the operation.
-    #[error("{why}")]
-    Refused {
-        /// The reason, as a lowercase fragment.
-        why: String,
-        /// What to do next, as a sentence.
-        hint: String,
-    },
+    #[error("{}", .0.cause)]
+    Refused(Box<Problem>),
 }
 
-impl From<Refusal> for HostError {
-    fn from(Refusal { why, hint }: Refusal) -> Self {
-        Self::Refused { why, hint }
+impl From<Problem> for HostError {
+    fn from(refusal: Problem) -> Self {
+        Self::Refused(Box::new(refusal))
     }
 }
 
 impl From<store::Error> for HostError {
     fn from(error: store::Error) -> Self {
-        Self::Refused {
-            why: error.to_string(),
-            hint: error.hint().to_owned(),
-        }
+        Self::refused(error.to_string(), error.hint())
     }
 }
 
 impl HostError {
+    /// See [`Problem::refusal`].
+    pub fn refused(cause: impl Into<String>, hint: impl Into<String>) -> Self {
+        Problem::refusal(cause, hint).into()
+    }
+
     /// The state that things are in, as a sentence; may be empty.
     fn current_state(&self) -> String {
         match self {
@@ -84,7 +76,7 @@ impl HostError {
             Self::Call { source, .. } => source.holds().to_owned(),
             Self::Ca { source, .. } => source.current_state(),
             Self::Download { .. } => "Nothing was installed on the hosts.".to_owned(),
-            Self::NotYet(_) | Self::Refused { .. } => String::new(),
+            Self::NotYet(_) | Self::Refused(_) => String::new(),
         }
     }
 
@@ -95,7 +87,8 @@ impl HostError {
             Self::Call { source, .. } => source.hint(),
             Self::Ca { source, .. } => source.hint(),
             Self::NotYet(_) => String::new(),
-            Self::Download { hint, .. } | Self::Refused { hint, .. } => hint.clone(),
+            Self::Download { hint, .. } => hint.clone(),
+            Self::Refused(refusal) => refusal.hint.clone(),
         }
     }
 
@@ -108,10 +101,10 @@ impl HostError {
     }
 
     /// The node's entry in `nodes`, if the error concerns one.
-    fn place(&self) -> Option<Path> {
+    fn path(&self) -> Path {
         match self {
-            Self::Connect { key, .. } => Some(Path::attribute("nodes").key(key.as_str())),
-            _ => None,
+            Self::Connect { key, .. } => Path::attribute("nodes").key(key.as_str()),
+            _ => Path::NONE,
         }
     }
 
@@ -157,9 +150,9 @@ impl HostError {
 }
 
 /// An error that can be shown to the user.
-pub trait ToDiagnostic: StdError + 'static {
+pub trait ToProblem: StdError + 'static {
     /// An error diagnostic with the caller's summary.
-    fn diagnostic(&self, summary: impl Into<String>) -> Diagnostic;
+    fn problem(&self, summary: impl Into<String>) -> Problem;
 
     /// Whether the provider refused to continue, as opposed to an operation failing.
     fn is_refusal(&self) -> bool {
@@ -167,35 +160,16 @@ pub trait ToDiagnostic: StdError + 'static {
     }
 }
 
-impl ToDiagnostic for HostError {
+impl ToProblem for HostError {
     fn is_refusal(&self) -> bool {
-        matches!(self, Self::Refused { .. })
+        matches!(self, Self::Refused(_))
     }
 
-    fn diagnostic(&self, summary: impl Into<String>) -> Diagnostic {
-        let parts = [
-            sentence(&self.line()),
-            self.current_state(),
-            hint(&self.hint()),
-        ];
-        error_at(summary, &parts, self.place())
-    }
-}
-
-/// An error whose detail is made of sentences, attached to an attribute.
-pub fn error_at(
-    summary: impl Into<String>,
-    sentences: &[String],
-    place: Option<Path>,
-) -> Diagnostic {
-    at(Diagnostic::error(summary, paragraph(sentences)), place)
-}
-
-/// Attaches a diagnostic to an attribute, if there is one.
-pub fn at(diagnostic: Diagnostic, place: Option<Path>) -> Diagnostic {
-    match place {
-        Some(place) => diagnostic.at(place),
-        None => diagnostic,
+    fn problem(&self, summary: impl Into<String>) -> Problem {
+        let cause = format!("{} {}", sentence(&self.line()), self.current_state());
+        Problem::error(summary, cause.trim())
+            .at(self.path())
+            .with_hint(sentence(&self.hint()))
     }
 }
 
@@ -223,151 +197,50 @@ fn starts_with_name(fragment: &str) -> bool {
         || names.iter().any(|name| word.starts_with(name))
 }
 
-/// A hint on its own line; empty if `text` is.
-pub fn hint(text: &str) -> String {
-    if text.is_empty() {
-        String::new()
-    } else {
-        format!("\nHint: {}", sentence(text))
-    }
-}
-
-fn paragraph(parts: &[String]) -> String {
-    let parts: Vec<&str> = parts
-        .iter()
-        .map(String::as_str)
-        .filter(|part| !part.is_empty())
-        .collect();
-    parts.join(" ").replace(" \n", "\n")
-}
-
-/// Single nested blocks, each with one of its attributes. A diagnostic about the block points at
-/// that attribute, because Core cannot find the line of a block.
-const BLOCKS: [(&str, &str); 8] = [
-    ("builder", "host"),
-    ("final_snapshot", "recipients"),
-    ("installer", "repository"),
-    ("overlay", "image"),
-    ("rehearsal", "node"),
-    ("restore", "from"),
-    ("retention", "days"),
-    ("s3", "bucket"),
-];
-/// Lists and repeated blocks, which are followed by an index in a path.
-const LISTS: [&str; 4] = ["extension_images", "extensions", "kernel_args", "proxmox"];
-
-/// Converts the planner's problems to diagnostics.
-pub fn problems(problems: Problems) -> Diagnostics {
-    let mut diagnostics = Diagnostics::new();
-    for problem in problems.0 {
-        let diagnostic = if problem.is_error {
-            Diagnostic::error(problem.summary, problem.detail)
-        } else {
-            Diagnostic::warning(problem.summary, problem.detail)
-        };
-        diagnostics.push(at(diagnostic, path(problem.place)));
-    }
-    diagnostics
-}
-
-/// Converts the planner's attribute path to Core's; `None` if it is empty.
-pub fn path(place: Place) -> Option<Path> {
-    let mut place = place.into_iter();
-    let attribute = place.next()?;
-    let block = BLOCKS.into_iter().find(|(name, _)| *name == attribute);
-    let path = Path::attribute(attribute);
-    // Core can find the line of an attribute, of a map entry, and of an attribute in a block. With
-    // a deeper path it points at the whole resource.
-    Some(match (place.next(), place.next()) {
-        (Some(member), _) if block.is_some() => path.member(member),
-        (Some(index), member)
-            if index.parse::<i64>().is_ok() && LISTS.contains(&path.to_string().as_str()) =>
-        {
-            let path = path.index(index.parse().unwrap_or_default());
-            match member {
-                Some(member) => path.member(member),
-                None => path,
-            }
-        }
-        (Some(key), _) => path.key(key),
-        (None, _) => match block {
-            Some((_, named)) => path.member(named),
-            None => path,
-        },
-    })
-}
-
-/// A warning at one of the planner's attribute paths.
-pub fn warned(summary: impl Into<String>, detail: impl Into<String>, place: Place) -> Diagnostic {
-    at(Diagnostic::warning(summary, detail), path(place))
-}
-
 /// The error for a run that is blocked before it is complete.
-pub fn blocked(what: &str, reasons: &[String], next: &str) -> Diagnostic {
+pub fn blocked(what: &str, reasons: &[String], next: &str) -> Problem {
     let sentences: Vec<String> = reasons.iter().map(|reason| sentence(reason)).collect();
-    Diagnostic::error(
+    Problem::error(
         format!("{what}: cannot continue"),
         format!("{}\n{next}", sentences.join("\n")),
     )
 }
 
 /// The error for a run that did not complete, including the steps that remain.
-pub fn run<S: Debug + Display, E: ToDiagnostic>(
+pub fn run<S: Debug + Display, E: ToProblem>(
     what: &str,
     error: &executor::Error<S, E>,
     next: &str,
-) -> Diagnostic {
+) -> Problem {
     use executor::Error;
     let mut diagnostic = match error {
         // The observation succeeded, and its result is the reason for stopping.
         Error::Observe(error) if error.is_refusal() => {
-            error.diagnostic(format!("{what}: stopped before the next step"))
+            error.problem(format!("{what}: stopped before the next step"))
         }
         Error::Observe(error) => {
-            error.diagnostic(format!("{what}: observing the current state failed"))
+            error.problem(format!("{what}: observing the current state failed"))
         }
         Error::Step { step, source, left } => {
-            let mut diagnostic = source.diagnostic(format!("{what}: could not {step}"));
+            let mut diagnostic = source.problem(format!("{what}: could not {step}"));
             if !left.is_empty() {
                 let left: Vec<String> = left.iter().map(ToString::to_string).collect();
-                diagnostic.detail = format!(
-                    "{}\nRemaining steps: {}.",
-                    diagnostic.detail,
-                    left.join("; ")
-                );
+                diagnostic.add_line(&format!("Remaining steps: {}.", left.join("; ")));
             }
             diagnostic
         }
         Error::Blocked(reasons) => return blocked(what, reasons, next),
-        Error::Cancelled(_) => {
-            Diagnostic::error(format!("{what}: canceled"), sentence(&chain(error)))
+        Error::Cancelled(_) => Problem::error(format!("{what}: canceled"), sentence(&chain(error))),
+        Error::Deadline { log_hint, .. } => {
+            Problem::error(format!("{what} was not completed"), sentence(&chain(error)))
+                .with_hint(sentence(log_hint.as_deref().unwrap_or_default()))
         }
-        Error::Deadline { log_hint, .. } => Diagnostic::error(
-            format!("{what} was not completed"),
-            format!(
-                "{}{}",
-                sentence(&chain(error)),
-                hint(log_hint.as_deref().unwrap_or_default())
-            ),
-        ),
         Error::Stuck(_) => {
-            Diagnostic::error(format!("{what} was not completed"), sentence(&chain(error)))
+            Problem::error(format!("{what} was not completed"), sentence(&chain(error)))
         }
     };
-    diagnostic.detail = format!("{}\n{next}", diagnostic.detail);
+    diagnostic.add_line(next);
     diagnostic
-}
-
-/// Keeps only the errors. Validation has already reported the warnings.
-pub fn errors(diagnostics: &Diagnostics) -> Diagnostics {
-    let mut errors = Diagnostics::new();
-    for diagnostic in diagnostics
-        .iter()
-        .filter(|found| found.severity == Severity::Error)
-    {
-        errors.push(diagnostic.clone());
-    }
-    errors
 }
 
 #[cfg(test)]
@@ -384,16 +257,5 @@ mod tests {
         );
         assert_eq!(sentence("wait."), "Wait.");
         assert_eq!(sentence(""), "");
-    }
-
-    #[test]
-    fn finds_the_place_of_a_node() {
-        let mut list = Problems::default();
-        list.error(&["nodes", "1", "host"], "a", "b");
-        let place = problems(list).iter().next().and_then(|d| d.path.clone());
-        assert_eq!(
-            place.map(|path| path.to_string()).as_deref(),
-            Some("nodes[\"1\"]")
-        );
     }
 }

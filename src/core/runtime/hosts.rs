@@ -13,11 +13,11 @@ use host::{
     Client, Node, Target,
     proto::{Failure, ObserveRequest, ObserveResponse, failure::Kind},
 };
+use model::{Path, Problem, Problems};
 use planning::config::node::NodeConfig;
-use tf_plugin::{Diagnostic, Diagnostics, Path};
 use tokio::time::{Instant, timeout_at};
 
-use crate::{diagnostics::HostError, executor::Retry, session::Session, ssh::BadTarget};
+use crate::{diagnostics::HostError, executor::Retry, session::Session};
 
 /// The TCP connect timeout for a host that a resource can do without. It allows for two lost packets.
 const OPTIONAL_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -61,7 +61,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
     pub fn new(
         context: &Arc<Context>,
         nodes: &BTreeMap<String, NodeConfig>,
-    ) -> Result<Self, Diagnostics> {
+    ) -> Result<Self, Problems> {
         Self::resolve(context, nodes, |node| context.target(node))
     }
 
@@ -69,16 +69,16 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
     pub fn known(
         context: &Arc<Context>,
         nodes: &BTreeMap<String, NodeConfig>,
-    ) -> Result<Self, Diagnostics> {
+    ) -> Result<Self, Problems> {
         Self::resolve(context, nodes, |node| context.logins.known_target(node))
     }
 
     fn resolve(
         context: &Arc<Context>,
         nodes: &BTreeMap<String, NodeConfig>,
-        route: impl Fn(&NodeConfig) -> Result<Target, BadTarget>,
-    ) -> Result<Self, Diagnostics> {
-        let mut diagnostics = Diagnostics::new();
+        route: impl Fn(&NodeConfig) -> Result<Target, Problem>,
+    ) -> Result<Self, Problems> {
+        let mut diagnostics = Problems::new();
         let (mut targets, mut managed) = (BTreeMap::new(), BTreeSet::new());
         for (key, config) in nodes {
             let Ok(parsed) = NodeKey::parse(key) else {
@@ -91,13 +91,15 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
                 Ok(target) => {
                     targets.insert(parsed, target);
                 }
-                Err(bad) => diagnostics.push(
-                    Diagnostic::error(
-                        format!("{} of node \"{key}\" cannot be used", bad.member),
-                        bad.why,
-                    )
-                    .at(Path::attribute("nodes").key(key)),
-                ),
+                Err(bad) => {
+                    diagnostics.push(
+                        Problem::error(
+                            format!("{} of node \"{key}\" cannot be used", bad.path),
+                            bad.cause,
+                        )
+                        .at(Path::attribute("nodes").key(key)),
+                    );
+                }
             }
         }
         if diagnostics.has_errors() {
@@ -194,7 +196,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
         let (key, patience, kind) = match error {
             HostError::NotYet(_) => return Retry::NotYet,
             HostError::Ca { retry, .. } => return *retry,
-            HostError::Download { .. } | HostError::Refused { .. } => return Retry::Permanent,
+            HostError::Download { .. } | HostError::Refused(_) => return Retry::Permanent,
             HostError::Connect { source, .. } if !source.is_transient() => return Retry::Permanent,
             HostError::Connect { key, .. } => (key, UNREACHABLE_TIMEOUT, Retry::Transient),
             HostError::Call { key, source } if source.is_lost() => {

@@ -8,10 +8,11 @@ use std::{
 
 use aws_lc_rs::rand;
 use host::{Dial, HelperSource, Pool, Target};
+use model::Problem;
 use planning::config::node::NodeConfig;
 use tokio::sync::watch;
 
-use crate::ssh::{BadTarget, Logins};
+use crate::ssh::Logins;
 
 /// Each Configure call creates a new one, so in a process that serves several runs (`-debug`), stopping one run does not
 /// affect the next.
@@ -55,7 +56,7 @@ impl Session {
     }
 
     /// Resolves a node's SSH settings.
-    pub fn target(&self, node: &NodeConfig) -> Result<Target, BadTarget> {
+    pub fn target(&self, node: &NodeConfig) -> Result<Target, Problem> {
         let target = self.logins.target(node)?;
         if self.relays_helper
             && let Ok(address) = node.address.as_ref().unwrap_or(&node.host).parse()

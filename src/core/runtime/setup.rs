@@ -2,10 +2,8 @@
 
 use std::sync::{Arc, Mutex};
 
-use tf_plugin::{
-    Diagnostic, Diagnostics,
-    provider::{Current, Outcome},
-};
+use model::{Path, Problem, Problems};
+use tf_plugin::provider::{Current, Outcome};
 
 use crate::mutex::held;
 
@@ -42,16 +40,16 @@ impl<C> Shared<C> {
 }
 
 /// The configured provider, or an error that says why there is none.
-pub fn ready<C>(setup: &Setup<C>) -> Result<Arc<C>, Diagnostics> {
+pub fn ready<C>(setup: &Setup<C>) -> Result<Arc<C>, Problems> {
     match setup {
         Setup::Ready(context) => Ok(Arc::clone(context)),
-        Setup::Unknown => Err(Diagnostic::error(
+        Setup::Unknown => Err(Problem::error(
             "The provider configuration is not known yet",
             "The provider block depends on a value that is known only after this apply. Apply \
              that dependency first with -target, or use values that are known at plan time.",
         )
         .into()),
-        Setup::Missing => Err(Diagnostic::error(
+        Setup::Missing => Err(Problem::error(
             "The provider is not configured",
             "The CLI sent a request before configuring the provider. This is a bug; please report \
              it.",
@@ -62,9 +60,10 @@ pub fn ready<C>(setup: &Setup<C>) -> Result<Arc<C>, Diagnostics> {
 
 /// The unchanged object, with a warning if the provider configuration is unknown.
 pub fn not_read<C>(setup: &Setup<C>, current: Current) -> Outcome {
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     if matches!(setup, Setup::Unknown) {
         diagnostics.warning(
+            Path::NONE,
             "Hosts were not refreshed",
             "The provider configuration is not fully known during this plan, so the last known \
              state is used.",

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tf_plugin::{Attribute, Diagnostic, Diagnostics, Path, Value};
+use model::{Attribute, Path, Problem, Problems, Value};
 
 pub fn text(values: &Value, name: &str) -> Option<String> {
     values.get(name).as_str().map(str::to_owned)
@@ -10,7 +10,7 @@ pub fn text(values: &Value, name: &str) -> Option<String> {
 
 /// Reads an integer, or `None` if the value is unset or unknown. A fractional or out-of-range
 /// number is an error, because treating it as unset would silently select the default.
-pub fn integer(value: &Value, place: Path, diagnostics: &mut Diagnostics) -> Option<i64> {
+pub fn integer(value: &Value, place: Path, diagnostics: &mut Problems) -> Option<i64> {
     let Value::Number(number) = value.plain() else {
         return None;
     };
@@ -22,7 +22,7 @@ pub fn integer(value: &Value, place: Path, diagnostics: &mut Diagnostics) -> Opt
             "is out of range"
         };
         let detail = format!("The value must be a whole number, but {number} {why}.");
-        diagnostics.push(Diagnostic::error("Not a whole number", detail).at(place));
+        diagnostics.push(Problem::error("Not a whole number", detail).at(place));
     }
     whole
 }
@@ -51,12 +51,12 @@ pub fn text_map(values: &Value, name: &str) -> BTreeMap<String, String> {
 pub fn record(values: &Value, attributes: &[Attribute]) -> String {
     let given = attributes
         .iter()
-        .filter(|attribute| !matches!(attribute.mode, tf_plugin::Mode::Computed))
+        .filter(|attribute| !matches!(attribute.mode, model::Mode::Computed))
         .filter(|attribute| !attribute.sensitive && !attribute.write_only)
         .map(|attribute| {
             (
                 attribute.name.to_owned(),
-                tf_plugin::json::to_json(values.get(attribute.name)),
+                model::json::to_json(values.get(attribute.name)),
             )
         });
     serde_json::Value::Object(given.collect()).to_string()

@@ -1,9 +1,10 @@
 //! A client certificate for a key that the provider never sees. Only an apply can reissue it.
 
+use model::Problems;
+
 use crate::{
     name::Name,
     pki::{common_name, issuer::Issuer, renewal::read_lifetime},
-    problem::Problems,
     timestamp::rfc3339,
 };
 

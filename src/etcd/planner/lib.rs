@@ -24,5 +24,5 @@ pub mod pki;
 mod properties;
 pub mod release;
 
-pub use formats::{backup, name, pin, problem, quorum, revocation, system_user, text, timestamp};
+pub use formats::{backup, name, pin, quorum, revocation, system_user, text, timestamp};
 pub use planning::config;

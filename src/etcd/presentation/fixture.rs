@@ -1,7 +1,7 @@
 //! Status reports for tests.
 
 use planner::etcd_status::{
-    Authority, Backup, Cause, Cluster, Expiry, Fleet, Health, Member, Problem, Timestamp,
+    Authority, Backup, Cause, Cluster, Expiry, Fleet, Health, Member, Symptom, Timestamp,
 };
 
 pub(crate) const NOW: Timestamp = Timestamp(1_790_000_000_000);
@@ -56,18 +56,18 @@ pub(crate) fn degraded(name: &str) -> Cluster {
         healthy_members: 2,
         tolerated_failures: 0,
         drift: vec![sentence.to_owned()],
-        problems: vec![Problem::new(Health::Warning, Cause::Resource, sentence)],
+        problems: vec![Symptom::new(Health::Warning, Cause::Resource, sentence)],
         ..cluster
     }
 }
 
 /// Four clusters, one at each level of health, as in the screenshot of the guide.
 pub(crate) fn every_health() -> Fleet {
-    let problem = |health, sentence: &str| Problem::new(health, Cause::Resource, sentence);
+    let problem = |health, sentence: &str| Symptom::new(health, Cause::Resource, sentence);
     let stopped = |cluster: &str, node: u8| {
         format!("node {node} (10.0.1.1{node}): unit etcd-{cluster}-{node}.service is stopped")
     };
-    let warnings = |drift: &[String]| -> Vec<Problem> {
+    let warnings = |drift: &[String]| -> Vec<Symptom> {
         let sentences = drift.iter();
         sentences
             .map(|sentence| problem(Health::Warning, sentence))

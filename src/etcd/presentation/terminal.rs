@@ -1,7 +1,7 @@
 //! The text output of `status` and `doctor`.
 
 use planner::etcd_status::{
-    Action, Cluster, Finding, Fleet, Problem, Timestamp,
+    Action, Cluster, Finding, Fleet, Symptom, Timestamp,
     units::{ago, size, until},
 };
 
@@ -120,12 +120,12 @@ fn table(Table { columns, mut rows }: Table, style: Style) -> String {
     grid(&rows, style)
 }
 
-fn problems(problems: &[Problem], style: Style) -> Option<String> {
+fn problems(problems: &[Symptom], style: Style) -> Option<String> {
     let rows: Vec<_> = problems.iter().map(problem_row).collect();
     (!rows.is_empty()).then(|| grid(&rows, style))
 }
 
-fn problem_row(problem: &Problem) -> Vec<Cell> {
+fn problem_row(problem: &Symptom) -> Vec<Cell> {
     vec![
         Cell::Health(problem.health),
         problem.sentence.as_str().into(),

@@ -7,10 +7,10 @@ use std::{
 };
 
 use host::{HostKey, Secret};
+use model::Problem;
 use planner::{pki::certificate::Certificate, release::checksums::Archives};
 use provisioner::token::Signer;
 use runtime::{mutex::held, session::Session, setup};
-use tf_plugin::Diagnostic;
 
 use crate::{download::Downloads, state_index::InState};
 
@@ -27,7 +27,7 @@ pub(crate) struct Context {
     /// The objects in the state that this run has encountered.
     pub(crate) in_state: InState,
     /// The errors of the hosts that a refresh found with another key than their `host_key`.
-    pub(crate) wrong_keys: Mutex<HashMap<(String, HostKey), Diagnostic>>,
+    pub(crate) wrong_keys: Mutex<HashMap<(String, HostKey), Problem>>,
     pub(crate) signers: Signers,
     /// The certificates of the CAs that this run has planned, by their URLs.
     pub(crate) authorities: Mutex<HashMap<Vec<String>, Vec<Certificate>>>,

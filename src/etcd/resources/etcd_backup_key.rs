@@ -1,21 +1,16 @@
 //! The `etcd_backup_key` resource: a KMS key that lets hosts write backups but not read them.
 
 use async_trait::async_trait;
-use planner::{
-    backup::{BackupKey, Kms as Settings},
-    problem::Problems,
-};
+use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
+use planner::backup::{BackupKey, Kms as Settings};
 use runtime::{
     computed::unknown,
     config::attributes::AWS_CREDENTIALS,
-    diagnostics::{self, sentence},
+    diagnostics::sentence,
     values::{text, text_map, texts},
 };
 use store::Kms;
-use tf_plugin::{
-    Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value,
-    provider::{Change, Current, Import, Outcome, Plan, Resource},
-};
+use tf_plugin::provider::{Change, Current, Import, Outcome, Plan, Resource};
 
 use crate::lifecycle::{
     deletion::protected,
@@ -39,13 +34,13 @@ fn read(values: &Value) -> BackupKey {
     }
 }
 
-fn failed(summary: &str, error: &store::Error) -> Diagnostics {
+fn failed(summary: &str, error: &store::Error) -> Problems {
     let detail = format!("{} {}", sentence(&error.to_string()), error.hint());
-    Diagnostic::error(summary, detail.trim()).into()
+    Problem::error(summary, detail.trim()).into()
 }
 
 /// A KMS client for the key's region.
-async fn service(values: &Value, arn: &str) -> Result<Kms, Diagnostics> {
+async fn service(values: &Value, arn: &str) -> Result<Kms, Problems> {
     let mut settings = Settings::of(arn, text(values, "endpoint"), None);
     if arn.is_empty() {
         let region = match text(values, "region") {
@@ -55,7 +50,7 @@ async fn service(values: &Value, arn: &str) -> Result<Kms, Diagnostics> {
         settings.region = region.ok_or_else(|| {
             let detail = "Set region, or the AWS_REGION environment variable. The region of a key cannot \
                  be changed later.";
-            Diagnostic::error("Missing region for the backup key", detail)
+            Problem::error("Missing region for the backup key", detail)
                 .at(Path::attribute("region"))
         })?;
     }
@@ -63,14 +58,17 @@ async fn service(values: &Value, arn: &str) -> Result<Kms, Diagnostics> {
     service.map_err(|error| failed("Cannot create the KMS client", &error))
 }
 
-async fn create(change: &Change) -> Result<Outcome, Diagnostics> {
+async fn create(change: &Change) -> Result<Outcome, Problems> {
     let (key, service) = (read(&change.planned), service(&change.planned, "").await?);
     let arn = service.create_key(&key).await.map_err(|error| {
         let mut diagnostics = failed("Cannot create the backup key", &error);
         if error.kind == store::Kind::Exists {
-            diagnostics = Diagnostic::error(
+            diagnostics = Problem::error(
                 format!("KMS key alias/{} already exists", key.alias),
-                "Nothing was changed.\nHint: Import the key by its alias, or choose a different \
+                "Nothing was changed.",
+            )
+            .with_hint(
+                "Import the key by its alias, or choose a different \
                  alias.",
             )
             .at(Path::attribute("alias"))
@@ -80,23 +78,19 @@ async fn create(change: &Change) -> Result<Outcome, Diagnostics> {
     })?;
     let mut state = change.planned.clone();
     state.set("arn", Value::string(arn));
-    Ok(present(state, Vec::new(), Diagnostics::new()))
+    Ok(present(state, Vec::new(), Problems::new()))
 }
 
-async fn update(change: &Change) -> Result<Outcome, Diagnostics> {
+async fn update(change: &Change) -> Result<Outcome, Problems> {
     let arn = text(&change.prior, "arn").unwrap_or_default();
     let service = service(&change.prior, &arn).await?;
     let (prior, key) = (read(&change.prior), read(&change.planned));
     let updated = service.update_key(&prior, &key, &arn).await;
     updated.map_err(|error| failed("Cannot update the backup key", &error))?;
-    Ok(present(
-        change.planned.clone(),
-        Vec::new(),
-        Diagnostics::new(),
-    ))
+    Ok(present(change.planned.clone(), Vec::new(), Problems::new()))
 }
 
-async fn delete(current: &Current) -> Result<Diagnostics, Diagnostics> {
+async fn delete(current: &Current) -> Result<Problems, Problems> {
     let state = &current.state;
     let refused = protected(state, "backup key");
     if refused.has_errors() {
@@ -105,8 +99,9 @@ async fn delete(current: &Current) -> Result<Diagnostics, Diagnostics> {
     let (key, arn) = (read(state), text(state, "arn").unwrap_or_default());
     let dropped = service(state, &arn).await?.delete_key(&key, &arn).await;
     dropped.map_err(|error| failed("Cannot delete the backup key", &error))?;
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     diagnostics.warning(
+        Path::NONE,
         format!(
             "Backup key {} will be deleted in {} days",
             key.alias, key.deletion_days
@@ -211,7 +206,7 @@ impl Resource for EtcdBackupKey {
         }
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
+    async fn validate(&self, config: &Value) -> Problems {
         let mut problems = Problems::default();
         read(config).check(&mut problems);
         let unknown: Vec<&str> = [
@@ -225,8 +220,8 @@ impl Resource for EtcdBackupKey {
         .into_iter()
         .filter(|name| !config.get(name).is_wholly_known())
         .collect();
-        problems.leave_out(&unknown);
-        diagnostics::problems(problems)
+        problems.leave_out_named(&unknown);
+        problems
     }
 
     async fn read(&self, current: Current) -> Outcome {
@@ -239,9 +234,9 @@ impl Resource for EtcdBackupKey {
             Ok(Some(found)) => {
                 let mut state = current.state;
                 state.set("drift", Value::strings(found));
-                present(state, Vec::new(), Diagnostics::new())
+                present(state, Vec::new(), Problems::new())
             }
-            Ok(None) => removed(Diagnostics::new()),
+            Ok(None) => removed(Problems::new()),
             Err(error) => {
                 let diagnostics = failed("Cannot read the backup key", &error);
                 Outcome::unchanged(current, diagnostics)
@@ -250,7 +245,7 @@ impl Resource for EtcdBackupKey {
     }
 
     async fn plan(&self, change: Change) -> Plan {
-        let (mut planned, mut diagnostics) = (change.planned, Diagnostics::new());
+        let (mut planned, mut diagnostics) = (change.planned, Problems::new());
         planned.set("drift", Value::List(Vec::new()));
         if change.prior.is_null() {
             unknown(&mut planned, &["arn"]);
@@ -261,10 +256,12 @@ impl Resource for EtcdBackupKey {
         let is_renamed = planned.get("alias") != change.prior.get("alias");
         for (name, is_changed) in [("alias", is_renamed), ("region", is_moved)] {
             if !change.prior.is_null() && is_changed {
-                let detail = "Existing backups refer to this key. Nothing was changed.\nHint: Create a \
+                let detail = "Existing backups refer to this key. Nothing was changed.";
+                let hint = "Create a \
                      second etcd_backup_key, and keep this one for as long as you keep its \
                      backups.";
-                let error = Diagnostic::error(format!("{name} cannot be changed"), detail);
+                let error =
+                    Problem::error(format!("{name} cannot be changed"), detail).with_hint(hint);
                 diagnostics.push(error.at(Path::attribute(name)));
             }
         }
@@ -313,9 +310,9 @@ impl Resource for EtcdBackupKey {
             Ok(Some(found)) => {
                 state.set("alias", Value::string(alias));
                 state.set("arn", Value::string(found.arn));
-                present(state, Vec::new(), Diagnostics::new())
+                present(state, Vec::new(), Problems::new())
             }
-            Ok(None) => Outcome::failed(Diagnostic::error(
+            Ok(None) => Outcome::failed(Problem::error(
                 format!("KMS key alias/{alias} not found"),
                 "The import ID is the key's alias. Set AWS_REGION to the key's region.",
             )),

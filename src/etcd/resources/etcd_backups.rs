@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use futures::future::join_all;
+use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
 use planner::{
     backup::{
         BackupName, Manifest, Rehearsed, complete, delta::Window, etcd_ansible, folder, rehearsed,
@@ -11,9 +12,7 @@ use planner::{
 };
 use runtime::{config::attributes::AWS_CREDENTIALS, diagnostics::sentence, values::text};
 use store::Bucket;
-use tf_plugin::{
-    Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value, provider::DataSource,
-};
+use tf_plugin::provider::DataSource;
 
 use crate::backup::bucket;
 
@@ -173,35 +172,34 @@ impl DataSource for EtcdBackups {
         }
     }
 
-    async fn read(&self, config: Value) -> (Value, Diagnostics) {
+    async fn read(&self, config: Value) -> (Value, Problems) {
         let mut state = config.clone();
         match find(&config).await {
             Ok((backups, newest, windows)) => {
                 state.set("recovery_windows", windows);
                 state.set("backups", Value::List(backups));
                 state.set("newest", newest);
-                (state, Diagnostics::new())
+                (state, Problems::new())
             }
             Err(diagnostic) => (state, diagnostic.into()),
         }
     }
 }
 
-async fn find(config: &Value) -> Result<(Vec<Value>, Value, Value), Diagnostic> {
+async fn find(config: &Value) -> Result<(Vec<Value>, Value, Value), Problem> {
     let failed = |error: store::Error| {
         let detail = format!("{} {}", sentence(&error.to_string()), error.hint());
-        Diagnostic::error("Cannot list the backups", detail.trim())
+        Problem::error("Cannot list the backups", detail.trim())
     };
     let name = Name::parse(&text(config, "cluster").unwrap_or_default());
     let name = name.map_err(|error| {
-        Diagnostic::error("Invalid name", sentence(&error.to_string()))
-            .at(Path::attribute("cluster"))
+        Problem::error("Invalid name", sentence(&error.to_string())).at(Path::attribute("cluster"))
     })?;
     let s3 = config.get("s3");
     let settings = bucket::known(s3).ok_or_else(|| {
         let detail = "Add an s3 block with the same bucket and the same region or endpoint as the backup \
              schedule.";
-        Diagnostic::error("Missing or invalid s3 block", detail)
+        Problem::error("Missing or invalid s3 block", detail)
     })?;
     let bucket = Bucket::open(&settings, None).await.map_err(failed)?;
     let folder = folder(&settings.prefix, &name);

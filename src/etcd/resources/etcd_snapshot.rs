@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use model::{Attribute, Block, Problems, Schema, Type, Value};
 use planner::{
     backup::{Compression, Destination, Encryption, SNAPSHOT_NAME},
     name::NodeKey,
-    problem::Problems,
     timestamp::rfc3339,
 };
 use runtime::{
@@ -15,14 +15,11 @@ use runtime::{
         attributes::{self, AWS_CREDENTIALS, CLUSTER_REFERENCE},
         nodes,
     },
-    diagnostics::{self, HostError, ToDiagnostic},
+    diagnostics::{HostError, ToProblem},
     setup::ready,
     values::text,
 };
-use tf_plugin::{
-    Attribute, Block, Diagnostics, Schema, Type, Value,
-    provider::{Change, Current, Outcome, Plan, Resource},
-};
+use tf_plugin::provider::{Change, Current, Outcome, Plan, Resource};
 
 use crate::{
     backup::{
@@ -57,22 +54,22 @@ impl EtcdSnapshot {
         Self(shared)
     }
 
-    async fn take(&self, change: &Change) -> Result<Outcome, Diagnostics> {
+    async fn take(&self, change: &Change) -> Result<Outcome, Problems> {
         let context = ready(&self.0.get())?;
         let mut state = change.planned.clone();
-        let mut to = Place::read(&change.config).map_err(diagnostics::problems)?;
+        let mut to = Place::read(&change.config)?;
         let encryption = match &mut to {
             Place::Host(_, encryption, _) => encryption,
             Place::Other(to) => &mut to.encryption,
         };
         let generated = passphrase::generate_key(encryption, &change.config).await;
-        generated.map_err(|error| HostError::from(error).diagnostic("Cannot take the snapshot"))?;
+        generated.map_err(|error| HostError::from(error).problem("Cannot take the snapshot"))?;
         let handle = state.get("cluster");
         let nodes = match state.get("nodes") {
             Value::Null => cluster_handle::nodes(handle),
             given => given.clone(),
         };
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         let nodes = nodes::read(&nodes, &mut diagnostics);
         if diagnostics.has_errors() {
             return Err(diagnostics);
@@ -89,7 +86,7 @@ impl EtcdSnapshot {
                 snapshot::take(&hosts, handle, &to, credentials, for_kms, SNAPSHOT_NAME).await
             }
         };
-        let taken = taken.map_err(|error| error.diagnostic("Cannot take the snapshot"))?;
+        let taken = taken.map_err(|error| error.problem("Cannot take the snapshot"))?;
         for (name, value) in facts(&taken) {
             state.set(name, value);
         }
@@ -137,7 +134,7 @@ impl Place {
     }
 }
 
-fn outcome(state: Value, diagnostics: Diagnostics) -> Outcome {
+fn outcome(state: Value, diagnostics: Problems) -> Outcome {
     Outcome {
         state,
         private: Vec::new(),
@@ -220,8 +217,8 @@ fn is_due(prior: &Value, planned: &Value) -> bool {
 }
 
 /// The errors in `nodes`, which only a new snapshot reads.
-fn check_nodes(config: &Value) -> Diagnostics {
-    let (configured, mut diagnostics) = (config.get("nodes"), Diagnostics::new());
+fn check_nodes(config: &Value) -> Problems {
+    let (configured, mut diagnostics) = (config.get("nodes"), Problems::new());
     if !configured.is_null() {
         nodes::read(configured, &mut diagnostics);
     }
@@ -290,7 +287,7 @@ impl Resource for EtcdSnapshot {
         }
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
+    async fn validate(&self, config: &Value) -> Problems {
         let is_known = TRIGGERING
             .iter()
             .all(|name| *name == "cluster" || config.get(name).is_wholly_known())
@@ -299,21 +296,21 @@ impl Resource for EtcdSnapshot {
             Err(problems) if is_known => problems,
             _ => bucket::check_access_keys(config),
         };
-        problems.0.extend(local_directory::check(config).0);
-        problems.0.extend(kms::check(config).0);
-        diagnostics::problems(problems)
+        problems.extend(local_directory::check(config));
+        problems.extend(kms::check(config));
+        problems
     }
 
     async fn read(&self, current: Current) -> Outcome {
         // There is nothing to refresh: the snapshot never changes, and it may be stored on another
         // machine.
-        Outcome::unchanged(current, Diagnostics::new())
+        Outcome::unchanged(current, Problems::new())
     }
 
     async fn plan(&self, change: Change) -> Plan {
-        let (mut planned, mut diagnostics) = (change.planned, Diagnostics::new());
+        let (mut planned, mut diagnostics) = (change.planned, Problems::new());
         if is_due(&change.prior, &planned) {
-            diagnostics = diagnostics::problems(passphrase::check(&change.config));
+            diagnostics = passphrase::check(&change.config);
             diagnostics.extend(check_nodes(&change.config));
             computed::unknown(&mut planned, &computed().map(|attribute| attribute.name));
         }
@@ -331,14 +328,14 @@ impl Resource for EtcdSnapshot {
 
     async fn update(&self, change: Change) -> Outcome {
         if change.planned.is_wholly_known() {
-            return outcome(change.planned, Diagnostics::new());
+            return outcome(change.planned, Problems::new());
         }
         let result = self.take(&change).await;
         result.unwrap_or_else(|diagnostics| outcome(change.prior, diagnostics))
     }
 
     async fn delete(&self, _current: Current) -> Outcome {
-        removed(Diagnostics::new())
+        removed(Problems::new())
     }
 }
 

@@ -2,11 +2,9 @@
 
 use std::sync::{Arc, Mutex};
 
+use model::{NestedBlock, Problems, Value};
 use runtime::{session::Session, ssh::at_home};
-use tf_plugin::{
-    Diagnostics, NestedBlock, Value,
-    provider::{Action, DataSource, ListResource, Resource},
-};
+use tf_plugin::provider::{Action, DataSource, ListResource, Resource};
 
 use crate::{
     config::ssh::{Role, WithSsh},
@@ -45,13 +43,13 @@ impl Etcd {
         settings::block()
     }
 
-    pub fn validate(config: &Value, diagnostics: &mut Diagnostics) {
+    pub fn validate(config: &Value, diagnostics: &mut Problems) {
         read_delivery(config, diagnostics);
     }
 
     /// Whether `download.delivery` lets hosts pass the helper to each other.
     pub fn relays_helper(config: &Value) -> bool {
-        read_delivery(config, &mut Diagnostics::new()) != Delivery::Upload
+        read_delivery(config, &mut Problems::new()) != Delivery::Upload
     }
 
     /// There is no session while the configuration is unknown.
@@ -59,7 +57,7 @@ impl Etcd {
         &self,
         session: Option<Arc<Session>>,
         config: &Value,
-        diagnostics: &mut Diagnostics,
+        diagnostics: &mut Problems,
     ) {
         let cache = config.get("download").get("cache").as_str().map(at_home);
         self.shared.configure(session.map(|session| {

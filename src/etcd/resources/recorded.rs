@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use host::proto::OwnerFact;
+use model::{Problems, Schema, Value};
 use planner::{
     etcd_backup_schedule, etcd_client_certificate, etcd_cluster, etcd_step_ca,
     lifecycle::on_hosts::OnHosts as _, name::Name,
 };
 use runtime::config::nodes;
-use tf_plugin::{Diagnostics, Schema, Value};
 
 use crate::{
     etcd_backup_schedule::EtcdBackupSchedule, etcd_client_certificate::EtcdClientCertificate,
@@ -45,7 +45,7 @@ impl Recorded {
         // Validate the name, because it ends up in generated configuration.
         let name = Name::parse(name).ok()?;
         let values = import::recorded(&schema(kind)?, &fact.id, &fact.manifest)?;
-        let nodes = nodes::read(values.get("nodes"), &mut Diagnostics::new());
+        let nodes = nodes::read(values.get("nodes"), &mut Problems::new());
         let hosts = nodes.entries.into_values().map(|node| node.host);
         Some(Self {
             kind: kind.to_owned(),

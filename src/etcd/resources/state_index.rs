@@ -10,9 +10,9 @@ use std::{
     time::Duration,
 };
 
+use model::Value;
 use planner::observation::{facts::Fact, observed::Facts};
 use runtime::mutex::held;
-use tf_plugin::Value;
 use tokio::{sync::watch, time::timeout};
 
 /// The attributes that decide whether an object may be deleted.

@@ -1,6 +1,6 @@
 //! Maps each step to the attribute that its diagnostics point to.
 
-use formats::problem::Place;
+use model::Path;
 
 use super::{
     desired::{Desired, Source, Tagged},
@@ -8,7 +8,7 @@ use super::{
 };
 
 /// The attribute that caused `step`.
-pub fn attribute(desired: &Desired, step: &Step) -> Place {
+pub fn attribute(desired: &Desired, step: &Step) -> Path {
     let is_copy = matches!(desired.source, Source::Copy(_));
     match step {
         Step::FetchImage { .. } if is_copy => at(&["source"]),
@@ -46,14 +46,14 @@ pub fn attribute(desired: &Desired, step: &Step) -> Place {
 
 /// The `proxmox` block with this storage and one of these nodes, or the first block if none
 /// matches.
-fn storage(desired: &Desired, id: &str, nodes: &[String]) -> Place {
+fn storage(desired: &Desired, id: &str, nodes: &[String]) -> Path {
     let index = desired.targets.iter().position(|target| {
         target.storage == id && nodes.iter().any(|node| target.nodes.contains(node))
     });
     at(&["proxmox", &index.unwrap_or_default().to_string(), "storage"])
 }
 
-fn repository(desired: &Desired, place: &Tagged) -> Place {
+fn repository(desired: &Desired, place: &Tagged) -> Path {
     if desired.artifact.as_ref() == Some(place) {
         at(&["artifact_repository"])
     } else {
@@ -61,8 +61,8 @@ fn repository(desired: &Desired, place: &Tagged) -> Place {
     }
 }
 
-fn at(parts: &[&str]) -> Place {
-    parts.iter().map(|part| (*part).to_owned()).collect()
+fn at(parts: &[&str]) -> Path {
+    parts.into()
 }
 
 #[cfg(test)]
@@ -87,7 +87,7 @@ mod tests {
         let steps = plan(&desired, &world.observe(&desired)).steps;
         let places: Vec<String> = steps
             .iter()
-            .map(|step| attribute(&desired, step).join("."))
+            .map(|step| attribute(&desired, step).dotted())
             .collect();
         assert_eq!(
             places,
@@ -100,6 +100,6 @@ mod tests {
             volume: "iso/x.iso".to_owned(),
             is_shared: false,
         };
-        assert_eq!(attribute(&desired, &removal), ["proxmox", "0", "storage"]);
+        assert_eq!(attribute(&desired, &removal).dotted(), "proxmox.0.storage");
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use formats::problem::Problems;
+use model::Problems;
 use planning::fact::Fact;
 
 use super::{
@@ -49,19 +49,23 @@ pub fn check_catalog(
             };
             match look_up(name, offered) {
                 Lookup::Offered => {}
-                Lookup::Renamed(now) => problems.warning(
-                    place,
-                    "Extension was renamed",
-                    format!(
-                        "The factory treats {name} as an alias of {now}. Switching to the new \
+                Lookup::Renamed(now) => {
+                    problems.warning(
+                        place,
+                        "Extension was renamed",
+                        format!(
+                            "The factory treats {name} as an alias of {now}. Switching to the new \
                          name changes the schematic ID."
-                    ),
-                ),
-                Lookup::Missing(near) => problems.error(
-                    place,
-                    format!("Extension {name} does not exist for Talos {version}"),
-                    suggestion(url, "extensions", offered.len(), near),
-                ),
+                        ),
+                    );
+                }
+                Lookup::Missing(near) => {
+                    problems.error(
+                        place,
+                        format!("Extension {name} does not exist for Talos {version}"),
+                        suggestion(url, "extensions", offered.len(), near),
+                    );
+                }
             }
         }
     }

@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::{
-    digest::sha256,
-    problem::{Problem, Problems},
-};
+use formats::digest::sha256;
+use model::{Problem, Problems};
 use planning::fact::Fact;
 
 use super::{
@@ -67,10 +65,10 @@ pub(super) fn lines(problems: &[Problem]) -> String {
         .map(|problem| {
             format!(
                 "{} {}: {}: {}",
-                if problem.is_error { 'E' } else { 'W' },
-                problem.place.join("."),
+                if problem.is_error() { 'E' } else { 'W' },
+                problem.path.dotted(),
                 problem.summary,
-                problem.detail
+                problem.detail()
             )
         })
         .collect();
@@ -584,14 +582,14 @@ pub(super) fn describe(desired: &Desired, observed: &Observed) -> String {
     );
     lines.extend(outage(desired, observed).map(|it| format!("unreachable: {it}")));
     for problem in found.refusals.iter().chain(&found.warnings) {
-        let kind = if problem.is_error {
+        let kind = if problem.is_error() {
             "refused"
         } else {
             "warned"
         };
         lines.push(format!(
             "{kind} at {}: {}",
-            problem.place.join("."),
+            problem.path.dotted(),
             problem.summary
         ));
     }

@@ -3,7 +3,7 @@
 //! A storage does not record what an image was built from, so an import only names the files. The
 //! first apply compares them with the configured image, and records them as owned.
 
-use formats::problem::Problems;
+use model::Problems;
 
 use super::{desired::Desired, observed::Observed};
 

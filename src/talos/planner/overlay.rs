@@ -1,6 +1,6 @@
 //! Checks that an image with an overlay can boot its board.
 
-use formats::problem::Problems;
+use model::Problems;
 
 use super::{
     desired::{Desired, Source},
@@ -72,11 +72,7 @@ mod tests {
         });
         let mut problems = Problems::default();
         check_overlay(&desired, &mut problems);
-        problems
-            .0
-            .iter()
-            .map(|found| found.place.join("."))
-            .collect()
+        problems.0.iter().map(|found| found.path.dotted()).collect()
     }
 
     #[test]

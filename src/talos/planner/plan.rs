@@ -1,6 +1,6 @@
 //! Derives steps, drift and status from the findings.
 
-use formats::problem::{Place, Problem};
+use model::{Path, Problem};
 
 use super::{
     desired::{Desired, Tagged},
@@ -27,14 +27,14 @@ impl Plan {
         let refusals = self
             .refusals
             .iter()
-            .map(|problem| format!("{}: {}", problem.summary, problem.detail));
+            .map(|problem| format!("{}: {}", problem.summary, problem.detail()));
         let waits = self.waits.iter().map(|wait| wait.reason.clone());
         waits.chain(refusals).collect()
     }
 
     /// The attribute of the first blocker.
-    pub fn blocked_at(&self) -> Option<&Place> {
-        let refusals = self.refusals.iter().map(|problem| &problem.place);
+    pub fn blocked_at(&self) -> Option<&Path> {
+        let refusals = self.refusals.iter().map(|problem| &problem.path);
         self.waits
             .iter()
             .map(|wait| &wait.place)
@@ -64,7 +64,7 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
             // Report a problem that affects several nodes only for the first one.
             let is_new = |found: &Problem| {
                 let is_same =
-                    |known: &Problem| known.place == found.place && known.summary == found.summary;
+                    |known: &Problem| known.path == found.path && known.summary == found.summary;
                 !list.iter().any(is_same)
             };
             list.extend(found.filter(is_new));
@@ -89,7 +89,7 @@ pub fn status(desired: &Desired, observed: &Observed) -> String {
     let first = |text: fn(&Finding) -> Option<String>| found.iter().find_map(text);
     first(|finding| finding.drift.clone())
         .or_else(|| first(|finding| Some(finding.waits.as_ref()?.reason.clone())))
-        .or_else(|| first(|finding| Some(finding.refusal.as_ref()?.detail.clone())))
+        .or_else(|| first(|finding| Some(finding.refusal.as_ref()?.detail().clone())))
         .or_else(|| first(|finding| finding.outage.clone().filter(|_| finding.affects_status)))
         .or_else(|| first(|finding| Some(format!("not done yet: {}", finding.steps.first()?))))
         .unwrap_or_else(|| "ready".to_owned())

@@ -1,6 +1,6 @@
 //! Checks for settings that have no effect or that produce an image that cannot boot.
 
-use formats::problem::Problems;
+use model::Problems;
 
 use super::{
     config::Config,

@@ -7,10 +7,10 @@ use host::proto::{
     BuildImageEvent, BuildImageRequest, OciLayout, ProbeEngineRequest,
     build_image_event::{Event, Phase},
 };
+use model::{Path as Place, Problems};
 use runtime::{diagnostics::HostError, executor::Retry, hosts::Hosts};
 use sha2::{Digest, Sha256};
 use talos_planner::{ImagerInputs, ImagerOutput};
-use tf_plugin::{Diagnostics, Path as Place};
 use tokio::{fs::File, io::AsyncWriteExt};
 use tonic::{Response, Status};
 
@@ -31,11 +31,11 @@ pub(super) struct Builder {
 
 impl Builder {
     /// Fails with diagnostics at `builder.host` if the block's connection settings are invalid.
-    pub(super) fn new(context: &Arc<Context>, host: BuildHost) -> Result<Self, Diagnostics> {
+    pub(super) fn new(context: &Arc<Context>, host: BuildHost) -> Result<Self, Problems> {
         let name = "builder";
         let nodes = BTreeMap::from([(name.to_owned(), host.node)]);
         let hosts = Hosts::known(context, &nodes).map_err(|found| {
-            let mut diagnostics = Diagnostics::new();
+            let mut diagnostics = Problems::new();
             for diagnostic in found.iter() {
                 let host = Place::attribute("builder").member("host");
                 diagnostics.push(diagnostic.clone().at(host));

@@ -1,16 +1,12 @@
 //! Converts a Terraform configuration, plan or state to the planner's types.
 
-use formats::problem::Problems;
+use model::{Path, Problem, Problems, Value};
 use planning::config::node::NodeConfig;
-use runtime::{
-    diagnostics,
-    values::{text, text_map, texts},
-};
+use runtime::values::{text, text_map, texts};
 use talos_planner::{
     BuilderConfig, Config, CopyConfig, Desired, Handle, InstallerConfig, OverlayConfig,
     ProxmoxConfig, Value as OverlayOption,
 };
-use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use crate::services::Services;
 
@@ -28,7 +24,7 @@ impl Kind {
         values: &Value,
         services: Option<&Services>,
         server_id: Option<String>,
-        diagnostics: &mut Diagnostics,
+        diagnostics: &mut Problems,
     ) -> Read {
         match self {
             Self::Artifact => artifact(values, services, server_id, diagnostics),
@@ -90,7 +86,7 @@ fn artifact(
     values: &Value,
     services: Option<&Services>,
     server_id: Option<String>,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) -> Read {
     let builder = builder(values.get("builder"));
     if !is_fully_known(values) {
@@ -136,7 +132,7 @@ fn artifact(
     };
     let mut problems = Problems::default();
     let desired = Desired::read(&config, &mut problems);
-    diagnostics.extend(diagnostics::problems(problems));
+    diagnostics.extend(problems);
     Read {
         desired,
         config: Some(config),
@@ -145,7 +141,7 @@ fn artifact(
 }
 
 /// Parses a `talos_artifact_copy`.
-pub(super) fn copy(values: &Value, diagnostics: &mut Diagnostics) -> Read {
+pub(super) fn copy(values: &Value, diagnostics: &mut Problems) -> Read {
     let source = values.get("source");
     // Attributes of the source that are unknown until its apply do not affect the desired state.
     let is_known =
@@ -174,7 +170,7 @@ pub(super) fn copy(values: &Value, diagnostics: &mut Diagnostics) -> Read {
     };
     let mut problems = Problems::default();
     let desired = Desired::read_copy(&config, &mut problems);
-    diagnostics.extend(diagnostics::problems(problems));
+    diagnostics.extend(problems);
     Read {
         desired,
         config: None,
@@ -217,12 +213,12 @@ fn handle(source: &Value) -> Handle {
 }
 
 /// Rejects null elements, which would otherwise be silently dropped. Returns whether there are any.
-fn reject_nulls(values: &Value, diagnostics: &mut Diagnostics) -> bool {
+fn reject_nulls(values: &Value, diagnostics: &mut Problems) -> bool {
     let mut found = Vec::new();
     let mut list = |path: &Path, value: &Value| {
         for (index, element) in value.as_list().unwrap_or_default().iter().enumerate() {
             if element.is_null() {
-                found.push(path.clone().index(i64::try_from(index).unwrap_or_default()));
+                found.push(path.clone().index(index));
             }
         }
     };
@@ -231,7 +227,7 @@ fn reject_nulls(values: &Value, diagnostics: &mut Diagnostics) -> bool {
     }
     let blocks = values.get("proxmox").as_list().unwrap_or_default();
     for (index, block) in blocks.iter().enumerate() {
-        let path = Path::attribute("proxmox").index(i64::try_from(index).unwrap_or_default());
+        let path = Path::attribute("proxmox").index(index);
         list(&path.member("nodes"), block.get("nodes"));
     }
     let options = Path::attribute("overlay").member("options");
@@ -246,7 +242,7 @@ fn reject_nulls(values: &Value, diagnostics: &mut Diagnostics) -> bool {
     let is_refused = !found.is_empty();
     for path in found {
         diagnostics.push(
-            Diagnostic::error(
+            Problem::error(
                 "Null element not allowed",
                 "Set a value, or remove the element.",
             )

@@ -1,7 +1,7 @@
 //! The schema of `talos_artifact_copy`.
 
+use model::{Attribute, Block, Schema, Type};
 use runtime::config::{attributes, timeouts};
-use tf_plugin::{Attribute, Block, Schema, Type};
 
 use super::{handle, shared};
 

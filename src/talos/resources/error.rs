@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use host::proto::{Failure, failure::Kind};
+use model::{Path, Problem};
 use runtime::{
-    diagnostics::{self, HostError, ToDiagnostic, sentence},
+    diagnostics::{self, HostError, ToProblem, sentence},
     executor::Retry,
 };
 use talos_planner::{Desired, Refused, Source, Step, attribute as attribute_of_step};
-use tf_plugin::{Diagnostic, Path};
 
 use super::{cache, factory};
 
@@ -173,7 +173,7 @@ impl ArtifactError {
 
     /// The attribute to blame when `step` fails with this error.
     pub(super) fn place_in(&self, desired: &Desired, step: &Step) -> Option<Path> {
-        let of_step = || diagnostics::path(attribute_of_step(desired, step));
+        let of_step = || Some(attribute_of_step(desired, step));
         match self {
             Self::Factory(error) if error.is_configuration_error() => {
                 Some(Path::attribute(match step {
@@ -223,8 +223,8 @@ fn registry_place(error: &registry::Error, desired: &Desired, step: &Step) -> Op
         return Some(Path::attribute("factory_url"));
     }
     let place = attribute_of_step(desired, step);
-    if place.first().map(String::as_str) != Some("installer") {
-        return diagnostics::path(place);
+    if !place.dotted().starts_with("installer") {
+        return Some(place);
     }
     let is_tag = matches!(error, Error::OtherContent { .. } | Error::Immutable { .. });
     let member = if is_tag { "tag" } else { "repository" };
@@ -245,23 +245,24 @@ fn builder_place(error: &HostError) -> Path {
     builder.member(if is_host { "host" } else { "imager" })
 }
 
-impl ToDiagnostic for ArtifactError {
+impl ToProblem for ArtifactError {
     fn is_refusal(&self) -> bool {
         matches!(self, Self::Refused { .. })
     }
 
-    fn diagnostic(&self, summary: impl Into<String>) -> Diagnostic {
+    fn problem(&self, summary: impl Into<String>) -> Problem {
         if let Self::Builder(error) = self {
-            return error.diagnostic(summary).at(builder_place(error));
+            return error.problem(summary).at(builder_place(error));
         }
-        let parts = [sentence(&self.line()), diagnostics::hint(&self.hint())];
-        diagnostics::error_at(summary, &parts, self.place())
+        Problem::error(summary, sentence(&self.line()))
+            .at(self.place().unwrap_or_default())
+            .with_hint(sentence(&self.hint()))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use formats::problem::Problems;
+    use model::Problems;
     use reqwest::StatusCode;
     use talos_planner::{Config, InstallerConfig, Origin, Tagged};
 

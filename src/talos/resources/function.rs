@@ -1,11 +1,9 @@
 //! The `schematic_id` provider function.
 
 use async_trait::async_trait;
+use model::{Type, Value};
 use talos_planner::Schematic;
-use tf_plugin::{
-    Type, Value,
-    provider::{Function, Signature},
-};
+use tf_plugin::provider::{Function, Signature};
 
 pub(crate) struct SchematicId;
 

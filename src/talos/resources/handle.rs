@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tf_plugin::{Attribute, Object, Type, Value};
+use model::{Attribute, Object, Type, Value};
 
 pub(super) fn attribute() -> Attribute {
     let description = "Reference to the image, for the `source` argument of `talos_artifact_copy`.";

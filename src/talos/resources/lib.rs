@@ -25,11 +25,9 @@ mod work;
 
 use std::sync::Arc;
 
+use model::{NestedBlock, Problems, Value};
 use runtime::session::Session;
-use tf_plugin::{
-    Diagnostics, NestedBlock, Value,
-    provider::{Function, Resource},
-};
+use tf_plugin::provider::{Function, Resource};
 
 use crate::{
     claims::Claims,
@@ -51,7 +49,7 @@ impl Talos {
         services::blocks()
     }
 
-    pub fn validate(config: &Value, diagnostics: &mut Diagnostics) {
+    pub fn validate(config: &Value, diagnostics: &mut Problems) {
         services::read(config, diagnostics);
     }
 
@@ -60,7 +58,7 @@ impl Talos {
         &self,
         session: Option<Arc<Session>>,
         config: &Value,
-        diagnostics: &mut Diagnostics,
+        diagnostics: &mut Problems,
     ) {
         self.0.configure(session.map(|session| Context {
             session,

@@ -3,11 +3,9 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use model::{Problems, Schema, Value};
 use runtime::config::timeouts;
-use tf_plugin::{
-    Diagnostics, Schema, Value,
-    provider::{Change, Current, Import, Outcome, Plan, Resource},
-};
+use tf_plugin::provider::{Change, Current, Import, Outcome, Plan, Resource};
 
 use crate::{config::Kind, context::Shared, copy, lifecycle, schema};
 
@@ -51,8 +49,8 @@ impl Resource for TalosArtifact {
         }
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
-        let mut diagnostics = Diagnostics::new();
+    async fn validate(&self, config: &Value) -> Problems {
+        let mut diagnostics = Problems::new();
         self.kind.config(config, None, None, &mut diagnostics);
         timeouts::validate(config, &mut diagnostics);
         diagnostics
@@ -66,7 +64,7 @@ impl Resource for TalosArtifact {
         lifecycle::plan(self.kind, &self.shared.get(), change).await
     }
 
-    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
+    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Problems) {
         lifecycle::plan_delete(&self.shared.get(), current)
     }
 

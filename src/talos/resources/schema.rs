@@ -1,7 +1,7 @@
 //! The schema of `talos_artifact`.
 
+use model::{Attribute, Block, NestedBlock, Schema, Type};
 use runtime::config::{attributes, timeouts};
-use tf_plugin::{Attribute, Block, NestedBlock, Schema, Type};
 
 use super::{handle, shared};
 

@@ -8,10 +8,10 @@ use std::{
 };
 
 use formats::text::{decode, normalize_pem};
+use model::{Attribute, NestedBlock, Path, Problem, Problems, Type, Value};
 use proxmox::{Fingerprint, Trust};
 use runtime::{diagnostics::sentence, ssh, values::text_map};
 use talos_planner::{FactoryUrl, PUBLIC_FACTORY};
-use tf_plugin::{Attribute, Diagnostic, Diagnostics, NestedBlock, Path, Type, Value};
 
 use crate::factory::{Credentials, Settings};
 
@@ -134,7 +134,7 @@ pub(crate) fn blocks() -> Vec<NestedBlock> {
 }
 
 /// Parses and validates the blocks.
-pub(crate) fn read(config: &Value, diagnostics: &mut Diagnostics) -> Services {
+pub(crate) fn read(config: &Value, diagnostics: &mut Problems) -> Services {
     let factory = read_factory(config.get("factory"), diagnostics);
     let registry = read_registry(config.get("registry"), diagnostics);
     Services {
@@ -178,9 +178,9 @@ fn given(block: &Value, name: &str, variable: &str) -> Option<String> {
         .filter(|text| !text.is_empty())
 }
 
-fn report_invalid(place: &Path, name: &'static str, detail: String, diagnostics: &mut Diagnostics) {
+fn report_invalid(place: &Path, name: &'static str, detail: String, diagnostics: &mut Problems) {
     diagnostics
-        .push(Diagnostic::error(format!("Invalid {name}"), detail).at(place.clone().member(name)));
+        .push(Problem::error(format!("Invalid {name}"), detail).at(place.clone().member(name)));
 }
 
 /// Reads the PEM file that an attribute names.
@@ -188,7 +188,7 @@ fn file(
     block: &Value,
     name: &'static str,
     place: &Path,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) -> Option<String> {
     let path = ssh::at_home(block.get(name).as_str()?);
     input::read(&path, input::TEXT_FILE_BYTES)
@@ -200,7 +200,7 @@ fn file(
         .ok()
 }
 
-fn read_proxmox(block: &Value, diagnostics: &mut Diagnostics) -> Option<proxmox::Settings> {
+fn read_proxmox(block: &Value, diagnostics: &mut Problems) -> Option<proxmox::Settings> {
     let place = Path::attribute("proxmox");
     let endpoint = given(block, "endpoint", "PROXMOX_VE_ENDPOINT");
     if block.is_null() && endpoint.is_none() {
@@ -250,7 +250,7 @@ fn read_proxmox(block: &Value, diagnostics: &mut Diagnostics) -> Option<proxmox:
     Some(settings)
 }
 
-fn trust(block: &Value, place: &Path, diagnostics: &mut Diagnostics) -> Trust {
+fn trust(block: &Value, place: &Path, diagnostics: &mut Problems) -> Trust {
     let mut fingerprints: Vec<Fingerprint> = Vec::new();
     let given = block.get("fingerprint").as_str().unwrap_or_default();
     for text in given
@@ -280,7 +280,7 @@ fn trust(block: &Value, place: &Path, diagnostics: &mut Diagnostics) -> Trust {
     }
 }
 
-fn read_factory(block: &Value, diagnostics: &mut Diagnostics) -> Settings {
+fn read_factory(block: &Value, diagnostics: &mut Problems) -> Settings {
     let place = Path::attribute("factory");
     let text = |name: &str| block.get(name).as_str().map(str::to_owned);
     let url = text("url").unwrap_or_else(|| PUBLIC_FACTORY.to_owned());
@@ -307,7 +307,7 @@ fn read_factory(block: &Value, diagnostics: &mut Diagnostics) -> Settings {
     }
 }
 
-fn read_registry(block: &Value, diagnostics: &mut Diagnostics) -> registry::Settings {
+fn read_registry(block: &Value, diagnostics: &mut Problems) -> registry::Settings {
     let place = Path::attribute("registry");
     let hosts = block.get("insecure").as_list().unwrap_or_default();
     let keychain = match block.get("config_file").as_str() {

@@ -1,6 +1,6 @@
 //! The schema that `talos_artifact` and `talos_artifact_copy` share: destinations and outputs.
 
-use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type};
+use model::{Attribute, Block, NestedBlock, Nesting, Type};
 
 /// The top-level attributes that control where and how the image is stored.
 pub(super) fn target_attributes() -> Vec<Attribute> {

@@ -1,8 +1,8 @@
 //! Computes state attributes from the desired and the observed state.
 
+use model::Value;
 use runtime::computed;
 use talos_planner::{Desired, ImagerOutput, Observed, Step, drift, status};
-use tf_plugin::Value;
 
 use super::{config::Kind, handle, schema};
 

@@ -2,14 +2,15 @@
 
 use std::fs;
 
+use model::Value;
 use tests::{
     Outcome,
     client::{Failure, Plugin, block_type, configuration, errors, write},
 };
 use tf_plugin::{
-    Value,
+    tfplugin5 as wire,
     tfplugin5::{
-        self as wire, DynamicValue,
+        DynamicValue,
         invoke_action::{Event, event},
     },
 };

@@ -1,12 +1,12 @@
 //! The provider responds to every call with any arguments, including those of go-plugin's own
 //! services.
 
+use model::{Refinement, Type, Value};
 use tests::{
     Outcome,
     client::{Failure, block_type, errors, every_call, read, write},
 };
 use tf_plugin::{
-    Refinement, Type, Value,
     go_plugin::{
         ConnInfo, grpc_broker_client::GrpcBrokerClient, grpc_stdio_client::GrpcStdioClient,
     },
@@ -97,7 +97,7 @@ async fn values_of_every_type_round_trip() -> Outcome {
         prefix: Some("10.".to_owned()),
         ..Refinement::default()
     }));
-    let number = |text| tf_plugin::Number::parse(text).map_or(Value::Null, Value::Number);
+    let number = |text| model::Number::parse(text).map_or(Value::Null, Value::Number);
     let reported = |ty, value| Value::Dynamic(Box::new((ty, value)));
     let host = Type::object([("host", Type::String)]);
     let values = [

@@ -1,11 +1,12 @@
 //! How the provider process exits.
 
+use model::Value;
 use rustix::process::Signal;
 use tests::{
     Outcome,
     client::{Ended, Failure, Plugin},
 };
-use tf_plugin::{Value, tfplugin5 as wire};
+use tf_plugin::tfplugin5 as wire;
 use tokio::task::JoinHandle;
 
 use crate::sample::{running, start, thing, with_logging};

@@ -1,10 +1,11 @@
 //! A provider bug is reported and loses no stored state.
 
+use model::Value;
 use tests::{
     Outcome,
     client::{Failure, Lifecycle, Plugin, errors, read, write},
 };
-use tf_plugin::{Value, tfplugin5 as wire};
+use tf_plugin::tfplugin5 as wire;
 
 use crate::sample::{configure, running, start, thing};
 

@@ -1,8 +1,8 @@
 //! The provider's log on standard error.
 
+use model::Value;
 use serde_json::Value as Json;
 use tests::{Outcome, client::Failure};
-use tf_plugin::Value;
 
 use crate::sample::{configure, start, thing};
 

@@ -1,10 +1,11 @@
 //! List resources: the events that Core reads during `terraform query`.
 
+use model::Value;
 use tests::{
     Outcome,
     client::{Lifecycle, List, errors, read, write},
 };
-use tf_plugin::{Value, tfplugin5 as wire};
+use tf_plugin::tfplugin5 as wire;
 
 use crate::sample::running;
 

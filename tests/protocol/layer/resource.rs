@@ -1,7 +1,8 @@
 //! The lifecycle of a resource, as Core sees it.
 
+use model::{Number, Type, Value};
 use tests::{Outcome, client::errors};
-use tf_plugin::{Number, Type, Value, tfplugin5 as wire};
+use tf_plugin::tfplugin5 as wire;
 
 use crate::sample::{running, thing};
 

@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
+use model::Value;
 use tests::client::{Failure, Lifecycle, Plugin, Start, Trust, block_type, errors, write};
-use tf_plugin::{Value, tfplugin5 as wire};
+use tf_plugin::tfplugin5 as wire;
 
 /// The sample provider, not started yet.
 pub(crate) fn start() -> Result<Start, Failure> {

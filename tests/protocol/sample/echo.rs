@@ -1,9 +1,8 @@
 //! A data source that returns its input.
 
 use async_trait::async_trait;
-use tf_plugin::{
-    Attribute, Block, Diagnostic, Diagnostics, Schema, Type, Value, provider::DataSource,
-};
+use model::{Attribute, Block, Problem, Problems, Schema, Type, Value};
+use tf_plugin::provider::DataSource;
 
 use crate::fault;
 
@@ -30,16 +29,16 @@ impl DataSource for Echo {
         }
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
+    async fn validate(&self, config: &Value) -> Problems {
         fault(config, "validate");
-        Diagnostics::new()
+        Problems::new()
     }
 
-    async fn read(&self, config: Value) -> (Value, Diagnostics) {
+    async fn read(&self, config: Value) -> (Value, Problems) {
         fault(&config, "read");
         let mut state = config;
         state.set("echo", state.get("given").clone());
-        let warning = Diagnostic::warning("Echo", "What it is given, it gives.");
+        let warning = Problem::warning("Echo", "What it is given, it gives.");
         (state, warning.into())
     }
 }

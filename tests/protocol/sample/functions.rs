@@ -1,10 +1,8 @@
 //! A function.
 
 use async_trait::async_trait;
-use tf_plugin::{
-    Number, Type, Value,
-    provider::{Function, Signature},
-};
+use model::{Number, Type, Value};
+use tf_plugin::provider::{Function, Signature};
 
 /// Doubles a number. Returns an error for 13, and panics for 666.
 pub(crate) struct Twice;

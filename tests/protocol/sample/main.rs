@@ -16,10 +16,8 @@ use std::{
 };
 
 use async_trait::async_trait;
-use tf_plugin::{
-    Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value,
-    provider::{Action, DataSource, Function, ListResource, Provider, Resource},
-};
+use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
+use tf_plugin::provider::{Action, DataSource, Function, ListResource, Provider, Resource};
 use tokio::sync::watch;
 
 /// What all objects share.
@@ -81,16 +79,16 @@ impl Provider for Sample {
         vec![Arc::new(functions::Twice)]
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
+    async fn validate(&self, config: &Value) -> Problems {
         match config.get("directory").as_str() {
-            Some("") => Diagnostic::error("No directory", "The name is empty.")
+            Some("") => Problem::error("No directory", "The name is empty.")
                 .at(Path::attribute("directory"))
                 .into(),
-            _ => Diagnostics::new(),
+            _ => Problems::new(),
         }
     }
 
-    async fn configure(&self, config: Value) -> Diagnostics {
+    async fn configure(&self, config: Value) -> Problems {
         fault(&config, "configure");
         tracing::info!(has_token = !config.get("token").is_null(), "configured");
         let directory = config.get("directory").as_str().map(PathBuf::from);
@@ -101,7 +99,7 @@ impl Provider for Sample {
             .unwrap_or_else(PoisonError::into_inner) = directory;
         let panics = config.get("act").as_str() == Some("panic in stop");
         self.0.panics_in_stop.store(panics, Ordering::Relaxed);
-        Diagnostics::new()
+        Problems::new()
     }
 
     fn stop(&self) {

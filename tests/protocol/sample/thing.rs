@@ -3,11 +3,11 @@
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
 use async_trait::async_trait;
-use tf_plugin::{
-    Attribute, Block, Diagnostic, Diagnostics, NestedBlock, Nesting, Object, Path, Schema, Type,
-    Value, json,
-    provider::{Change, Current, Identity, Import, Outcome, Plan, Resource},
+use model::{
+    Attribute, Block, NestedBlock, Nesting, Object, Path, Problem, Problems, Schema, Type, Value,
+    json,
 };
+use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
 use crate::{Shared, fault};
 
@@ -17,16 +17,16 @@ pub(crate) struct Thing(pub(crate) Arc<Shared>);
 const COMPUTED: [&str; 3] = ["id", "size", "members"];
 
 impl Thing {
-    fn path(&self, state: &Value) -> Result<PathBuf, Diagnostics> {
+    fn path(&self, state: &Value) -> Result<PathBuf, Problems> {
         let directory = self.0.directory();
         match (directory, state.get("name").as_str()) {
             (Some(directory), Some(name)) => Ok(directory.join(name)),
-            _ => Err(Diagnostic::error("No directory", "It is not known where things lie.").into()),
+            _ => Err(Problem::error("No directory", "It is not known where things lie.").into()),
         }
     }
 
     /// Writes the planned attributes to the file.
-    fn write(&self, change: &Change) -> Result<Value, Diagnostics> {
+    fn write(&self, change: &Change) -> Result<Value, Problems> {
         let mut state = change.planned.clone();
         state.set("id", state.get("name").clone());
         let labels = state.get("labels").as_map().map_or(0, BTreeMap::len);
@@ -35,14 +35,14 @@ impl Thing {
         if state.get("ratio").is_unknown() {
             state.set(
                 "ratio",
-                Value::Number(tf_plugin::Number::parse("0.1").expect("a number")),
+                Value::Number(model::Number::parse("0.1").expect("a number")),
             );
         }
         state.set("members", members(&state));
         let path = self.path(&state)?;
         let text = json::to_json(&state).to_string();
         std::fs::write(&path, text)
-            .map_err(|error| Diagnostic::error("Cannot write", error.to_string()))?;
+            .map_err(|error| Problem::error("Cannot write", error.to_string()))?;
         tracing::debug!(path = %path.display(), "written");
         Ok(state)
     }
@@ -53,7 +53,7 @@ impl Thing {
                 identity: identity(&state),
                 state,
                 private: private(change),
-                diagnostics: Diagnostics::new(),
+                diagnostics: Problems::new(),
             },
             Err(diagnostics) => Outcome::unchanged(
                 Current {
@@ -186,26 +186,26 @@ impl Resource for Thing {
         })
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
+    async fn validate(&self, config: &Value) -> Problems {
         fault(config, "validate");
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         if config.get("name").as_str() == Some("") {
-            let error = Diagnostic::error("No name", "The name is empty.");
+            let error = Problem::error("No name", "The name is empty.");
             diagnostics.push(error.at(Path::attribute("name")));
         }
         for (label, text) in config.get("labels").as_map().into_iter().flatten() {
             if text.as_str() == Some("") {
-                let error = Diagnostic::error("No label", "The label is empty.");
+                let error = Problem::error("No label", "The label is empty.");
                 diagnostics.push(error.at(Path::attribute("labels").key(label)));
             }
         }
         diagnostics
     }
 
-    async fn upgrade(&self, version: i64, raw: serde_json::Value) -> Result<Value, Diagnostics> {
+    async fn upgrade(&self, version: i64, raw: serde_json::Value) -> Result<Value, Problems> {
         assert!(version != 1, "asked for in upgrade");
         let mut state = json::from_json(&raw, &schema().block.ty())
-            .map_err(|error| Diagnostic::error("Cannot be read", error))?;
+            .map_err(|error| Problem::error("Cannot be read", error))?;
         // Schema version 2 had `title` instead of `name`.
         state.set("name", Value::optional_string(raw["title"].as_str()));
         Ok(state)
@@ -214,7 +214,7 @@ impl Resource for Thing {
     async fn read(&self, current: Current) -> Outcome {
         fault(&current.state, "read");
         let Ok(path) = self.path(&current.state) else {
-            return Outcome::unchanged(current, Diagnostics::new());
+            return Outcome::unchanged(current, Problems::new());
         };
         let text = match std::fs::read(path) {
             Ok(text) => text,
@@ -223,11 +223,11 @@ impl Resource for Thing {
                     state: Value::Null,
                     private: Vec::new(),
                     identity: Value::Null,
-                    diagnostics: Diagnostics::new(),
+                    diagnostics: Problems::new(),
                 };
             }
             Err(error) => {
-                let error = Diagnostic::error("Cannot read", error.to_string());
+                let error = Problem::error("Cannot read", error.to_string());
                 return Outcome::unchanged(current, error.into());
             }
         };
@@ -236,11 +236,9 @@ impl Resource for Thing {
                 identity: identity(&state),
                 state,
                 private: current.private,
-                diagnostics: Diagnostics::new(),
+                diagnostics: Problems::new(),
             },
-            Err(error) => {
-                Outcome::unchanged(current, Diagnostic::error("Cannot read", error).into())
-            }
+            Err(error) => Outcome::unchanged(current, Problem::error("Cannot read", error).into()),
         }
     }
 
@@ -259,9 +257,9 @@ impl Resource for Thing {
         if planned.get("ratio").is_null() {
             planned.set("ratio", Value::unknown());
         }
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         if change.config.get("act").as_str() == Some("refuse") {
-            let error = Diagnostic::error("Refused", "That is asked for.");
+            let error = Problem::error("Refused", "That is asked for.");
             diagnostics.push(error.at(Path::attribute("act")));
         }
         let mut changed = planned.clone();
@@ -280,13 +278,13 @@ impl Resource for Thing {
         }
     }
 
-    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
+    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Problems) {
         fault(&current.state, "plan_delete");
         let diagnostics = match current.state.get("act").as_str() {
-            Some("keep") => Diagnostic::error("Kept", "It is protected.")
+            Some("keep") => Problem::error("Kept", "It is protected.")
                 .at(Path::attribute("act"))
                 .into(),
-            _ => Diagnostics::new(),
+            _ => Problems::new(),
         };
         (current.private, diagnostics)
     }
@@ -306,7 +304,7 @@ impl Resource for Thing {
             outcome.state.set("size", Value::integer(1_i64));
             outcome
                 .diagnostics
-                .error("Half done", "The rest is for the next apply.");
+                .error(Path::NONE, "Half done", "The rest is for the next apply.");
         }
         outcome
     }
@@ -319,14 +317,14 @@ impl Resource for Thing {
                     io::ErrorKind::NotFound => Ok(()),
                     _ => Err(error),
                 })
-                .map_err(|error| Diagnostic::error("Cannot remove", error.to_string()).into())
+                .map_err(|error| Problem::error("Cannot remove", error.to_string()).into())
         });
         match removed {
             Ok(()) => Outcome {
                 state: Value::Null,
                 private: Vec::new(),
                 identity: Value::Null,
-                diagnostics: Diagnostics::new(),
+                diagnostics: Problems::new(),
             },
             Err(diagnostics) => Outcome::unchanged(current, diagnostics),
         }
@@ -344,7 +342,7 @@ impl Resource for Thing {
             identity: identity(&state),
             private: vec![1, 0],
             state,
-            diagnostics: Diagnostics::new(),
+            diagnostics: Problems::new(),
         }
     }
 }

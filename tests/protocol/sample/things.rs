@@ -1,10 +1,8 @@
 //! A list resource that returns the things named in its configuration.
 
 use async_trait::async_trait;
-use tf_plugin::{
-    Attribute, Block, Diagnostic, Diagnostics, Schema, Type, Value,
-    provider::{ListResource, Listed},
-};
+use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
+use tf_plugin::provider::{ListResource, Listed};
 
 use crate::fault;
 
@@ -31,18 +29,18 @@ impl ListResource for Things {
         }
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
+    async fn validate(&self, config: &Value) -> Problems {
         match config.get("names").as_list() {
-            Some([]) => Diagnostic::error("No names", "The list is empty.").into(),
-            _ => Diagnostics::new(),
+            Some([]) => Problem::error("No names", "The list is empty.").into(),
+            _ => Problems::new(),
         }
     }
 
-    async fn list(&self, config: Value) -> (Vec<Listed>, Diagnostics) {
+    async fn list(&self, config: Value) -> (Vec<Listed>, Problems) {
         fault(&config, "list");
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         if config.get("act").as_str() == Some("warn") {
-            diagnostics.warning("Skipped", "One thing is unreadable.");
+            diagnostics.warning(Path::NONE, "Skipped", "One thing is unreadable.");
         }
         let listed = |name: &Value| Listed {
             display_name: name.as_str().unwrap_or_default().to_owned(),

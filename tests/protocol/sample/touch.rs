@@ -3,10 +3,8 @@
 use std::{fs, sync::Arc};
 
 use async_trait::async_trait;
-use tf_plugin::{
-    Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value,
-    provider::{Action, Progress},
-};
+use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
+use tf_plugin::provider::{Action, Progress};
 
 use crate::{Shared, fault};
 
@@ -35,22 +33,22 @@ impl Action for Touch {
         }
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
+    async fn validate(&self, config: &Value) -> Problems {
         match config.get("name").as_str() {
-            Some("") => Diagnostic::error("No name", "It is empty.")
+            Some("") => Problem::error("No name", "It is empty.")
                 .at(Path::attribute("name"))
                 .into(),
-            _ => Diagnostics::new(),
+            _ => Problems::new(),
         }
     }
 
-    async fn plan(&self, config: &Value) -> Diagnostics {
+    async fn plan(&self, config: &Value) -> Problems {
         fault(config, "plan");
         let name = config.get("name").as_str().unwrap_or("an unknown file");
-        Diagnostic::warning("A file is written", format!("It is {name}.")).into()
+        Problem::warning("A file is written", format!("It is {name}.")).into()
     }
 
-    async fn invoke(&self, config: Value, progress: &Progress) -> Diagnostics {
+    async fn invoke(&self, config: Value, progress: &Progress) -> Problems {
         let name = config.get("name").as_str().unwrap_or_default();
         progress.report(format!("writing {name}"));
         fault(&config, "invoke");
@@ -58,14 +56,14 @@ impl Action for Touch {
             let mut stopped = self.0.stopped.subscribe();
             // The sender is not dropped while the provider lives.
             let _ = stopped.wait_for(|stopped| *stopped).await;
-            return Diagnostic::error("Canceled", "Nothing was written.").into();
+            return Problem::error("Canceled", "Nothing was written.").into();
         }
         let path = self.0.directory().unwrap_or_default().join(name);
         let text = format!("has a secret: {}", !config.get("secret").is_null());
         match fs::write(path, text) {
             Ok(()) => progress.report("written"),
-            Err(error) => return Diagnostic::error("Cannot write", error.to_string()).into(),
+            Err(error) => return Problem::error("Cannot write", error.to_string()).into(),
         }
-        Diagnostics::new()
+        Problems::new()
     }
 }

@@ -7,12 +7,10 @@ pub(crate) mod values;
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use model::Value;
 use provider::EtcdProvider;
 use serde_json::Value as Json;
-use tf_plugin::{
-    Value,
-    provider::{Current, Import, Outcome, Provider, Resource},
-};
+use tf_plugin::provider::{Current, Import, Outcome, Provider, Resource};
 
 pub(crate) use apply::INCONSISTENT;
 pub(crate) use plan::Plan;

@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tf_plugin::{
-    Diagnostics, Value,
-    provider::{Change, Resource},
-};
+use model::{Problems, Value};
+use tf_plugin::provider::{Change, Resource};
 
 use super::{
     Cli, Configuration, Object, State, depth,
@@ -59,13 +57,13 @@ impl Plan {
         )
     }
 
-    fn report(&mut self, address: &str, diagnostics: &Diagnostics) -> Result<(), ApplyError> {
+    fn report(&mut self, address: &str, diagnostics: &Problems) -> Result<(), ApplyError> {
         errors(diagnostics).map_err(|error| error.at(address))?;
         for found in diagnostics.iter() {
             self.warnings
                 .entry(address.to_owned())
                 .or_default()
-                .extend(["\nWarning: ", &found.summary, ": ", &found.detail]);
+                .extend(["\nWarning: ", &found.summary, ": ", &found.detail()]);
         }
         Ok(())
     }
@@ -86,7 +84,7 @@ pub(super) async fn change(
     address: &str,
     prior: Option<&Object>,
     config: Value,
-) -> (Change, Diagnostics) {
+) -> (Change, Problems) {
     let (prior, private) = prior.map_or_else(
         || (Value::Null, Vec::new()),
         |object| (object.values.clone(), object.private.clone()),

@@ -6,6 +6,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use model::{Problems, Severity, Value};
 use planner::{
     host::rendered_file::sha256,
     release::{
@@ -15,7 +16,7 @@ use planner::{
 };
 use provider::EtcdProvider;
 use semver::Version;
-use tf_plugin::{Diagnostics, Severity, Value, provider::Provider};
+use tf_plugin::provider::Provider;
 
 use crate::model::network::Network;
 
@@ -72,11 +73,11 @@ fn archives() -> &'static PathBuf {
 }
 
 /// Fails with the error diagnostics, one per line.
-pub(crate) fn errors(diagnostics: &Diagnostics) -> Result<(), ApplyError> {
+pub(crate) fn errors(diagnostics: &Problems) -> Result<(), ApplyError> {
     let errors = diagnostics.iter();
     let errors = errors.filter(|found| found.severity == Severity::Error);
     let errors: Vec<String> = errors
-        .map(|found| format!("{}: {}", found.summary, found.detail))
+        .map(|found| format!("{}: {}", found.summary, found.detail()))
         .collect();
     if errors.is_empty() {
         Ok(())

@@ -2,9 +2,10 @@
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
+use model::{Block, Nesting, Object, Type, Value};
 use provider::EtcdProvider;
 use serde_json::Value as Json;
-use tf_plugin::{Block, Nesting, Object, Type, Value, provider::Provider};
+use tf_plugin::provider::Provider;
 
 /// The values that references can see, by address.
 pub(super) type Scope = BTreeMap<String, Value>;

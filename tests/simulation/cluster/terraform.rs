@@ -4,12 +4,10 @@
 
 use std::{sync::Arc, time::Duration};
 
+use model::{Type, Value};
 use provider::EtcdProvider;
 use tests::client::conforms_to_plan;
-use tf_plugin::{
-    Type, Value,
-    provider::{Change, Current, Outcome, Progress, Provider, Resource},
-};
+use tf_plugin::provider::{Change, Current, Outcome, Progress, Provider, Resource};
 use tokio::time::timeout;
 
 pub(crate) use crate::cli::process::ApplyError;

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use formats::name::NodeKey;
+use model::Value;
 use planner::host::rendered_file::sha256;
 use semver::Version;
-use tf_plugin::{Value, provider::Resource};
+use tf_plugin::provider::Resource;
 
 use super::{event::Setup, names, pki::Authority, restore::backup};
 

@@ -1,8 +1,9 @@
 //! The lifecycle of one resource, driven as Core does, with every response checked.
 
+use model::{Type, Value, json};
 use tf_plugin::{
-    Type, Value, json,
-    tfplugin5::{self as wire, ResourceIdentityData, schema::Block},
+    tfplugin5 as wire,
+    tfplugin5::{ResourceIdentityData, schema::Block},
 };
 
 use super::{

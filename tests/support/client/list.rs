@@ -1,6 +1,7 @@
 //! Calls a list resource as `terraform query` does.
 
-use tf_plugin::{Type, Value, tfplugin5 as wire};
+use model::{Type, Value};
+use tf_plugin::tfplugin5 as wire;
 use tokio_stream::StreamExt;
 
 use super::{Calls, Failure, Plugin, block_type, errors, write};

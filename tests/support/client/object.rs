@@ -3,10 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use tf_plugin::{
-    Value,
-    tfplugin5::schema::{Block, NestedBlock, nested_block::NestingMode},
-};
+use model::Value;
+use tf_plugin::tfplugin5::schema::{Block, NestedBlock, nested_block::NestingMode};
 
 const NULL: Value = Value::Null;
 

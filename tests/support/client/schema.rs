@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use model::{Object, Type};
 use tf_plugin::{
-    Object, Type,
-    tfplugin5::{
-        self as wire,
-        schema::{Block, nested_block::NestingMode},
-    },
+    tfplugin5 as wire,
+    tfplugin5::schema::{Block, nested_block::NestingMode},
 };
 
 use super::Failure;

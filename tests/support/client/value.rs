@@ -1,9 +1,7 @@
 //! Values on the wire.
 
-use tf_plugin::{
-    Type, Value, msgpack,
-    tfplugin5::{self as wire, DynamicValue},
-};
+use model::{Type, Value};
+use tf_plugin::{msgpack, tfplugin5 as wire, tfplugin5::DynamicValue};
 
 use super::Failure;
 

@@ -4,8 +4,9 @@ use std::{fs, path::Path};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use lab::Home;
+use model::Value;
 use serde_json::{Value as Json, json};
-use tf_plugin::{Value, tfplugin5 as wire};
+use tf_plugin::tfplugin5 as wire;
 
 use crate::{
     Outcome,

@@ -1,8 +1,7 @@
 //! The compression of a backup, which is applied before its encryption.
 
+use model::Problems;
 use serde::{Deserialize, Serialize};
-
-use crate::problem::Problems;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

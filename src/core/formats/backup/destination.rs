@@ -1,10 +1,11 @@
 //! Validates the user's configuration of backup storage and encryption.
 
+use model::Problems;
+
 use super::{
     compression::Compression,
     job::{Encryption, Kms, S3},
 };
-use crate::problem::Problems;
 
 /// An `s3` block before validation.
 #[derive(Clone, Debug, Default)]
@@ -137,16 +138,20 @@ impl S3Config {
                     problems.error(&["s3", "sse_kms_key_id"], "Invalid KMS key", detail);
                 }
             }
-            (None | Some("AES256"), Some(_)) => problems.error(
-                &["s3", "sse_kms_key_id"],
-                "sse_kms_key_id would have no effect",
-                "Set server_side_encryption = \"aws:kms\", or remove sse_kms_key_id.",
-            ),
-            (Some(other), _) => problems.error(
-                &["s3", "server_side_encryption"],
-                "Invalid server-side encryption",
-                format!("\"{other}\" is not one of AES256, aws:kms and aws:kms:dsse."),
-            ),
+            (None | Some("AES256"), Some(_)) => {
+                problems.error(
+                    &["s3", "sse_kms_key_id"],
+                    "sse_kms_key_id would have no effect",
+                    "Set server_side_encryption = \"aws:kms\", or remove sse_kms_key_id.",
+                );
+            }
+            (Some(other), _) => {
+                problems.error(
+                    &["s3", "server_side_encryption"],
+                    "Invalid server-side encryption",
+                    format!("\"{other}\" is not one of AES256, aws:kms and aws:kms:dsse."),
+                );
+            }
         }
     }
 }

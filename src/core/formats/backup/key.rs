@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use model::Problems;
 use serde_json::{Value, json};
-
-use crate::problem::Problems;
 
 /// The actions that let the account administer the key. To decrypt backups, an administrator would
 /// have to change the policy first.

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use formats::{name::NodeKey, problem::Problems};
+use formats::name::NodeKey;
+use model::Problems;
 
 use crate::config::address;
 

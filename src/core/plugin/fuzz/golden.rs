@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use tf_plugin::Type;
+use model::Type;
 
 static TYPES: LazyLock<Vec<Type>> = LazyLock::new(|| {
     let table = include_str!("../golden/go-cty.tsv");

@@ -2,15 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use model::{Number, Object, Refinement, Type, Value};
 use rmp::{Marker, decode as rd};
 use unicode_normalization::UnicodeNormalization;
 
 use super::{DEPTH_LIMIT, DecodeError, REFINED, REFINEMENT_LIMIT};
-use crate::{
-    number::Number,
-    types::{Object, Type},
-    value::{Refinement, Value},
-};
 
 type Result<T> = std::result::Result<T, DecodeError>;
 

@@ -2,15 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use model::{Number, Object, Refinement, Type, Value};
 use rmp::encode as wr;
 use unicode_normalization::UnicodeNormalization;
 
 use super::{REFINED, REFINEMENT_LIMIT};
-use crate::{
-    number::Number,
-    types::{Object, Type},
-    value::{Refinement, Value},
-};
 
 const INFALLIBLE: &str = "writing to a vector does not fail";
 

@@ -7,7 +7,7 @@ mod properties;
 #[cfg(test)]
 mod tests;
 
-use crate::{types::Type, value::Value};
+use model::{Type, Value};
 
 /// The extension type of a refined unknown value (go-cty `cty/msgpack/unknown.go`).
 const REFINED: i8 = 0x0c;

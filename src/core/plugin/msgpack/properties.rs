@@ -1,9 +1,9 @@
 //! Property tests of the msgpack and JSON decoders.
 
+use model::{Number, Object, Refinement, Type, Value, json};
 use property::{Generator, check};
 
 use super::{decode, encode, tests::goldens};
-use crate::{Type, Value, json, number::Number, types::Object, value::Refinement};
 
 fn any_text(random: &mut Generator) -> String {
     let texts = ["", "a", "e\u{301}", "10.0.1.10", "\u{1f600}", "x y"];

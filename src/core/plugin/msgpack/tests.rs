@@ -1,7 +1,8 @@
 //! Tests against go-cty's output.
 
+use model::{Number, Refinement, json};
+
 use super::*;
-use crate::{json, number::Number, value::Refinement};
 
 /// A line of the golden table.
 pub(super) struct Golden {

@@ -3,25 +3,26 @@
 use std::sync::Arc;
 
 use futures::{StreamExt, stream};
+use model::{Problem, Problems, Value};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
 use super::{Entry, Events, Rpc, decode_config, unknown_type};
 use crate::{
-    diagnostic::{Diagnostic, Diagnostics},
     printable::printable,
     provider::{Action, Progress},
+    tfplugin5 as wire,
     tfplugin5::{
-        self as wire, DynamicValue,
+        DynamicValue,
         invoke_action::{Event, event},
     },
-    value::Value,
+    to_wire,
 };
 
 fn prepare(
     rpc: &Rpc,
     name: &str,
     config: Option<&DynamicValue>,
-) -> Result<(Arc<dyn Action>, Value), Diagnostics> {
+) -> Result<(Arc<dyn Action>, Value), Problems> {
     let entry = rpc.catalog.actions.get(name);
     let Entry { object, ty, .. } = entry.ok_or_else(|| unknown_type(name))?;
     Ok((Arc::clone(object), decode_config(config, ty)?))
@@ -42,7 +43,7 @@ pub(super) async fn validate(
         }
     };
     wire::validate_action_config::Response {
-        diagnostics: diagnostics.into_wire(),
+        diagnostics: to_wire::diagnostics(diagnostics),
     }
 }
 
@@ -61,7 +62,7 @@ pub(super) async fn plan(
         }
     };
     wire::plan_action::Response {
-        diagnostics: diagnostics.into_wire(),
+        diagnostics: to_wire::diagnostics(diagnostics),
         deferred: None,
     }
 }
@@ -89,10 +90,10 @@ pub(super) fn invoke(rpc: &Rpc, request: wire::invoke_action::Request) -> Events
     });
     let completion = stream::once(async move {
         let diagnostics = task.await.unwrap_or_else(|error| {
-            Diagnostic::error("The action was aborted", error.to_string()).into()
+            Problem::error("The action was aborted", error.to_string()).into()
         });
         event::Type::Completed(event::Completed {
-            diagnostics: diagnostics.into_wire(),
+            diagnostics: to_wire::diagnostics(diagnostics),
         })
     });
     let events = messages.chain(completion).map(|event| Event {

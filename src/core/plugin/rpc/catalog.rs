@@ -5,13 +5,15 @@ use std::{
     sync::Arc,
 };
 
+use model::{Schema, Type};
+
 use crate::{
     provider::{
         Action, DataSource, Function, Identity, ListResource, Provider, Resource, Signature,
     },
-    schema::Schema,
-    tfplugin5::{self as wire, StringKind},
-    types::Type,
+    tfplugin5 as wire,
+    tfplugin5::StringKind,
+    to_wire,
 };
 
 /// An implementation with its schema and value type.
@@ -152,9 +154,9 @@ impl Catalog {
     }
 
     pub(super) fn schemas(&self) -> wire::get_provider_schema::Response {
-        let schemas = |schema: &Schema| schema.to_wire();
+        let schemas = to_wire::schema;
         wire::get_provider_schema::Response {
-            provider: Some(self.provider.schema.to_wire()),
+            provider: Some(to_wire::schema(&self.provider.schema)),
             resource_schemas: self
                 .resources
                 .iter()

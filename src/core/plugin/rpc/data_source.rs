@@ -2,17 +2,14 @@
 
 use std::sync::Arc;
 
+use model::{Problems, Value};
+
 use super::{
     Work,
     catalog::{Entry, Sources},
     decode_config, encode, unknown_type,
 };
-use crate::{
-    diagnostic::Diagnostics,
-    provider::DataSource,
-    tfplugin5::{self as wire, DynamicValue},
-    value::Value,
-};
+use crate::{provider::DataSource, tfplugin5 as wire, tfplugin5::DynamicValue, to_wire};
 
 pub(super) struct Call<'a> {
     /// The RPC's name, for logs.
@@ -23,7 +20,7 @@ pub(super) struct Call<'a> {
 }
 
 impl Call<'_> {
-    fn prepare(&self) -> Result<(Value, Arc<Entry<dyn DataSource>>), Diagnostics> {
+    fn prepare(&self) -> Result<(Value, Arc<Entry<dyn DataSource>>), Problems> {
         let found = self.sources.get(&self.type_name).cloned();
         let entry = found.ok_or_else(|| unknown_type(&self.type_name))?;
         Ok((decode_config(self.config.as_ref(), &entry.ty)?, entry))
@@ -38,13 +35,13 @@ impl Call<'_> {
                     .await
             }
         };
-        diagnostics.into_wire()
+        to_wire::diagnostics(diagnostics)
     }
 
     pub(super) async fn read(self, work: &Work) -> (Option<DynamicValue>, Vec<wire::Diagnostic>) {
         let (config, entry) = match self.prepare() {
             Ok(prepared) => prepared,
-            Err(diagnostics) => return (None, diagnostics.into_wire()),
+            Err(diagnostics) => return (None, to_wire::diagnostics(diagnostics)),
         };
         let object = Arc::clone(&entry.object);
         let read = async move { object.read(config).await };
@@ -52,6 +49,6 @@ impl Call<'_> {
         let (state, mut diagnostics) = work.run(self.rpc, &self.type_name, read, failed).await;
         let (state, defect) = encode(state, &entry.ty);
         diagnostics.extend(defect);
-        (Some(state), diagnostics.into_wire())
+        (Some(state), to_wire::diagnostics(diagnostics))
     }
 }

@@ -3,10 +3,12 @@
 //! Terraform's fallback replaces empty strings with null, so its configuration can differ from the
 //! imported object.
 
+use model::Mode;
+
 use super::{Rpc, decode, resource};
 use crate::{
-    schema::Mode,
     tfplugin5::generate_resource_config::{Request, Response},
+    to_wire,
 };
 
 pub(super) fn config(rpc: &Rpc, request: &Request) -> Response {
@@ -22,6 +24,6 @@ pub(super) fn config(rpc: &Rpc, request: &Request) -> Response {
     };
     Response {
         config,
-        diagnostics: diagnostics.into_wire(),
+        diagnostics: to_wire::diagnostics(diagnostics),
     }
 }

@@ -17,16 +17,16 @@ mod work;
 use std::{pin::Pin, sync::Arc};
 
 use futures::Stream;
+use model::{Path, Problem, Problems, Type, Value};
 use tonic::{Request, Response, Status};
 
 use crate::{
-    diagnostic::{Diagnostic, Diagnostics},
     fit::fit,
     msgpack,
     provider::Provider,
-    tfplugin5::{self as wire, DynamicValue, provider_server::Provider as Service},
-    types::Type,
-    value::Value,
+    tfplugin5 as wire,
+    tfplugin5::{DynamicValue, provider_server::Provider as Service},
+    to_wire,
 };
 
 use catalog::{Catalog, Entry};
@@ -54,7 +54,7 @@ impl Rpc {
         if self.catalog.ephemeral_resources.contains_key(name) {
             return Vec::new();
         }
-        unknown_type(name).into_wire()
+        to_wire::diagnostics(unknown_type(name))
     }
 
     pub(crate) fn work(&self) -> Work {
@@ -63,17 +63,17 @@ impl Rpc {
 }
 
 /// Decodes a value from Core. This fails only if the two sides disagree about the schema.
-fn decode(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Diagnostics> {
+fn decode(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Problems> {
     let Some(value) = value else {
         return Ok(Value::Null);
     };
     let decoded = if value.msgpack.is_empty() && !value.json.is_empty() {
-        crate::json::from_slice(&value.json, ty)
+        model::json::from_slice(&value.json, ty)
     } else {
         msgpack::decode(&value.msgpack, ty).map_err(|error| error.to_string())
     };
     decoded.map_err(|error| {
-        Diagnostic::error(
+        Problem::error(
             "A value does not match the provider's schema",
             format!(
                 "{error}. The CLI is using a different schema than this provider. Run init again."
@@ -84,18 +84,19 @@ fn decode(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Diagnostics>
 }
 
 /// Like [`decode`], and applies the limits of a configuration. A state has none, so that it can always be read.
-fn decode_config(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Diagnostics> {
+fn decode_config(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Problems> {
     let config = decode(value, ty)?;
     length::check(&config)?;
     Ok(config)
 }
 
 /// Encodes a value, and reports any part of it that does not conform to the schema.
-fn encode(mut value: Value, ty: &Type) -> (DynamicValue, Diagnostics) {
+fn encode(mut value: Value, ty: &Type) -> (DynamicValue, Problems) {
     let invalid_paths = fit(&mut value, ty);
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     if !invalid_paths.is_empty() {
         diagnostics.error(
+            Path::NONE,
             "Bug in the provider: a value does not match its schema",
             format!(
                 "The provider returned an invalid value for {}, which was omitted. Please report \
@@ -111,8 +112,8 @@ fn encode(mut value: Value, ty: &Type) -> (DynamicValue, Diagnostics) {
     (value, diagnostics)
 }
 
-fn unknown_type(name: &str) -> Diagnostics {
-    Diagnostic::error(
+fn unknown_type(name: &str) -> Problems {
+    Problem::error(
         "Unknown type",
         format!("This provider does not support {name}."),
     )
@@ -160,7 +161,7 @@ impl Service for Rpc {
         };
         Ok(Response::new(wire::prepare_provider_config::Response {
             prepared_config: config,
-            diagnostics: diagnostics.into_wire(),
+            diagnostics: to_wire::diagnostics(diagnostics),
         }))
     }
 
@@ -181,7 +182,7 @@ impl Service for Rpc {
             }
         };
         Ok(Response::new(wire::configure::Response {
-            diagnostics: diagnostics.into_wire(),
+            diagnostics: to_wire::diagnostics(diagnostics),
         }))
     }
 
@@ -246,7 +247,7 @@ impl Service for Rpc {
         request: Request<wire::move_resource_state::Request>,
     ) -> Answer<wire::move_resource_state::Response> {
         let request = request.into_inner();
-        let diagnostics: Diagnostics = Diagnostic::error(
+        let diagnostics: Problems = Problem::error(
             "Cannot move the resource state",
             format!(
                 "{} does not support moving state from {}.",
@@ -255,7 +256,7 @@ impl Service for Rpc {
         )
         .into();
         Ok(Response::new(wire::move_resource_state::Response {
-            diagnostics: diagnostics.into_wire(),
+            diagnostics: to_wire::diagnostics(diagnostics),
             ..Default::default()
         }))
     }

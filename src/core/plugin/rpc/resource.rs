@@ -2,19 +2,19 @@
 
 use std::sync::Arc;
 
+use model::{Problem, Problems, Severity, Type, Value, json};
+
 use super::{Rpc, catalog::Entry, decode, decode_config, encode, unknown_type};
 use crate::{
-    diagnostic::{Diagnostic, Diagnostics, Severity},
-    json,
     provider::{Change, Current, Import, Outcome, Plan, Resource},
-    tfplugin5::{self as wire, DynamicValue, ResourceIdentityData},
-    types::Type,
-    value::Value,
+    tfplugin5 as wire,
+    tfplugin5::{DynamicValue, ResourceIdentityData},
+    to_wire,
 };
 
 type ResourceEntry = Arc<Entry<dyn Resource>>;
 
-pub(super) fn find(rpc: &Rpc, name: &str) -> Result<ResourceEntry, Diagnostics> {
+pub(super) fn find(rpc: &Rpc, name: &str) -> Result<ResourceEntry, Problems> {
     let found = rpc.catalog.resources.get(name).cloned();
     found.ok_or_else(|| unknown_type(name))
 }
@@ -24,7 +24,7 @@ impl Entry<dyn Resource> {
         self.identity.as_ref().map(|(_, ty)| ty)
     }
 
-    fn read_identity(&self, data: Option<&ResourceIdentityData>) -> Result<Value, Diagnostics> {
+    fn read_identity(&self, data: Option<&ResourceIdentityData>) -> Result<Value, Problems> {
         match (self.identity_type(), data) {
             (Some(ty), Some(data)) => decode(data.identity_data.as_ref(), ty),
             _ => Ok(Value::Null),
@@ -37,7 +37,7 @@ impl Entry<dyn Resource> {
         &self,
         before: &Value,
         after: Value,
-        diagnostics: &mut Diagnostics,
+        diagnostics: &mut Problems,
     ) -> Option<ResourceIdentityData> {
         let ty = self.identity_type()?;
         let is_settled = !before.is_null() && before.is_wholly_known();
@@ -59,7 +59,7 @@ impl Entry<dyn Resource> {
     }
 
     /// Encodes a plan or state, with its write-only values set to null.
-    pub(super) fn write_state(&self, mut state: Value) -> (DynamicValue, Diagnostics) {
+    pub(super) fn write_state(&self, mut state: Value) -> (DynamicValue, Problems) {
         self.schema.block.nullify_write_only(&mut state);
         encode(state, &self.ty)
     }
@@ -77,11 +77,11 @@ pub(super) async fn validate(
             let capable = request
                 .client_capabilities
                 .is_some_and(|capabilities| capabilities.write_only_attributes_allowed);
-            let mut all = Diagnostics::new();
+            let mut all = Problems::new();
             if !capable {
                 for path in entry.schema.block.write_only_values(&config) {
                     all.push(
-                        Diagnostic::error(
+                        Problem::error(
                             format!("{path} requires a newer CLI"),
                             "Write-only attributes require Terraform 1.11 or OpenTofu 1.11, or later.",
                         )
@@ -101,7 +101,7 @@ pub(super) async fn validate(
         }
     };
     wire::validate_resource_type_config::Response {
-        diagnostics: diagnostics.into_wire(),
+        diagnostics: to_wire::diagnostics(diagnostics),
     }
 }
 
@@ -114,12 +114,12 @@ pub(super) async fn upgrade(
             let (state, diagnostics) = entry.write_state(state);
             wire::upgrade_resource_state::Response {
                 upgraded_state: Some(state),
-                diagnostics: diagnostics.into_wire(),
+                diagnostics: to_wire::diagnostics(diagnostics),
             }
         }
         Err(diagnostics) => wire::upgrade_resource_state::Response {
             upgraded_state: None,
-            diagnostics: diagnostics.into_wire(),
+            diagnostics: to_wire::diagnostics(diagnostics),
         },
     }
 }
@@ -127,10 +127,10 @@ pub(super) async fn upgrade(
 async fn upgraded(
     rpc: &Rpc,
     request: &wire::upgrade_resource_state::Request,
-) -> Result<(Value, ResourceEntry), Diagnostics> {
+) -> Result<(Value, ResourceEntry), Problems> {
     let entry = find(rpc, &request.type_name)?;
-    let unreadable = |reason: String| -> Diagnostics {
-        Diagnostic::error(
+    let unreadable = |reason: String| -> Problems {
+        Problem::error(
             format!("Cannot read the state of {}", request.type_name),
             reason,
         )
@@ -169,14 +169,14 @@ pub(super) fn upgrade_identity(
             .as_ref()
             .map(|raw| raw.json.as_slice())
             .unwrap_or_default();
-        let unreadable = |reason: String| -> Diagnostics {
-            Diagnostic::error("Cannot read the resource identity", reason).into()
+        let unreadable = |reason: String| -> Problems {
+            Problem::error("Cannot read the resource identity", reason).into()
         };
         let ty = entry
             .identity_type()
             .ok_or_else(|| unreadable("This resource type has no identity.".to_owned()))?;
         let value = json::from_slice(raw, ty).map_err(unreadable)?;
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         Ok((
             entry.write_identity(&Value::Null, value, &mut diagnostics),
             diagnostics,
@@ -186,7 +186,7 @@ pub(super) fn upgrade_identity(
         upgraded.unwrap_or_else(|diagnostics| (None, diagnostics));
     wire::upgrade_resource_identity::Response {
         upgraded_identity,
-        diagnostics: diagnostics.into_wire(),
+        diagnostics: to_wire::diagnostics(diagnostics),
     }
 }
 
@@ -209,7 +209,7 @@ pub(super) async fn read(
                 new_state: request.current_state,
                 private: request.private,
                 new_identity: request.current_identity,
-                diagnostics: diagnostics.into_wire(),
+                diagnostics: to_wire::diagnostics(diagnostics),
                 deferred: None,
             };
         }
@@ -234,7 +234,7 @@ pub(super) async fn read(
         new_state: Some(new_state),
         private: outcome.private,
         new_identity,
-        diagnostics: diagnostics.into_wire(),
+        diagnostics: to_wire::diagnostics(diagnostics),
         deferred: None,
     }
 }
@@ -259,7 +259,7 @@ pub(super) async fn plan(
             return wire::plan_resource_change::Response {
                 planned_state: request.prior_state,
                 planned_private: request.prior_private,
-                diagnostics: diagnostics.into_wire(),
+                diagnostics: to_wire::diagnostics(diagnostics),
                 planned_identity: request.prior_identity,
                 ..Default::default()
             };
@@ -282,7 +282,7 @@ pub(super) async fn plan(
         return wire::plan_resource_change::Response {
             planned_state: Some(encode(Value::Null, &entry.ty).0),
             planned_private,
-            diagnostics: diagnostics.into_wire(),
+            diagnostics: to_wire::diagnostics(diagnostics),
             planned_identity: request.prior_identity,
             ..Default::default()
         };
@@ -312,7 +312,7 @@ pub(super) async fn plan(
     wire::plan_resource_change::Response {
         planned_state: Some(planned_state),
         planned_private: plan.private,
-        diagnostics: diagnostics.into_wire(),
+        diagnostics: to_wire::diagnostics(diagnostics),
         planned_identity,
         ..Default::default()
     }
@@ -338,7 +338,7 @@ pub(super) async fn apply(
             return wire::apply_resource_change::Response {
                 new_state: request.prior_state,
                 private: request.planned_private,
-                diagnostics: diagnostics.into_wire(),
+                diagnostics: to_wire::diagnostics(diagnostics),
                 new_identity: request.planned_identity,
                 ..Default::default()
             };
@@ -365,7 +365,7 @@ pub(super) async fn apply(
         .work
         .run("ApplyResourceChange", &request.type_name, work, failed)
         .await;
-    let mut defects = Diagnostics::new();
+    let mut defects = Problems::new();
     let new_identity = if outcome.state.is_null() {
         None
     } else {
@@ -375,14 +375,14 @@ pub(super) async fn apply(
     defects.extend(invalid_paths);
     if before.state.is_null() {
         // An error would taint the new resource, and the next apply would destroy it.
-        defects.soften(Severity::Warning);
+        defects.set_severity(Severity::Warning);
     }
     let mut diagnostics = outcome.diagnostics;
     diagnostics.extend(defects);
     wire::apply_resource_change::Response {
         new_state: Some(new_state),
         private: outcome.private,
-        diagnostics: diagnostics.into_wire(),
+        diagnostics: to_wire::diagnostics(diagnostics),
         new_identity,
         ..Default::default()
     }
@@ -400,7 +400,7 @@ pub(super) async fn import(
         Ok(prepared) => prepared,
         Err(diagnostics) => {
             return wire::import_resource_state::Response {
-                diagnostics: diagnostics.into_wire(),
+                diagnostics: to_wire::diagnostics(diagnostics),
                 ..Default::default()
             };
         }
@@ -434,7 +434,7 @@ pub(super) async fn import(
     }
     wire::import_resource_state::Response {
         imported_resources: imported,
-        diagnostics: diagnostics.into_wire(),
+        diagnostics: to_wire::diagnostics(diagnostics),
         deferred: None,
     }
 }

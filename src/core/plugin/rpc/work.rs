@@ -10,13 +10,11 @@ use std::{
 };
 
 use futures::FutureExt;
+use model::{Problem, Problems};
 use tokio::sync::watch;
 use tracing::Instrument;
 
-use crate::{
-    diagnostic::{Diagnostic, Diagnostics},
-    provider::Provider,
-};
+use crate::provider::Provider;
 
 /// Tracks the running handlers and can ask them to stop.
 #[derive(Clone)]
@@ -67,7 +65,7 @@ impl Work {
         rpc: &'static str,
         type_name: &str,
         work: impl Future<Output = T> + Send + 'static,
-        failed: impl FnOnce(Diagnostics) -> T,
+        failed: impl FnOnce(Problems) -> T,
     ) -> T {
         static NUMBER: AtomicU64 = AtomicU64::new(1);
         self.running.send_modify(|count| *count += 1);
@@ -96,10 +94,11 @@ impl Work {
         let summary = format!("Bug in the provider: {rpc} of {type_name} panicked");
         let detail = format!(
             "{panic}\n\nThe state is unchanged. Any changes that were already made remain, and \
-             the next apply detects them and continues.\nHint: Run again with TF_LOG=debug and \
-             report the output."
+             the next apply detects them and continues."
         );
-        failed(Diagnostic::error(summary, detail).into())
+        let hint = "Run again with TF_LOG=debug and \
+             report the output.";
+        failed(Problem::error(summary, detail).with_hint(hint).into())
     }
 }
 

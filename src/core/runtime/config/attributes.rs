@@ -1,6 +1,6 @@
 //! Attributes that several resources have, described for each resource that uses them.
 
-use tf_plugin::{Attribute, Type};
+use model::{Attribute, Type};
 
 use crate::config::{change_plan::CHANGE_PLAN, nodes};
 

@@ -5,7 +5,7 @@
 
 mod stored;
 
-use tf_plugin::{Diagnostics, Value};
+use model::{Path, Problems, Value};
 
 use crate::values::texts;
 
@@ -20,7 +20,7 @@ pub fn announce(planned: &mut Value, prior: &Value, steps: Vec<String>) {
 ///
 /// The diff of `change_plan` mixes them with the steps of the previous change, and a warning is the only other output
 /// that a provider can add to a plan. `what` names the resource, because the CLI merges warnings with the same summary.
-pub fn list_steps(what: &str, steps: &[String], diagnostics: &mut Diagnostics) {
+pub fn list_steps(what: &str, steps: &[String], diagnostics: &mut Problems) {
     if steps.is_empty() || diagnostics.has_errors() {
         return;
     }
@@ -30,7 +30,11 @@ pub fn list_steps(what: &str, steps: &[String], diagnostics: &mut Diagnostics) {
         .zip(steps)
         .map(|(number, step)| format!("{number:>width$}. {step}"))
         .collect();
-    diagnostics.warning(format!("{what}: steps of this change"), lines.join("\n"));
+    diagnostics.warning(
+        Path::NONE,
+        format!("{what}: steps of this change"),
+        lines.join("\n"),
+    );
 }
 
 /// Records the steps that the last change actually took.
@@ -59,7 +63,7 @@ mod tests {
 
     #[test]
     fn lists_the_steps_in_one_warning() {
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         list_steps(
             "Cluster k8s",
             &steps(&["write", "restart"]),
@@ -67,17 +71,17 @@ mod tests {
         );
         let listed: Vec<_> = diagnostics.iter().collect();
         assert_eq!(listed.len(), 1);
-        assert_eq!(listed[0].severity, tf_plugin::Severity::Warning);
+        assert_eq!(listed[0].severity, model::Severity::Warning);
         assert_eq!(listed[0].summary, "Cluster k8s: steps of this change");
-        assert_eq!(listed[0].detail, "  1. write\n  2. restart");
+        assert_eq!(listed[0].detail(), "  1. write\n  2. restart");
     }
 
     #[test]
     fn lists_nothing_for_an_empty_or_failed_plan() {
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         list_steps("Cluster k8s", &[], &mut diagnostics);
         assert_eq!(diagnostics.iter().count(), 0);
-        diagnostics.error("Refused", "");
+        diagnostics.error(Path::NONE, "Refused", "");
         list_steps("Cluster k8s", &steps(&["restart"]), &mut diagnostics);
         assert_eq!(diagnostics.iter().count(), 1);
     }

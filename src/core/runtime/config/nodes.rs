@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use model::{Path, Problem, Problems, Value};
 use planning::config::node::NodeConfig;
-use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 /// Members of a node, with what they hold.
 pub(super) const MEMBERS: [(&str, &str); 9] = [
@@ -28,7 +28,7 @@ pub struct Nodes {
 }
 
 /// Reads the attribute; what is wrong is reported at its place.
-pub fn read(value: &Value, diagnostics: &mut Diagnostics) -> Nodes {
+pub fn read(value: &Value, diagnostics: &mut Problems) -> Nodes {
     let place = Path::attribute("nodes");
     let mut nodes = Nodes::default();
     if value.is_unknown() {
@@ -38,7 +38,7 @@ pub fn read(value: &Value, diagnostics: &mut Diagnostics) -> Nodes {
     let Some(entries) = value.as_map() else {
         let detail =
             "nodes must be a map of objects, such as { \"1\" = { host = \"10.0.1.10\" } }.";
-        diagnostics.push(Diagnostic::error("Wrong type", detail).at(place));
+        diagnostics.push(Problem::error("Wrong type", detail).at(place));
         return nodes;
     };
     for (key, entry) in entries {
@@ -50,7 +50,7 @@ pub fn read(value: &Value, diagnostics: &mut Diagnostics) -> Nodes {
         let Some(members) = entry.as_map() else {
             let detail =
                 format!("Node \"{key}\" must be an object, such as {{ host = \"10.0.1.10\" }}.");
-            diagnostics.push(Diagnostic::error("Wrong type", detail).at(place));
+            diagnostics.push(Problem::error("Wrong type", detail).at(place));
             continue;
         };
         match node(key, members, &place, diagnostics) {
@@ -69,7 +69,7 @@ fn node(
     key: &str,
     members: &BTreeMap<String, Value>,
     place: &Path,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) -> Option<NodeConfig> {
     let mut config = NodeConfig::default();
     let mut is_known = true;
@@ -77,7 +77,7 @@ fn node(
     for (name, value) in members {
         let Some((_, expected)) = MEMBERS.iter().find(|(known, _)| known == name) else {
             diagnostics.push(
-                Diagnostic::error(
+                Problem::error(
                     format!("Unknown attribute \"{name}\" in node \"{key}\""),
                     format!(
                         "A node supports these attributes: {}.{}",
@@ -99,14 +99,14 @@ fn node(
         }
         if !set(&mut config, name, value) {
             let detail = format!("{name} of node \"{key}\" must be a {expected}.");
-            diagnostics.push(Diagnostic::error("Wrong type", detail).at(place.clone()));
+            diagnostics.push(Problem::error("Wrong type", detail).at(place.clone()));
         }
     }
     if !has_host {
         let detail = format!(
             "Node \"{key}\" has no host. Set host to the name or address that SSH connects to."
         );
-        diagnostics.push(Diagnostic::error("Node without host", detail).at(place.clone()));
+        diagnostics.push(Problem::error("Node without host", detail).at(place.clone()));
     }
     is_known.then_some(config)
 }
@@ -168,7 +168,7 @@ pub fn normalize(prior: &Value, config: &Value) -> Value {
     if prior.is_null() || config.is_null() || !config.is_wholly_known() {
         return config.clone();
     }
-    let mut ignored = Diagnostics::new();
+    let mut ignored = Problems::new();
     if read(prior, &mut ignored) == read(config, &mut ignored) && !ignored.has_errors() {
         prior.clone()
     } else {
@@ -204,7 +204,7 @@ mod tests {
     }
 
     fn summaries(value: &Value) -> Vec<String> {
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         read(value, &mut diagnostics);
         diagnostics
             .iter()
@@ -237,16 +237,16 @@ mod tests {
             ("host", Value::string("h")),
             ("adress", Value::string("1.2.3.4")),
         ]);
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         read(&misspelt, &mut diagnostics);
         let diagnostic = diagnostics.iter().next().expect("one error");
         assert!(
-            diagnostic.detail.contains("Did you mean address?"),
+            diagnostic.detail().contains("Did you mean address?"),
             "{}",
-            diagnostic.detail
+            diagnostic.detail()
         );
-        let place = diagnostic.path.as_ref().map(ToString::to_string);
-        assert_eq!(place.as_deref(), Some("nodes[\"1\"]"));
+
+        assert_eq!(diagnostic.path.to_string(), "nodes[\"1\"]");
         assert_eq!(summaries(&one(vec![])), ["Node without host"]);
         assert_eq!(summaries(&Value::string("x")), ["Wrong type"]);
         let port = one(vec![
@@ -277,7 +277,7 @@ mod tests {
 
     #[test]
     fn unknown_values_are_not_errors() {
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         let nodes = read(&one(vec![("host", Value::unknown())]), &mut diagnostics);
         assert!(nodes.is_unknown && !diagnostics.has_errors());
         assert!(read(&Value::unknown(), &mut diagnostics).is_unknown);

@@ -1,6 +1,6 @@
 //! Attributes that an update stores without touching a host.
 
-use tf_plugin::Value;
+use model::Value;
 
 /// Attributes that affect only later runs, not the hosts. They are stored even if the update fails,
 /// because they are needed to delete a resource whose hosts are permanently lost.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use model::{Attribute, NestedBlock, Path, Problem, Problems, Type, Value};
 use planning::config::duration::milliseconds;
-use tf_plugin::{Attribute, Diagnostic, Diagnostics, NestedBlock, Path, Type, Value};
 
 use crate::{executor::Limits, session::Session};
 
@@ -26,7 +26,7 @@ pub fn block() -> NestedBlock {
 }
 
 /// Reports timeouts that are not positive durations.
-pub fn validate(config: &Value, diagnostics: &mut Diagnostics) {
+pub fn validate(config: &Value, diagnostics: &mut Problems) {
     for (name, minutes) in DEFAULTS {
         let Some(text) = config.get("timeouts").get(name).as_str() else {
             continue;
@@ -34,7 +34,7 @@ pub fn validate(config: &Value, diagnostics: &mut Diagnostics) {
         if milliseconds(text).is_none_or(|limit| limit == 0) {
             let detail = format!("\"{text}\" is not a duration such as \"{minutes}m\" or \"90s\".");
             diagnostics.push(
-                Diagnostic::error("Invalid timeout", detail)
+                Problem::error("Invalid timeout", detail)
                     .at(Path::attribute("timeouts").member(name)),
             );
         }

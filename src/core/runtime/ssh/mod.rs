@@ -14,20 +14,11 @@ use std::{
 };
 
 use host::{FirstUse, Target};
+use model::{Path, Problem, Problems, Value};
 use planning::config::node::NodeConfig;
-use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 pub use self::{schema::blocks, settings::Settings};
 use crate::mutex::held;
-
-/// An invalid SSH setting of a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BadTarget {
-    /// The attribute of the node.
-    pub member: &'static str,
-    /// The reason, as a sentence.
-    pub why: String,
-}
 
 /// What identifies a machine within one run: host, port, profile and `machine`.
 type MachineKey = (String, Option<i64>, Option<String>, Option<String>);
@@ -41,7 +32,7 @@ pub struct Logins {
 
 impl Logins {
     /// Reads the provider's configuration, which must be wholly known.
-    pub fn read(config: &Value, diagnostics: &mut Diagnostics) -> Self {
+    pub fn read(config: &Value, diagnostics: &mut Problems) -> Self {
         let block = settings::with_environment(config.get("ssh"), |name| env::var(name).ok());
         let default = Settings::read(&block, &Path::attribute("ssh"), diagnostics);
         let mut profiles = BTreeMap::new();
@@ -51,9 +42,8 @@ impl Logins {
             let settings = Settings::read(block, &path, diagnostics);
             if profiles.insert(name.clone(), settings).is_some() {
                 let detail = format!("ssh_profile \"{name}\" is defined more than once.");
-                diagnostics.push(
-                    Diagnostic::error("Duplicate SSH profile", detail).at(path.member("name")),
-                );
+                diagnostics
+                    .push(Problem::error("Duplicate SSH profile", detail).at(path.member("name")));
             }
         }
         Self {
@@ -63,15 +53,15 @@ impl Logins {
         }
     }
 
-    /// How to reach a node.
-    pub fn target(&self, node: &NodeConfig) -> Result<Target, BadTarget> {
+    /// How to reach a node. A problem points at an attribute of the node.
+    pub fn target(&self, node: &NodeConfig) -> Result<Target, Problem> {
         let mut target = self.settings(node)?.target(node)?;
         Arc::make_mut(&mut target.profile).first_use = self.first_use(node);
         Ok(target)
     }
 
     /// Like [`Self::target`], for callers that store no pin and therefore must not trust a key on first use.
-    pub fn known_target(&self, node: &NodeConfig) -> Result<Target, BadTarget> {
+    pub fn known_target(&self, node: &NodeConfig) -> Result<Target, Problem> {
         let mut target = self.settings(node)?.target(node)?;
         Arc::make_mut(&mut target.profile).first_use = self.existing_pin(node);
         Ok(target)
@@ -100,7 +90,7 @@ impl Logins {
             .then(|| first.clone())
     }
 
-    fn settings(&self, node: &NodeConfig) -> Result<&Settings, BadTarget> {
+    fn settings(&self, node: &NodeConfig) -> Result<&Settings, Problem> {
         let Some(name) = &node.ssh_profile else {
             return Ok(&self.default);
         };
@@ -111,10 +101,9 @@ impl Logins {
             } else {
                 names.join(", ")
             };
-            BadTarget {
-                member: "ssh_profile",
-                why: format!("The provider has no ssh_profile named \"{name}\" (it has: {names})."),
-            }
+            let cause =
+                format!("The provider has no ssh_profile named \"{name}\" (it has: {names}).");
+            Problem::refusal(cause, "").at("ssh_profile")
         })
     }
 

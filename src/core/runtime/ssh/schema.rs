@@ -1,6 +1,6 @@
 //! The schema of the `ssh` and `ssh_profile` blocks.
 
-use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type};
+use model::{Attribute, Block, NestedBlock, Nesting, Type};
 
 use super::settings::VARIABLES;
 

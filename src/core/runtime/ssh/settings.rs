@@ -7,14 +7,14 @@ mod export;
 use std::{env, path::PathBuf, sync::Arc, time::Duration};
 
 use host::{Bastion, HostKey, Identity, KnownHosts, Profile, Secret, Target};
+use model::{Path, Problem, Problems, Value};
 use planning::config::{duration::milliseconds, node::NodeConfig};
-use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use super::{
     at_home,
     openssh::{ConfigFile, HostConfig, Query},
 };
-use crate::{ssh::BadTarget, values::integer};
+use crate::values::integer;
 
 const DEFAULT_USER: &str = "root";
 
@@ -84,9 +84,9 @@ type Route = (Option<Bastion>, Option<String>);
 
 impl Settings {
     /// Reads a block; problems are reported below `path`.
-    pub(super) fn read(block: &Value, path: &Path, diagnostics: &mut Diagnostics) -> Self {
+    pub(super) fn read(block: &Value, path: &Path, diagnostics: &mut Problems) -> Self {
         let mut error = |name, summary: &str, detail: String| {
-            diagnostics.push(Diagnostic::error(summary, detail).at(path.clone().member(name)));
+            diagnostics.push(Problem::error(summary, detail).at(path.clone().member(name)));
         };
         let connect_timeout = block.get("connect_timeout").as_str().and_then(|text| {
             let limit = milliseconds(text).filter(|limit| *limit > 0);
@@ -147,7 +147,7 @@ impl Settings {
         if block.get("config_file").is_null() && at_home("~/.ssh/config").is_file() {
             block.set("config_file", Value::string("~/.ssh/config"));
         }
-        let mut settings = Self::read(&block, &Path::attribute("ssh"), &mut Diagnostics::new());
+        let mut settings = Self::read(&block, &Path::attribute("ssh"), &mut Problems::new());
         if let Some(config) = &settings.config {
             config.text()?;
         }
@@ -159,8 +159,8 @@ impl Settings {
     }
 
     /// How to reach a node. Its `ssh_profile` is the caller's concern.
-    pub fn target(&self, node: &NodeConfig) -> Result<Target, BadTarget> {
-        let bad = |member, why: String| BadTarget { member, why };
+    pub fn target(&self, node: &NodeConfig) -> Result<Target, Problem> {
+        let bad = |member: &str, why: String| Problem::refusal(why, "").at(member);
         let port = node
             .port
             .map(parse_port)
@@ -272,7 +272,7 @@ impl Settings {
 }
 
 impl Login {
-    fn read(block: &Value, path: &Path, diagnostics: &mut Diagnostics) -> Self {
+    fn read(block: &Value, path: &Path, diagnostics: &mut Problems) -> Self {
         let text = |name: &str| block.get(name).as_str().map(str::to_owned);
         let passphrase = secret(block.get("passphrase"));
         let file = text("private_key_file").map(|file| Identity::KeyFile {
@@ -288,7 +288,7 @@ impl Login {
         let port_path = path.clone().member("port");
         let port = integer(block.get("port"), port_path.clone(), diagnostics).and_then(|port| {
             let report =
-                |detail| diagnostics.push(Diagnostic::error("Invalid port", detail).at(port_path));
+                |detail| diagnostics.push(Problem::error("Invalid port", detail).at(port_path));
             parse_port(port).map_err(report).ok()
         });
         let known_file = text("known_hosts_file").map(|file| KnownHosts::File(at_home(&file)));
@@ -360,10 +360,10 @@ impl Login {
 }
 
 impl JumpHost {
-    fn read(block: &Value, path: &Path, diagnostics: &mut Diagnostics) -> Self {
+    fn read(block: &Value, path: &Path, diagnostics: &mut Problems) -> Self {
         let host_key = block.get("host_key").as_str().and_then(|text| {
             let report = |error| {
-                let diagnostic = Diagnostic::error("Invalid host key", format!("It is {error}."));
+                let diagnostic = Problem::error("Invalid host key", format!("It is {error}."));
                 diagnostics.push(diagnostic.at(path.clone().member("host_key")));
             };
             text.parse::<HostKey>().map_err(report).ok()

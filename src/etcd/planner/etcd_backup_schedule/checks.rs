@@ -1,5 +1,7 @@
 //! The checks of a backup schedule, each with the stages at which it runs.
 
+use model::Problems;
+
 use super::{desired::Desired, findings::record, install::time_zones, time_zone};
 use crate::{
     backup::job_file,
@@ -10,7 +12,6 @@ use crate::{
         on_hosts::{self, OnHosts as _},
     },
     observation::observed::Observed,
-    problem::Problems,
 };
 
 /// The input of every decision about a backup schedule.
@@ -73,12 +74,16 @@ fn check_hosts(configured: &Desired, observed: &Observed, problems: &mut Problem
         }
         for (place, zone) in time_zones(configured, key) {
             if time_zone::is_missing(&zone, host) {
-                problems.error(
-                    place,
-                    format!("Host {} does not have the time zone {zone}", node.host),
-                    "systemd on that host would reject the timer. Nothing was changed.\nHint: Use UTC or a name that \
+                problems
+                    .error(
+                        place,
+                        format!("Host {} does not have the time zone {zone}", node.host),
+                        "systemd on that host would reject the timer. Nothing was changed.",
+                    )
+                    .hint(
+                        "Use UTC or a name that \
                      `timedatectl list-timezones` prints there, or install the tzdata package.",
-                );
+                    );
             }
         }
     }
@@ -94,15 +99,19 @@ fn refuse(view: &View, problems: &mut Problems) {
         ("cluster", &before.cluster.name, &configured.cluster.name),
     ];
     for (attribute, old, new) in names.into_iter().filter(|(_, old, new)| old != new) {
-        problems.error(
-            &[attribute],
-            format!("{attribute} cannot be changed"),
-            format!(
-                "The plan would change it from \"{old}\" to \"{new}\". Nothing was \
-                 changed.\nHint: Create a second schedule and destroy this one. Its backups are \
-                 kept."
-            ),
-        );
+        problems
+            .error(
+                &[attribute],
+                format!("{attribute} cannot be changed"),
+                format!(
+                    "The plan would change it from \"{old}\" to \"{new}\". Nothing was \
+                 changed."
+                ),
+            )
+            .hint(
+                "Create a second schedule and destroy this one. Its backups are \
+                 kept.",
+            );
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use model::Problems;
+
 use super::{
     point_in_time::{self, PointInTimeConfig, Schedule},
     retention::{self, RetentionConfig},
@@ -17,7 +19,6 @@ use crate::{
     host::paths,
     name::{Name, NodeKey},
     pki::issuer::Issuer,
-    problem::Problems,
 };
 
 /// The cluster or CA to back up.
@@ -308,7 +309,7 @@ mod tests {
         change(&mut config);
         let problems = problems(&config).into_iter();
         problems
-            .map(|problem| format!("{}: {}", problem.place.join("."), problem.summary))
+            .map(|problem| format!("{}: {}", problem.path.dotted(), problem.summary))
             .collect()
     }
 

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use model::{Problem, Problems};
+
 use super::{
     desired::{Cluster, Config, Desired, Member},
     install::{files, job, timers},
@@ -16,7 +18,6 @@ use crate::{
         facts::{Fact, FileFact, HostFacts, OwnerFact},
         observed::Observed,
     },
-    problem::{Problem, Problems},
 };
 
 pub(super) fn config() -> Config {

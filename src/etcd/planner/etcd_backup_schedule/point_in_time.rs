@@ -1,6 +1,8 @@
 //! Validates the `point_in_time_recovery` block.
 
-use crate::{backup::Deltas, config::duration, problem::Problems};
+use model::Problems;
+
+use crate::{backup::Deltas, config::duration};
 
 const BLOCK: &str = "point_in_time_recovery";
 
@@ -55,14 +57,17 @@ pub(super) fn read(
         .map_or(DEFAULT_DAYS, |days| days.min(DEFAULT_DAYS));
     if config.days.is_none() && (1..DEFAULT_DAYS).contains(&default_days) {
         let detail = format!(
-            "Because of retention.days, recovery points are kept for {default_days} instead of {DEFAULT_DAYS} days.\nHint: Set \
-             point_in_time_recovery.days to the window that you need."
+            "Because of retention.days, recovery points are kept for {default_days} instead of {DEFAULT_DAYS} days."
         );
-        problems.warning(
-            &[BLOCK],
-            "The retention shortens the recovery window",
-            detail,
-        );
+        let hint = "Set \
+             point_in_time_recovery.days to the window that you need.";
+        problems
+            .warning(
+                &[BLOCK],
+                "The retention shortens the recovery window",
+                detail,
+            )
+            .hint(hint);
     }
     let days = u32::try_from(config.days.unwrap_or_else(|| default_days.into())).ok();
     let days = days.filter(|days| (1..=90).contains(days));

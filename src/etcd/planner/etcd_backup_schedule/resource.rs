@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use model::Problems;
+
 use super::{
     checks::{View, check},
     desired::Desired,
@@ -19,7 +21,6 @@ use crate::{
     },
     name::{Name, NodeKey},
     observation::observed::Observed,
-    problem::Problems,
 };
 
 impl OnHosts for Desired {

@@ -1,9 +1,8 @@
 //! Validates the `retention` block.
 
-use crate::{
-    backup::{Retention, Tiers},
-    problem::Problems,
-};
+use model::Problems;
+
+use crate::backup::{Retention, Tiers};
 
 /// The rules of the `retention` block, not yet validated.
 #[derive(Clone, Debug, Default)]

@@ -1,10 +1,12 @@
 //! Converts and validates schedules as systemd calendar expressions.
 
+use model::Problems;
+
 use super::{
     calendar::{Calendar, Error},
     cron, time_zone,
 };
-use crate::{config::duration, problem::Problems};
+use crate::config::duration;
 
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
@@ -37,14 +39,18 @@ pub(super) fn read(text: &str) -> String {
 pub fn check(text: &str) -> Problems {
     let mut problems = Problems::default();
     match Calendar::parse(&read(text)) {
-        Err(error) => problems.error(&["schedule"], "Invalid schedule", explain(text, &error)),
-        Ok(calendar) if calendar.never_elapses() => problems.warning(
+        Err(error) => {
+            problems.error(&["schedule"], "Invalid schedule", explain(text, &error));
+        }
+        Ok(calendar) if calendar.never_elapses() => {
+            problems.warning(
             &["schedule"],
             "The schedule never runs",
             format!(
                 "No date matches {text:?}, so the timer has no next run. Choose a date that exists."
             ),
-        ),
+        );
+        }
         Ok(calendar) => {
             if let Some(year) = calendar.last_year() {
                 problems.warning(
@@ -192,8 +198,8 @@ mod tests {
             ("2030-*-* 03:00", false, "Use * as the year."),
         ] {
             let problem = check(text).0.pop().expect(text);
-            assert_eq!(problem.is_error, is_error, "{text}");
-            assert!(problem.detail.contains(expected), "{}", problem.detail);
+            assert_eq!(problem.is_error(), is_error, "{text}");
+            assert!(problem.detail().contains(expected), "{}", problem.detail());
         }
         assert_eq!(check("2020/2-01-01").0, []);
     }

@@ -1,5 +1,7 @@
 //! The checks of a client certificate, each with the stages at which it runs.
 
+use model::Problems;
+
 use super::desired::Desired;
 use crate::{
     host::paths,
@@ -8,7 +10,6 @@ use crate::{
         check::{self, ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
         on_hosts,
     },
-    problem::Problems,
 };
 
 /// The input of every decision about a client certificate.
@@ -48,27 +49,25 @@ fn refuse(view: &View, problems: &mut Problems) {
         return;
     };
     if desired.is_revocable && !before.is_revocable {
-        problems.error(
-            &["revoke_on_destroy"],
-            "An existing certificate cannot become revocable",
-            "Its earlier certificates have unknown serial numbers, and their holders can renew \
-             them. Nothing was changed.\nHint: Create a second certificate with \
+        problems
+            .error(
+                &["revoke_on_destroy"],
+                "An existing certificate cannot become revocable",
+                "Its earlier certificates have unknown serial numbers, and their holders can renew \
+             them. Nothing was changed.",
+            )
+            .hint(
+                "Create a second certificate with \
              revoke_on_destroy, and switch the services to it.",
-        );
+            );
     }
     let names = [("name", before.name.as_str(), desired.name.as_str())].into_iter();
     let paths = before.paths().into_iter().zip(desired.paths());
     let paths = paths.map(|((attribute, old), (_, new))| (attribute, old, new));
     for (attribute, old, new) in names.chain(paths).filter(|(_, old, new)| old != new) {
-        problems.error(
-            &[attribute],
-            format!("{attribute} cannot be changed"),
-            format!(
-                "The plan would change it from \"{old}\" to \"{new}\", but services on the hosts \
-                 read the existing files. Nothing was changed.\nHint: Create a second \
-                 certificate, switch the services to it, and then destroy this one."
-            ),
-        );
+        problems.error(&[attribute], format!("{attribute} cannot be changed"), format!("The plan would change it from \"{old}\" to \"{new}\", but services on the hosts \
+                 read the existing files. Nothing was changed.")).hint("Create a second \
+                 certificate, switch the services to it, and then destroy this one.");
     }
 }
 
@@ -79,13 +78,17 @@ fn check_paths_unused(view: &View, problems: &mut Problems) {
         let host = view.observed.host(key).filter(|host| host.owner.is_none());
         let taken = |path: &str| host.is_some_and(|host| host.files.contains_key(path));
         for (attribute, path) in desired.paths().into_iter().filter(|(_, path)| taken(path)) {
-            problems.error(
-                &[attribute],
-                format!("{path} already exists on {}", node.host),
-                "The file does not belong to this certificate. Nothing was changed.\nHint: Remove \
+            problems
+                .error(
+                    &[attribute],
+                    format!("{path} already exists on {}", node.host),
+                    "The file does not belong to this certificate. Nothing was changed.",
+                )
+                .hint(
+                    "Remove \
                  the file, or choose a different path. Certificates of one cluster that share a \
                  host each need their own ca_file, certificate_file and key_file.",
-            );
+                );
         }
     }
 }

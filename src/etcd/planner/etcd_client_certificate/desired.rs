@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use model::Problems;
+
 use crate::{
     config::{
         node::{self, Node, NodeConfig},
@@ -11,7 +13,6 @@ use crate::{
     host::paths,
     name::{Name, NodeKey},
     pki::{common_name, issuer::Issuer, renewal::read_lifetime, trusted_roots::Roots},
-    problem::Problems,
     system_user,
 };
 
@@ -152,7 +153,7 @@ impl Desired {
         for (attribute, name) in [("user", &user), ("group", &group)] {
             if !system_user::is_name(name) {
                 let detail = format!("\"{name}\" is not a valid system {attribute} name.");
-                problems.error(&[attribute], format!("Invalid {attribute}"), detail);
+                problems.error(attribute, format!("Invalid {attribute}"), detail);
             }
         }
         if issuer.is_external() && config.common_name.as_deref() == Some("") {
@@ -279,7 +280,7 @@ fn check_paths(config: &Config, problems: &mut Problems) {
         }
         if paths[..index].iter().any(|(_, other)| other == path) {
             problems.error(
-                &[attribute],
+                *attribute,
                 "Duplicate path",
                 format!("{path} is set for more than one file."),
             );

@@ -1,5 +1,7 @@
 //! Test fixtures: a client certificate's configuration, and the facts that an apply leaves.
 
+use model::{Problem, Problems};
+
 use super::{
     Cluster, Config, Desired, Manifest, default_paths,
     install::{files, subject, units},
@@ -13,7 +15,6 @@ use crate::{
         facts::{CertificateFact, Fact, HostFacts, OwnerFact},
         observed::Observed,
     },
-    problem::{Problem, Problems},
 };
 
 fn name(text: &str) -> Name {

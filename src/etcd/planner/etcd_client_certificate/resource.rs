@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use model::Problems;
+
 use super::{
     checks::{View, check},
     desired::Desired,
@@ -18,7 +20,6 @@ use crate::{
     },
     name::{Name, NodeKey},
     observation::observed::Observed,
-    problem::Problems,
 };
 
 impl OnHosts for Desired {

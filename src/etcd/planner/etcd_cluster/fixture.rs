@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use formats::role::Role;
+use model::{Problem, Problems};
 
 use crate::{
     etcd_cluster::{
@@ -35,7 +36,6 @@ use crate::{
         },
         observed::Observed,
     },
-    problem::{Problem, Problems},
     release::version,
 };
 
@@ -439,7 +439,7 @@ pub(crate) fn warned(desired: &Desired, observed: &Observed) -> String {
     warnings(desired, observed, &mut problems);
     assert!(!problems.has_errors(), "{problems:?}");
     let reported = problems.0.iter();
-    let reported = reported.map(|problem| format!("{}\n{}", problem.summary, problem.detail));
+    let reported = reported.map(|problem| format!("{}\n{}", problem.summary, problem.detail()));
     reported.collect::<Vec<_>>().join("\n")
 }
 

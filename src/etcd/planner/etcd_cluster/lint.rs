@@ -11,12 +11,13 @@ mod migration;
 mod operation;
 mod recovery;
 
+use model::Problem;
+
 use crate::{
     etcd_cluster::{
         change::Desired,
         lint::evidence::Evidence,
         plan::Plan,
-        refusal::Refusal,
         step::{Removal, Step},
     },
     observation::observed::Observed,
@@ -135,13 +136,12 @@ pub(crate) fn check_safety(
     desired: &Desired,
     observed: &Observed,
     plan: &Plan,
-) -> Result<(), Refusal> {
+) -> Result<(), Problem> {
     match lint(desired, observed, plan).into_iter().next() {
-        Some(violation) => Err(Refusal {
-            why: format!("the plan violates a safety rule: {}", violation.0),
-            hint: "this is a bug in the provider; please report it. Nothing was changed."
-                .to_owned(),
-        }),
+        Some(violation) => Err(Problem::refusal(
+            format!("the plan violates a safety rule: {}", violation.0),
+            "this is a bug in the provider; please report it. Nothing was changed.",
+        )),
         None => Ok(()),
     }
 }

@@ -53,7 +53,6 @@ pub use preflight::leftovers::{Leftover, Reach, leftovers};
 pub use preflight::migration::old_data_paths;
 pub use preflight::password_only::check_snapshot;
 pub use preflight::restored_access::RestoredAccess;
-pub use refusal::Refusal;
 pub use render::certificate::{CERTIFICATE_MODE, KEY_MODE, Subject, admitted, subject};
 pub use render::defragmentation::units as defragmentation_units;
 pub use render::files::{InitialState, files, files_to_join, fingerprint};

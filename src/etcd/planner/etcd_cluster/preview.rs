@@ -1,10 +1,11 @@
 //! Previews an apply, using the same tables as the apply itself.
 
+use model::Problem;
+
 use crate::{
     etcd_cluster::{
         blocker::sentences, change::Desired, forecast::Forecast, phases::table::SPLIT,
-        preflight::unapplied::not_applied, refusal::Refusal, state::root_certificate::reissued,
-        step::Step,
+        preflight::unapplied::not_applied, state::root_certificate::reissued, step::Step,
     },
     lifecycle::on_hosts::{Outlook, View},
 };
@@ -18,7 +19,10 @@ pub(crate) fn outlook(view: &View<Desired>) -> Outlook {
     }
     for update in (SPLIT.views)(view) {
         let forecast = Forecast::of(&update);
-        if let Some(Refusal { why, hint }) = forecast.no_version_path {
+        if let Some(Problem {
+            cause: why, hint, ..
+        }) = forecast.no_version_path
+        {
             let summary = format!("Cannot change to etcd {} now", view.desired.version);
             let detail = format!("{why}. Nothing is changed until then.\nHint: {hint}");
             outlook.refusal = Some(("version", summary, detail));

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use model::Problems;
+
 use crate::{
     backup,
     config::node::Node,
@@ -32,7 +34,6 @@ use crate::{
         observed::Observed,
     },
     pki::certificate::Certificate,
-    problem::Problems,
 };
 
 /// The results of probes that only clusters need.

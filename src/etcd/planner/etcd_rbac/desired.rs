@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use formats::role::{self, ROOT_USER};
+use model::Problems;
 
 use super::rules::{Access, Keys, Permission, Rules};
-use crate::{config::suggestion::nearest, problem::Problems};
+use crate::config::suggestion::nearest;
 
 /// The `password_version` of each user that has a password.
 pub type Versions = BTreeMap<String, String>;
@@ -102,15 +103,9 @@ fn check_name(block: &str, name: &str, problems: &mut Problems) {
 fn check_user(name: &str, user: &UserConfig, config: &Config, problems: &mut Problems) {
     for role in &user.roles {
         if role == ROOT_USER && is_default_user(name) {
-            problems.error(
-                &["user", name],
-                "The default user cannot have the role root",
-                format!(
-                    "Every client certificate without its own common_name, and every certificate from may_issue, \
-                     authenticates as {name}.\nHint: To let these clients access all keys, give the user a role with \
-                     prefix = \"\"."
-                ),
-            );
+            problems.error(&["user", name], "The default user cannot have the role root", format!("Every client certificate without its own common_name, and every certificate from may_issue, \
+                     authenticates as {name}.")).hint("To let these clients access all keys, give the user a role with \
+                     prefix = \"\".");
         } else if role != ROOT_USER && !config.roles.contains_key(role) {
             let near = nearest(role, config.roles.keys().map(String::as_str));
             let near = near.map_or_else(String::new, |near| format!(" Did you mean {near:?}?"));

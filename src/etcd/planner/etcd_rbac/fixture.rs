@@ -1,7 +1,8 @@
 //! Test fixtures: configurations in a short notation.
 
+use model::Problems;
+
 use super::desired::{Config, Desired, PermissionConfig, UserConfig};
-use crate::problem::Problems;
 
 fn split(line: &str) -> (String, std::str::SplitWhitespace<'_>) {
     let (name, words) = line.split_once(':').expect("a name");

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use formats::role::ROOT_USER;
+use model::Problems;
 
 use super::{
     desired::is_default_user,
     rules::{Access, Keys, Permission, Rules},
     step::Step,
 };
-use crate::problem::Problems;
 
 /// Warns about what the `steps` from `before` to `after` mean for clients. `what` names the resource.
 pub fn warn(what: &str, before: &Rules, after: &Rules, steps: &[Step], problems: &mut Problems) {
@@ -187,7 +187,7 @@ mod tests {
         ] {
             let mut problems = Problems::default();
             warn("", &before, &after, &[], &mut problems);
-            let detail = &problems.0[0].detail;
+            let detail = &problems.0[0].detail();
             assert!(
                 detail.contains("Open watches continue") && detail.contains("restart_trigger"),
                 "{detail}"

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::{
-    health::{Cause, Health, Problem, sorted, worst},
+    health::{Cause, Health, Symptom, sorted, worst},
     timestamp::Timestamp,
     units::count,
 };
@@ -37,7 +37,7 @@ pub struct Authority {
     /// When the root or the intermediate expires, whichever is first. `None` if the CA was not observed.
     pub expires_at: Option<Timestamp>,
     /// Most severe first.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<Symptom>,
 }
 
 impl Authority {
@@ -48,10 +48,10 @@ impl Authority {
         let ca = ca.filter(|ca| ca.present);
         let expires_ms = ca.map(|ca| ca.root_not_after_ms.min(ca.intermediate_not_after_ms));
         let now_ms = host.map_or(0, |host| host.now_ms);
-        let mut problems: Vec<Problem> = desired
+        let mut problems: Vec<Symptom> = desired
             .drift(observed)
             .into_iter()
-            .map(|sentence| Problem::new(Health::Warning, Cause::Resource, sentence))
+            .map(|sentence| Symptom::new(Health::Warning, Cause::Resource, sentence))
             .collect();
         let status = desired.status(observed);
         if status != "ready" {
@@ -61,7 +61,7 @@ impl Authority {
                 None => (Health::Unknown, String::new()),
             };
             let cause = Cause::Node(desired.active.clone());
-            problems.push(Problem::new(health, cause, format!("{status}{reason}")));
+            problems.push(Symptom::new(health, cause, format!("{status}{reason}")));
         }
         if let Some(end_ms) = expires_ms.filter(|end_ms| end_ms - now_ms < EXPIRY_WARNING_MS) {
             let days = usize::try_from((end_ms - now_ms) / DAY_MS).unwrap_or(0);
@@ -69,7 +69,7 @@ impl Authority {
                 "the root or intermediate certificate expires in {}",
                 count(days, "day")
             );
-            problems.push(Problem::new(Health::Warning, Cause::Resource, sentence));
+            problems.push(Symptom::new(Health::Warning, Cause::Resource, sentence));
         }
         let problems = sorted(problems);
         Self {

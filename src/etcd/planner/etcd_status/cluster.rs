@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::{
     dependent::{Backup, Dependent},
-    health::{Health, Problem, sorted, worst},
+    health::{Health, Symptom, sorted, worst},
     problems,
     timestamp::Timestamp,
 };
@@ -56,7 +56,7 @@ pub struct Cluster {
     /// Sorted by node key.
     pub members: Vec<Member>,
     /// Most severe first.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<Symptom>,
 }
 
 /// The status of a member.

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::{
-    health::{Cause, Health, Problem},
+    health::{Cause, Health, Symptom},
     timestamp::Timestamp,
 };
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Dependent {
     /// Each sentence starts with the kind and name of the resource.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<Symptom>,
     /// Set for an enabled backup schedule.
     pub backup: Option<Backup>,
 }
@@ -50,7 +50,7 @@ impl Dependent {
         let on = |node: &Node| Cause::BackupSchedule(desired.name.clone(), node.host.clone());
         let drift = desired.nodes.iter().flat_map(|(key, node)| {
             let sentences = etcd_backup_schedule::drift_on(desired, observed, key).into_iter();
-            sentences.map(move |sentence| Problem::new(Health::Warning, on(node), sentence))
+            sentences.map(move |sentence| Symptom::new(Health::Warning, on(node), sentence))
         });
         let cause = match desired
             .nodes
@@ -95,7 +95,7 @@ impl Dependent {
             };
             let this_host = Observed::of([(key.clone(), facts.clone())].into());
             let sentences = desired.drift(&this_host).into_iter();
-            drift.extend(sentences.map(|sentence| Problem::new(health, Cause::Resource, sentence)));
+            drift.extend(sentences.map(|sentence| Symptom::new(health, Cause::Resource, sentence)));
         }
         Self {
             problems: problems(desired, observed, drift, Cause::Resource),
@@ -127,12 +127,12 @@ fn listing_command(desired: &etcd_backup_schedule::Desired) -> Option<String> {
 fn problems<D: OnHosts>(
     desired: &D,
     observed: &Observed,
-    mut drift: Vec<Problem>,
+    mut drift: Vec<Symptom>,
     cause: Cause,
-) -> Vec<Problem> {
+) -> Vec<Symptom> {
     let status = desired.status(observed);
     if drift.is_empty() && status != "ready" {
-        drift.push(Problem::new(Health::Warning, cause, status));
+        drift.push(Symptom::new(Health::Warning, cause, status));
     }
     let subject = format!("{} {}", D::WHAT, desired.name());
     drift

@@ -3,7 +3,7 @@
 use super::{
     cluster::Cluster,
     dependent::Dependent,
-    health::{Cause, Health, Problem},
+    health::{Cause, Health, Symptom},
     units::duration,
 };
 use crate::{
@@ -25,7 +25,7 @@ const MAX_CLOCK_SKEW_MS: i64 = 2_000;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// What is wrong.
-    pub problem: Problem,
+    pub problem: Symptom,
     /// `None` if the sentence of the problem already says what to do.
     pub action: Option<Action>,
 }
@@ -121,7 +121,7 @@ fn action(desired: &Desired, observed: &Observed, cause: &Cause) -> Option<Actio
 
 fn warning(sentence: impl Into<String>, action: Option<Action>) -> Finding {
     Finding {
-        problem: Problem::new(Health::Warning, Cause::Resource, sentence),
+        problem: Symptom::new(Health::Warning, Cause::Resource, sentence),
         action,
     }
 }
@@ -290,7 +290,7 @@ mod tests {
         let name = Name::parse("nightly").expect("a valid name");
         let cause = Cause::BackupSchedule(name.clone(), "10.0.1.11".to_owned());
         let failing = Dependent {
-            problems: vec![Problem::new(Health::Warning, cause, "any text")],
+            problems: vec![Symptom::new(Health::Warning, cause, "any text")],
             ..schedule()
         };
         let findings = diagnose(&desired, &observed(&desired), &[failing]);

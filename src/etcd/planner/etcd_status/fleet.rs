@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::{
     authority::Authority,
     cluster::Cluster,
-    health::{Health, Problem, worst},
+    health::{Health, Symptom, worst},
     timestamp::Timestamp,
 };
 
@@ -21,7 +21,7 @@ pub struct Fleet {
     /// Sorted by name.
     pub authorities: Vec<Authority>,
     /// Problems that belong to no listed cluster or CA, such as an unreachable host.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<Symptom>,
 }
 
 impl Fleet {
@@ -30,7 +30,7 @@ impl Fleet {
         seen_at: Timestamp,
         mut clusters: Vec<Cluster>,
         mut authorities: Vec<Authority>,
-        problems: Vec<Problem>,
+        problems: Vec<Symptom>,
     ) -> Self {
         clusters.sort_by(|one, other| (&one.name, &one.id).cmp(&(&other.name, &other.id)));
         authorities.sort_by(|one, other| (&one.name, &one.id).cmp(&(&other.name, &other.id)));
@@ -47,7 +47,7 @@ impl Fleet {
     }
 
     /// Every problem in the report, most severe first, prefixed with the name of its cluster or CA.
-    pub fn all_problems(&self) -> Vec<Problem> {
+    pub fn all_problems(&self) -> Vec<Symptom> {
         let of_clusters = self.clusters.iter().flat_map(|cluster| {
             let problems = cluster.problems.iter();
             problems.map(move |problem| problem.prefixed(&cluster.name))
@@ -58,7 +58,7 @@ impl Fleet {
             problems.map(move |problem| problem.prefixed(&name))
         });
         let all = of_clusters.chain(of_authorities);
-        let mut all: Vec<Problem> = all.chain(self.problems.iter().cloned()).collect();
+        let mut all: Vec<Symptom> = all.chain(self.problems.iter().cloned()).collect();
         // The sort is stable, so the problems of one cluster stay together.
         all.sort_by_key(|problem| std::cmp::Reverse(problem.health));
         all
@@ -72,7 +72,7 @@ mod tests {
     use expect_test::expect_file;
     use serde_json::Value;
 
-    use super::{Health, Problem};
+    use super::{Health, Symptom};
     use crate::etcd_status::Cause;
     use crate::etcd_status::fixture::{cluster, fleet};
 
@@ -90,7 +90,7 @@ mod tests {
     #[test]
     fn json_keys_match_the_golden_file() {
         let mut fleet = fleet(vec![cluster(|_| {})]);
-        let problem = Problem::new(Health::Warning, Cause::Resource, "a problem");
+        let problem = Symptom::new(Health::Warning, Cause::Resource, "a problem");
         fleet.clusters[0].problems.push(problem.clone());
         fleet.authorities[0].problems.push(problem.clone());
         fleet.problems.push(problem);

@@ -73,7 +73,7 @@ pub enum Cause {
 
 /// Something that needs attention.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Problem {
+pub struct Symptom {
     /// The severity.
     pub health: Health,
     /// Selects the actions that `doctor` suggests.
@@ -83,7 +83,7 @@ pub struct Problem {
     pub sentence: String,
 }
 
-impl Problem {
+impl Symptom {
     /// Replaces control characters, because the sentence may quote a host and is printed to a terminal.
     pub fn new(health: Health, cause: Cause, sentence: impl Into<String>) -> Self {
         Self {
@@ -101,7 +101,7 @@ impl Problem {
 }
 
 /// Sorts by descending severity and removes duplicates.
-pub(super) fn sorted(mut problems: Vec<Problem>) -> Vec<Problem> {
+pub(super) fn sorted(mut problems: Vec<Symptom>) -> Vec<Symptom> {
     problems.sort_by(|one, other| {
         let worst = other.health.cmp(&one.health);
         worst.then_with(|| one.sentence.cmp(&other.sentence))
@@ -110,7 +110,7 @@ pub(super) fn sorted(mut problems: Vec<Problem>) -> Vec<Problem> {
     problems
 }
 
-pub(super) fn worst(problems: &[Problem]) -> Health {
+pub(super) fn worst(problems: &[Symptom]) -> Health {
     let levels = problems.iter().map(|problem| problem.health);
     levels.max().unwrap_or_default()
 }

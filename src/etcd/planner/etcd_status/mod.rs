@@ -22,6 +22,6 @@ pub use cluster::{Cluster, Expiry, Member};
 pub use dependent::{Backup, Dependent, RecoveryPoint};
 pub use diagnosis::{Action, Finding, SLOW_FSYNC_MS, diagnose};
 pub use fleet::Fleet;
-pub use health::{Cause, Health, Problem};
+pub use health::{Cause, Health, Symptom};
 pub use problems::NEARLY_FULL_PERCENT;
 pub use timestamp::Timestamp;

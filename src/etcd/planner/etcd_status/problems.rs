@@ -1,7 +1,9 @@
 //! Finds the problems of a cluster and rates their severity.
 
+use model::Problems;
+
 use super::{
-    health::{Cause, Health, Problem},
+    health::{Cause, Health, Symptom},
     units::{count, size},
 };
 
@@ -11,20 +13,19 @@ use crate::{
         raised, unavailable, unknown_members, warn_of_kept_certificates, why_not_healthy,
     },
     observation::observed::Observed,
-    problem::Problems,
 };
 
 /// The percentage of the backend quota at which a database counts as nearly full.
 pub const NEARLY_FULL_PERCENT: u64 = 80;
 
-pub(super) fn find(desired: &Desired, observed: &Observed, database_bytes: u64) -> Vec<Problem> {
+pub(super) fn find(desired: &Desired, observed: &Observed, database_bytes: u64) -> Vec<Symptom> {
     let mut problems = nodes(desired, observed);
     problems.extend(unavailability(desired, observed));
     problems.extend(alarms(desired, observed));
     if is_open(desired, observed) {
         let sentence = "authentication is disabled and clients need no certificate, so anyone can read and write all \
                         keys; apply the cluster's etcd_rbac";
-        problems.push(Problem::new(Health::Critical, Cause::Resource, sentence));
+        problems.push(Symptom::new(Health::Critical, Cause::Resource, sentence));
     }
 
     let mut warnings = desired.unresolved_names(observed, None);
@@ -44,7 +45,7 @@ pub(super) fn find(desired: &Desired, observed: &Observed, database_bytes: u64) 
     let mut expiring = Problems::default();
     warn_of_kept_certificates(desired, observed, &mut expiring);
     warnings.extend(expiring.0.into_iter().map(|warning| warning.summary));
-    let warning = |sentence| Problem::new(Health::Warning, Cause::Resource, sentence);
+    let warning = |sentence| Symptom::new(Health::Warning, Cause::Resource, sentence);
     problems.extend(warnings.into_iter().map(warning));
     problems
 }
@@ -54,7 +55,7 @@ pub(super) fn percent(part: u64, whole: u64) -> u64 {
 }
 
 /// Drift, and unhealthy members that no drift explains.
-fn nodes(desired: &Desired, observed: &Observed) -> Vec<Problem> {
+fn nodes(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
     let drift = drift_entries(desired, observed);
     let mut problems = Vec::new();
     for key in desired.nodes.keys() {
@@ -68,7 +69,7 @@ fn nodes(desired: &Desired, observed: &Observed) -> Vec<Problem> {
             continue;
         };
         let reason = why_not_healthy(desired, observed, key);
-        problems.push(Problem::new(health, Cause::Node(key.clone()), reason));
+        problems.push(Symptom::new(health, Cause::Node(key.clone()), reason));
     }
     for entry in drift {
         let health = match entry.kind {
@@ -81,34 +82,34 @@ fn nodes(desired: &Desired, observed: &Observed) -> Vec<Problem> {
             DriftKind::SplitBrain => Cause::SplitBrain,
             _ => entry.node.map_or(Cause::Resource, Cause::Node),
         };
-        problems.push(Problem::new(health, cause, entry.sentence));
+        problems.push(Symptom::new(health, cause, entry.sentence));
     }
     problems
 }
 
 /// With no healthy member, the cluster has either lost quorum or cannot be observed.
-fn unavailability(desired: &Desired, observed: &Observed) -> Option<Problem> {
+fn unavailability(desired: &Desired, observed: &Observed) -> Option<Symptom> {
     let total = desired.nodes.len();
     Some(match unavailable(desired, observed)? {
         Unavailable::Denied => {
             let sentence = "the members deny access to their health status";
-            Problem::new(Health::Unknown, Cause::Resource, sentence)
+            Symptom::new(Health::Unknown, Cause::Resource, sentence)
         }
         Unavailable::HostsUnreachable(hosts) => {
             let sentence = format!("{hosts} of {} could not be reached", count(total, "host"));
-            Problem::new(Health::Unknown, Cause::HostsUnreachable, sentence)
+            Symptom::new(Health::Unknown, Cause::HostsUnreachable, sentence)
         }
         Unavailable::QuorumLost => {
             let sentence = format!(
                 "quorum is lost and the cluster rejects writes: 0 of {} healthy",
                 count(total, "member")
             );
-            Problem::new(Health::Critical, Cause::QuorumLost, sentence)
+            Symptom::new(Health::Critical, Cause::QuorumLost, sentence)
         }
     })
 }
 
-fn alarms(desired: &Desired, observed: &Observed) -> Vec<Problem> {
+fn alarms(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
     let problem = |(id, alarm): (u64, String)| {
         let meaning = match alarm.as_str() {
             "NOSPACE" => ": the database is full and the cluster rejects writes",
@@ -117,7 +118,7 @@ fn alarms(desired: &Desired, observed: &Observed) -> Vec<Problem> {
         };
         let member = alarm_source(desired, observed, id);
         let sentence = format!("{member} raised a {alarm} alarm{meaning}");
-        Problem::new(Health::Critical, Cause::Resource, sentence)
+        Symptom::new(Health::Critical, Cause::Resource, sentence)
     };
     raised(desired, observed).into_iter().map(problem).collect()
 }

@@ -1,12 +1,13 @@
 //! Checks whether a CA can be created on its hosts. Runs at plan time and again before the first
 //! step.
 
+use model::Problems;
+
 use super::{desired::Desired, names, observed::Observed, render, takeover};
 use crate::{
     host::unmanaged,
     observation::facts::{Fact, HostFacts},
     pki::issuer::root_path,
-    problem::Problems,
 };
 
 /// Collects the problems that prevent creating the CA on its hosts.
@@ -41,16 +42,18 @@ pub(super) fn admit(
         check_consumers(desired, &node.host, host, problems);
         if let Some(owner) = &host.owner {
             if Some(owner.id.as_str()) != id {
-                problems.error(
-                    &["name"],
-                    format!("CA {} already exists on {}", desired.name, node.host),
-                    format!(
+                problems
+                    .error(
+                        &["name"],
+                        format!("CA {} already exists on {}", desired.name, node.host),
                         "This provider created it, but it is not in this state. Nothing was \
-                         changed.\nHint: Import it with the ID {}@{}. If you have only renamed the resource, add \
+                         changed.",
+                    )
+                    .hint(format!(
+                        "Import it with the ID {}@{}. If you have only renamed the resource, add \
                          a `moved` block instead.",
                         desired.name, node.host
-                    ),
-                );
+                    ));
             }
             continue;
         }
@@ -64,15 +67,10 @@ pub(super) fn admit(
                 .get(&directory)
                 .is_some_and(|file| file.populated)
         {
-            problems.error(
-                &["instance"],
-                format!("{directory} on {} is not empty", node.host),
-                "The directory belongs to another CA, or to a CA that is missing from the host's \
-                 ledger. Nothing was changed.\nHint: To run a second CA on this host, set an \
+            problems.error(&["instance"], format!("{directory} on {} is not empty", node.host), "The directory belongs to another CA, or to a CA that is missing from the host's \
+                 ledger. Nothing was changed.").hint("To run a second CA on this host, set an \
                  instance name, such as instance = \"b\", and a different port. To keep that CA's root, set \
-                 instance and take_over_unit. If the ledger was lost, restore /var/lib/etcd-node/ledger.json from a backup and import the CA."
-                    .to_owned(),
-            );
+                 instance and take_over_unit. If the ledger was lost, restore /var/lib/etcd-node/ledger.json from a backup and import the CA.");
         }
         if let Some(fact) = host.ports.get(&desired.port)
             && ((fact.listening && !takeover::is_port_held(desired, host))

@@ -1,7 +1,9 @@
 //! Changes to an existing CA that the plan rejects.
 
+use model::Problems;
+
 use super::{copies, desired::Desired, observed::Observed};
-use crate::{lifecycle::on_hosts::OnHosts as _, problem::Problems};
+use crate::lifecycle::on_hosts::OnHosts as _;
 
 /// Rejects changes to immutable attributes, and a change that would leave no node with the keys.
 pub(super) fn refuse(
@@ -69,8 +71,8 @@ mod tests {
             Config,
             fixture::{config, read},
         },
-        problem::Problem,
     };
+    use model::Problem;
 
     fn check(change: impl Fn(&mut Config)) -> Vec<String> {
         let mut other = config();
@@ -83,8 +85,8 @@ mod tests {
             &mut problems,
         );
         let line = |problem: Problem| {
-            assert!(problem.is_error && problem.detail.ends_with("Nothing was changed."));
-            format!("{}: {}", problem.place.join("."), problem.summary)
+            assert!(problem.is_error() && problem.detail().ends_with("Nothing was changed."));
+            format!("{}: {}", problem.path.dotted(), problem.summary)
         };
         problems.0.into_iter().map(line).collect()
     }

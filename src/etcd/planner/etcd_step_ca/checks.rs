@@ -1,16 +1,15 @@
 //! The checks of a CA, each with the stages at which it runs.
 
+use model::Problems;
+
 use super::{
     admission::admit, change::refuse, desired::Desired, machine::check_machines,
     observed::Observed, origin_checks, render::file as unit_file, root::other_root, takeover,
     warnings::warnings,
 };
-use crate::{
-    lifecycle::{
-        check::{self, CREATIONS, Check, JOINS, Stage, row},
-        creation, on_hosts,
-    },
-    problem::Problems,
+use crate::lifecycle::{
+    check::{self, CREATIONS, Check, JOINS, Stage, row},
+    creation, on_hosts,
 };
 
 /// The input of every decision about a CA.
@@ -91,18 +90,11 @@ fn check_unfinished_creation(desired: &Desired, observed: &Observed, problems: &
         let consumers = host.ca.as_ref().map(|ca| ca.consumers.join(", "));
         let label = desired.label(key);
         match consumers.filter(|consumers| !consumers.is_empty()) {
-            Some(consumers) => problems.error(
-                &["name"],
-                format!("An unfinished creation of CA {name} is in use"),
-                format!(
-                    "An apply by {} started to create it on {label} with different settings and \
+            Some(consumers) => problems.error(&["name"], format!("An unfinished creation of CA {name} is in use"), format!("An apply by {} started to create it on {label} with different settings and \
                      did not finish. It has issued certificates to {consumers}. Nothing was \
-                     changed.\nHint: Restore the previous settings and apply to complete the \
-                     creation.",
-                    journal.by
-                ),
-            ),
-            None => problems.warning(
+                     changed.", journal.by)).hint("Restore the previous settings and apply to complete the \
+                     creation."),
+            None => { problems.warning(
                 &["name"],
                 format!("An unfinished creation of CA {name} will be removed first"),
                 format!(
@@ -111,7 +103,7 @@ fn check_unfinished_creation(desired: &Desired, observed: &Observed, problems: &
                      to /etc/deleted on that host.",
                     journal.by
                 ),
-            ),
+            ); },
         }
     }
 }

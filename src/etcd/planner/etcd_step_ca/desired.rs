@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use model::Problems;
+
 use crate::{
     config::{
         address, duration,
@@ -9,12 +11,11 @@ use crate::{
     },
     host::rendered_file::sha256,
     name::{Name, NodeKey},
-    pki::name_constraints::check_domain,
     pki::{
         certificate::Certificate,
         issuer::{Issuer, reserved_ca_name},
+        name_constraints::check_domain,
     },
-    problem::Problems,
     release::checksums::Archives,
     system_user,
 };
@@ -328,12 +329,16 @@ fn check_previous_unit(config: &Config, problems: &mut Problems) {
              signed_chain.",
         );
     } else if *unit == names::unit(instance.as_ref()) {
-        problems.error(
-            &["instance"],
-            format!("The CA needs a unit other than {unit}"),
-            "The previous unit and its directory are left in place.\nHint: Set instance to a new name, such as the \
+        problems
+            .error(
+                &["instance"],
+                format!("The CA needs a unit other than {unit}"),
+                "The previous unit and its directory are left in place.",
+            )
+            .hint(
+                "Set instance to a new name, such as the \
              name of the CA.",
-        );
+            );
     }
 }
 

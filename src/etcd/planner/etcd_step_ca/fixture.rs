@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use model::{Problem, Problems};
+
 use super::{Config, Desired, Manifest, Observed, directory, unit, unit_file};
 use crate::{
     fixture::{self, node, running, written},
     host::rendered_file::sha256,
     name::NodeKey,
     observation::facts::{CaFact, Fact, FileFact, HostFacts, OwnerFact, UnitFact},
-    problem::{Problem, Problems},
     release::version,
 };
 

@@ -1,8 +1,9 @@
 //! Checks that a node's host is still the machine with the CA's keys. If no other copy exists, a
 //! different machine cannot serve the CA.
 
+use model::Problems;
+
 use super::{copies, desired::Desired, observed::Observed};
-use crate::problem::Problems;
 
 /// Refuses a run that may destroy the machines of `nodes`, if they have every known copy of the keys.
 pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -> Problems {
@@ -19,16 +20,19 @@ pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -
     if !holders.is_empty() && holders.iter().all(|key| nodes.contains(key)) {
         let detail = format!(
             "This run may replace or destroy the machines of nodes {}, and no other host is known to have the keys. Nothing \
-             was changed.\nHint: Add a standby on another machine to nodes, and apply that first. If the machines keep their \
-             disks, or you will restore the CA from a backup, unset machine on those nodes, and apply the machines first \
-             with -target=MACHINES.",
+             was changed.",
             holders.join(", ")
         );
-        problems.error(
-            &["nodes"],
-            format!("CA {} could lose its keys in this run", before.name),
-            detail,
-        );
+        let hint = "Add a standby on another machine to nodes, and apply that first. If the machines keep their \
+             disks, or you will restore the CA from a backup, unset machine on those nodes, and apply the machines first \
+             with -target=MACHINES.";
+        problems
+            .error(
+                &["nodes"],
+                format!("CA {} could lose its keys in this run", before.name),
+                detail,
+            )
+            .hint(hint);
     }
     problems
 }

@@ -1,8 +1,9 @@
 //! Where a CA's key comes from and who certifies it: the CA itself, a parent CA, or an import.
 
+use model::Problems;
+
 use crate::{
     pki::{certificate::Certificate, name_constraints::Subtree},
-    problem::Problems,
     timestamp::rfc3339,
 };
 
@@ -50,11 +51,13 @@ impl Origin {
         match root {
             Some(root) => check_chain(&chain, root, problems),
             None if chain.is_empty() => {}
-            None => problems.error(
-                &["signed_chain"],
-                "signed_chain requires parent_root",
-                "Set parent_root to the root certificate that the chain leads to.",
-            ),
+            None => {
+                problems.error(
+                    &["signed_chain"],
+                    "signed_chain requires parent_root",
+                    "Set parent_root to the root certificate that the chain leads to.",
+                );
+            }
         }
         Self {
             parent_root: root.cloned(),

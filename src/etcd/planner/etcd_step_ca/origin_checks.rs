@@ -1,10 +1,12 @@
 //! Checks of a CA's origin that need its state or its hosts.
 
+use model::Problems;
+
 use super::{
     desired::Desired,
     origin::{Import, check_period, check_same_ca},
 };
-use crate::{lifecycle::on_hosts::View, observation::facts::Fact, problem::Problems};
+use crate::{lifecycle::on_hosts::View, observation::facts::Fact};
 
 /// What the provider adds to the facts when it plans a change.
 #[derive(Clone, Debug, Default)]
@@ -81,12 +83,17 @@ pub(super) fn check_change(view: &View<Desired>, problems: &mut Problems) {
         _ => "",
     };
     if !attribute.is_empty() {
-        return problems.error(
-            &[attribute],
-            format!("{attribute} applies only to a new CA"),
-            "It would replace the root that the members trust. Nothing was changed.\nHint: Create \
+        problems
+            .error(
+                &[attribute],
+                format!("{attribute} applies only to a new CA"),
+                "It would replace the root that the members trust. Nothing was changed.",
+            )
+            .hint(
+                "Create \
              a second CA with this attribute, and rotate the clusters to it.",
-        );
+            );
+        return;
     }
     let Some(signed) = origin.intermediate() else {
         return;

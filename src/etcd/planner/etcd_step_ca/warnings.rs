@@ -1,7 +1,9 @@
 //! Warnings about problems of a CA that no apply can repair.
 
+use model::Problems;
+
 use super::{desired::Desired, names, observed::Observed, render};
-use crate::{host::drop_in, problem::Problems};
+use crate::host::drop_in;
 
 /// One year, which is enough time to move every cluster to another CA.
 const SOON_MS: i64 = 365 * 24 * 3_600_000;

@@ -1,6 +1,8 @@
 //! Checks the free disk space on a host.
 
-use crate::{observation::facts::HostFacts, problem::Problems};
+use model::Problems;
+
+use crate::observation::facts::HostFacts;
 
 /// Where binaries are installed, and the bytes needed for two etcd versions, step-ca and step.
 pub const BINARIES: (&str, u64) = ("/opt", 300 << 20);
@@ -23,15 +25,8 @@ pub(crate) fn warn_if_full(what: &str, name: &str, host: &HostFacts, problems: &
         .map(|(path, space)| format!("{} MiB in {path}", space.free_bytes >> 20))
         .collect();
     if !full.is_empty() {
-        problems.warning(
-            &[],
-            format!("{what}: a disk of {name} is full"),
-            format!(
-                "Free space: {}. A member exits when it cannot write, and an apply cannot repair that.\nHint: Delete other \
-                 files or enlarge the disk, then apply.",
-                full.join(", ")
-            ),
-        );
+        problems.warning(&[], format!("{what}: a disk of {name} is full"), format!("Free space: {}. A member exits when it cannot write, and an apply cannot repair that.", full.join(", "))).hint("Delete other \
+                 files or enlarge the disk, then apply.");
     }
 }
 
@@ -146,7 +141,7 @@ mod tests {
         assert_eq!(problems.0[0].summary, "Cluster k8s: a disk of db1 is full");
         assert!(
             problems.0[0]
-                .detail
+                .detail()
                 .starts_with("Free space: 2 MiB in /data. ")
         );
     }

@@ -1,6 +1,8 @@
 //! Validates host paths that the user chooses for files that root writes.
 
-use crate::{observation::facts::HostFacts, problem::Problems};
+use model::Problems;
+
+use crate::observation::facts::HostFacts;
 
 /// Directories that the provider's sandboxed services cannot access, or that do not survive a
 /// reboot.

@@ -2,10 +2,9 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use crate::{
-    observation::facts::{FileFact, FileKind, HostFacts},
-    problem::Problems,
-};
+use model::Problems;
+
+use crate::observation::facts::{FileFact, FileKind, HostFacts};
 
 /// Directories above binaries. Each may be a symlink, for which the helper reports the target's owner and mode if root
 /// owns the link.

@@ -1,12 +1,10 @@
 //! Finds files of other tools at the paths of binaries and units. The helper never replaces them, so an apply would fail.
 
+use model::Problems;
 use semver::Version;
 
 use super::permissions::ABOVE_BINARIES;
-use crate::{
-    observation::facts::{FileFact, FileKind, HostFacts},
-    problem::Problems,
-};
+use crate::observation::facts::{FileFact, FileKind, HostFacts};
 
 const UNITS: &str = "/etc/systemd/system/";
 
@@ -81,13 +79,8 @@ pub(crate) fn check_units(
 
 /// Reports a path that the provider needs and that something else occupies.
 pub(crate) fn refuse(name: &str, path: &str, place: &[&str], problems: &mut Problems) {
-    problems.error(
-        place,
-        format!("{path} on {name} is not managed by this provider"),
-        "The provider needs this path, and never replaces the files of another tool. Nothing was changed.\nHint: \
-         Choose another name or version if the path contains one. Otherwise, change whatever uses the path so that it \
-         works from another one, and move it there.",
-    );
+    problems.error(place, format!("{path} on {name} is not managed by this provider"), "The provider needs this path, and never replaces the files of another tool. Nothing was changed.").hint("Choose another name or version if the path contains one. Otherwise, change whatever uses the path so that it \
+         works from another one, and move it there.");
 }
 
 #[cfg(test)]
@@ -115,7 +108,11 @@ mod tests {
         let mut problems = Problems::default();
         check_binaries("a", host, &[], &mut problems);
         check_units("a", host, |path| path.contains("k8s"), &[], &mut problems);
-        problems.0.iter().map(|problem| problem.is_error).collect()
+        problems
+            .0
+            .iter()
+            .map(|problem| problem.is_error())
+            .collect()
     }
 
     #[test]

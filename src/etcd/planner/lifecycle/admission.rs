@@ -1,10 +1,11 @@
 //! Checks that apply to the creation of any resource on hosts.
 
+use model::Problems;
+
 use crate::{
     host::{permissions, unmanaged},
     lifecycle::on_hosts::{OnHosts, View},
     observation::facts::{Fact, HostFacts},
-    problem::Problems,
 };
 
 /// The oldest supported systemd version.
@@ -31,16 +32,18 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
         let is_other = |id: &str| Some(id) != view.own_id();
         if host.owner.as_ref().is_some_and(|owner| is_other(&owner.id)) {
             let (name, what) = (desired.name(), capitalize(D::WHAT));
-            problems.error(
-                &["name"],
-                format!("{what} {name} already exists on {}", node.host),
-                format!(
+            problems
+                .error(
+                    &["name"],
+                    format!("{what} {name} already exists on {}", node.host),
                     "This provider created it, but it is not in this state. Nothing was \
-                     changed.\nHint: Import it with the ID {name}@{}. If you have only renamed the resource, add \
+                     changed.",
+                )
+                .hint(format!(
+                    "Import it with the ID {name}@{}. If you have only renamed the resource, add \
                      a `moved` block instead.",
                     node.host
-                ),
-            );
+                ));
         }
         unmanaged::check_units(&node.host, host, |_| true, &place, problems);
     }

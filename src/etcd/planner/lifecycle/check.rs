@@ -1,6 +1,6 @@
 //! Tables of checks. Each row lists the stages at which its check runs.
 
-use crate::problem::Problems;
+use model::Problems;
 
 /// A point in a resource's lifecycle at which checks run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,9 @@
 
 use std::ops::RangeInclusive;
 
-use crate::{lifecycle::on_hosts::OnHosts, observation::observed::Observed, problem::Problems};
+use model::Problems;
+
+use crate::{lifecycle::on_hosts::OnHosts, observation::observed::Observed};
 
 /// step-ca backdates certificates by a minute. Two hosts within this limit are less than a minute apart.
 const MAX_SKEW_S: i64 = 30;
@@ -20,17 +22,21 @@ pub fn warn<D: OnHosts>(
         let Some(skew) = host.and_then(|host| skew(host.now_ms, period_ms)) else {
             continue;
         };
-        problems.warning(
-            &["nodes", key.as_str(), "host"],
-            format!(
-                "The clock of {} is {skew} this machine's",
-                desired.label(key)
-            ),
-            "A host that is more than a minute behind its CA rejects new certificates as not \
+        problems
+            .warning(
+                &["nodes", key.as_str(), "host"],
+                format!(
+                    "The clock of {} is {skew} this machine's",
+                    desired.label(key)
+                ),
+                "A host that is more than a minute behind its CA rejects new certificates as not \
              valid yet, so issuing and renewing them fails. Amazon S3 rejects requests from a \
-             clock that is 15 minutes off.\nHint: Run `timedatectl` on that host and check the \
+             clock that is 15 minutes off.",
+            )
+            .hint(
+                "Run `timedatectl` on that host and check the \
              time on this machine. Synchronize the clock that is wrong, for example with chrony.",
-        );
+            );
     }
     problems
 }

@@ -2,10 +2,11 @@
 
 use std::{collections::BTreeMap, fmt::Display};
 
+use model::Problems;
+
 use crate::{
     name::NodeKey,
     observation::facts::{Fact, HostFacts, JournalFact},
-    problem::Problems,
 };
 
 type Hosts = BTreeMap<NodeKey, Fact<HostFacts>>;
@@ -49,16 +50,18 @@ pub(crate) fn warn_about_resumption(
 /// Refuses to change files that are missing from the host's ledger. `fallback` is appended to the
 /// hint, and says how to recreate them if there is no backup.
 pub(crate) fn forgotten(what: &str, host: &str, fallback: &str, problems: &mut Problems) {
-    problems.error(
-        &[],
-        format!("{what} is missing from the ledger on {host}"),
-        format!(
+    problems
+        .error(
+            &[],
+            format!("{what} is missing from the ledger on {host}"),
             "Its files are on the host, but without a ledger entry the provider does not treat \
-             them as its own. Nothing was changed.\nHint: Restore /var/lib/etcd-node/ledger.json \
+             them as its own. Nothing was changed.",
+        )
+        .hint(format!(
+            "Restore /var/lib/etcd-node/ledger.json \
              on {host} from a backup (its second copy is /etc/etcd-node/ledger.json), and plan \
              again.{fallback}"
-        ),
-    );
+        ));
 }
 
 #[cfg(test)]

@@ -5,6 +5,8 @@ use std::{
     fmt::Debug,
 };
 
+use model::Problems;
+
 use crate::{
     config::node::Node,
     consent::Consent,
@@ -15,7 +17,6 @@ use crate::{
     name::{Name, NodeKey},
     observation::{facts::Fact, observed::Observed},
     pki::renewal::TIMER_HELPER,
-    problem::Problems,
 };
 
 /// The desired state of a resource on hosts, and the decisions that are derived from it.
@@ -275,21 +276,25 @@ pub(crate) fn refuse_different_id<D: OnHosts>(view: &View<D>, problems: &mut Pro
         let Some(other) = owner.filter(|owner| owner.id != desired.id()) else {
             continue;
         };
-        problems.error(
-            &[],
-            format!(
-                "A different {} named {} is on {}",
-                D::WHAT,
-                desired.name(),
-                node.host
-            ),
-            format!(
-                "Its ID is {}, but the ID in this state is {}. Nothing was changed.\nHint: Remove \
+        problems
+            .error(
+                &[],
+                format!(
+                    "A different {} named {} is on {}",
+                    D::WHAT,
+                    desired.name(),
+                    node.host
+                ),
+                format!(
+                    "Its ID is {}, but the ID in this state is {}. Nothing was changed.",
+                    other.id,
+                    desired.id()
+                ),
+            )
+            .hint(
+                "Remove \
                  this resource from the state, and import the one on the host.",
-                other.id,
-                desired.id()
-            ),
-        );
+            );
     }
 }
 
@@ -303,16 +308,20 @@ pub(crate) fn refuse_unreachable_new_hosts<D: OnHosts>(view: &View<D>, problems:
     };
     for key in &view.joining {
         if let Some(Fact::Unknown(why)) = view.observed.hosts.get(key) {
-            problems.error(
-                &["nodes", key.as_str(), "host"],
-                format!("The new host of {} is unreachable", view.desired.label(key)),
-                format!(
-                    "The connection failed: {why}. Nothing was changed, and {} stays in \
-                     place.\nHint: Check the address and the host key, or wait until the machine \
+            problems
+                .error(
+                    &["nodes", key.as_str(), "host"],
+                    format!("The new host of {} is unreachable", view.desired.label(key)),
+                    format!(
+                        "The connection failed: {why}. Nothing was changed, and {} stays in \
+                     place.",
+                        before.label(leaving)
+                    ),
+                )
+                .hint(
+                    "Check the address and the host key, or wait until the machine \
                      has booted. Then apply again.",
-                    before.label(leaving)
-                ),
-            );
+                );
         }
     }
 }
@@ -325,14 +334,16 @@ pub fn check_departures<D: OnHosts>(view: &View<D>) -> Problems {
     };
     for key in before.leaving(&view.desired) {
         if let Some(Fact::Unknown(why)) = view.known.hosts.get(&key) {
-            problems.error(
-                &["nodes"],
-                format!("Cannot remove the {} from {}", D::WHAT, before.label(&key)),
-                format!(
-                    "The host could not be observed: {why}. Nothing was changed.\nHint: If the host is permanently lost, set \
-                     forget_unreachable = true. Its files then stay on its disk."
-                ),
-            );
+            problems
+                .error(
+                    &["nodes"],
+                    format!("Cannot remove the {} from {}", D::WHAT, before.label(&key)),
+                    format!("The host could not be observed: {why}. Nothing was changed."),
+                )
+                .hint(
+                    "If the host is permanently lost, set \
+                     forget_unreachable = true. Its files then stay on its disk.",
+                );
         }
     }
     problems
@@ -353,15 +364,8 @@ pub(crate) fn survivors<D: OnHosts>(before: &D, observed: &Observed) -> Vec<Stri
 pub fn refuse_survivors<D: OnHosts>(before: &D, observed: &Observed) -> Problems {
     let (survivors, mut problems) = (survivors(before, observed), Problems::default());
     if !survivors.is_empty() {
-        problems.error(
-            &["restore", "gone_nodes"],
-            format!("Not all hosts of {} {} are lost", D::WHAT, before.name()),
-            format!(
-                "It is still on {}, which could serve clients beside the restored data. Nothing was changed.\nHint: Recover from \
-                 that data with restore.from = \"member:<key>\", which loses fewer writes. Or power those hosts off permanently.",
-                survivors.join(", ")
-            ),
-        );
+        problems.error(&["restore", "gone_nodes"], format!("Not all hosts of {} {} are lost", D::WHAT, before.name()), format!("It is still on {}, which could serve clients beside the restored data. Nothing was changed.", survivors.join(", "))).hint("Recover from \
+                 that data with restore.from = \"member:<key>\", which loses fewer writes. Or power those hosts off permanently.");
     }
     problems
 }

@@ -1,9 +1,8 @@
 //! Whether a state is current, and what one that is behind may do (ADR 33).
 
-use crate::{
-    observation::{generation::Generation, observed::Observed},
-    problem::Problems,
-};
+use model::Problems;
+
+use crate::observation::{generation::Generation, observed::Observed};
 
 /// The generation of a state, and the newest one on the observed hosts.
 #[derive(Clone, Debug)]
@@ -54,18 +53,23 @@ impl StateAge {
         {
             let detail = format!(
                 "The state has generation {}, but an apply by {} has completed generation {}. Either this is an old copy of \
-                 the state, or the result of that apply was not saved. Nothing was changed.\nHint: Use the current state. If \
-                 it is lost, apply the configuration of that apply first, which brings this state up to date. Or run \
-                 `tofu state rm ADDRESS` and `tofu import ADDRESS {import_id}`.",
+                 the state, or the result of that apply was not saved. Nothing was changed.",
                 self.own.unwrap_or_default(),
                 missed.by.escape_debug(),
                 missed.number
             );
-            problems.error(
-                &[],
-                format!("{what}: the state is behind the hosts"),
-                detail,
+            let hint = format!(
+                "Use the current state. If \
+                 it is lost, apply the configuration of that apply first, which brings this state up to date. Or run \
+                 `tofu state rm ADDRESS` and `tofu import ADDRESS {import_id}`."
             );
+            problems
+                .error(
+                    &[],
+                    format!("{what}: the state is behind the hosts"),
+                    detail,
+                )
+                .hint(hint);
         }
         problems
     }

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use model::Problems;
 use semver::Version;
 
 use super::{EtcdOption, NUMBER, OPTIONS, Source, attributes, find, quote};
-use crate::{config::suggestion::nearest, problem::Problems};
+use crate::config::suggestion::nearest;
 
 /// A cluster's non-default options by name, as literals of the configuration file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -64,7 +65,8 @@ impl Options {
     ) {
         let place = ["extra_options", key];
         let Some(option) = find(name) else {
-            return problems.error(&place, "Unknown option", unknown(name, version));
+            problems.error(&place, "Unknown option", unknown(name, version));
+            return;
         };
         let why = match option.source {
             Source::Attribute(attribute) => format!("use {attribute}"),
@@ -75,11 +77,13 @@ impl Options {
                     let detail = format!(
                         "etcd {version} does not support {name}, which was added in 3.{since}."
                     );
-                    return problems.error(&place, "Option requires a later etcd version", detail);
+                    problems.error(&place, "Option requires a later etcd version", detail);
+                    return;
                 }
                 if let Some(other) = taken.insert(option.name, key) {
                     let detail = format!("{other} and {key} both set {}.", option.name);
-                    return problems.error(&place, "Duplicate option", detail);
+                    problems.error(&place, "Duplicate option", detail);
+                    return;
                 }
                 return self.take(option, &place, text, problems);
             }
@@ -102,7 +106,8 @@ impl Options {
                 option.value.describe(),
                 option.about
             );
-            return problems.error(place, "Invalid value", detail);
+            problems.error(place, "Invalid value", detail);
+            return;
         };
         // The limits of `extra_options` are checked only for new values, because existing clusters
         // may predate them.
@@ -115,7 +120,8 @@ impl Options {
                 format!(" Remove it to use the default, {default}.")
             });
             let detail = format!("{literal} is not allowed: the value must be {limit}.{default}");
-            return problems.error(place, "Value out of range", detail);
+            problems.error(place, "Value out of range", detail);
+            return;
         }
         self.set(option.name, literal);
     }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use model::Problems;
 use semver::Version;
 
 use super::{Options, attributes, find, value::Value};
-use crate::{config::duration, problem::Problems};
+use crate::config::duration;
 
 /// The option that serves the v3 API as JSON over HTTP. etcd enables it by default.
 pub(crate) const GATEWAY: &str = "enable-grpc-gateway";

@@ -1,7 +1,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
+use model::Problems;
+
 use super::*;
-use crate::problem::Problems;
 
 /// The non-default lines of the configuration file, followed by the problems.
 fn check(version: &str, extra: &[(&str, &str)]) -> Vec<String> {
@@ -30,8 +31,12 @@ fn read(version: &str, given: &[(&'static str, &str)], extra: &[(&str, &str)]) -
         .into_iter()
         .map(|(name, value)| format!("{name}: {value}"));
     let wrong = problems.0.into_iter().map(|problem| {
-        let kind = if problem.is_error { "error" } else { "warning" };
-        format!("{kind} {}: {}", problem.place.join("."), problem.summary)
+        let kind = if problem.is_error() {
+            "error"
+        } else {
+            "warning"
+        };
+        format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
     });
     chosen.chain(wrong).collect()
 }
@@ -147,10 +152,14 @@ fn rejects_an_unknown_option_with_a_suggestion() {
     let read = Options::read(&BTreeMap::new(), &options, &version, &mut problems);
     assert_eq!(read, Options::default());
     let problem = &problems.0[0];
-    assert!(problem.is_error);
-    assert_eq!(problem.place, ["extra_options", "max-request-byte"]);
-    assert!(problem.detail.ends_with("Did you mean max-request-bytes?"));
-    assert!(!problem.detail.contains("experimental"), "{problem:?}");
+    assert!(problem.is_error());
+    assert_eq!(problem.path.dotted(), "extra_options.max-request-byte");
+    assert!(
+        problem
+            .detail()
+            .ends_with("Did you mean max-request-bytes?")
+    );
+    assert!(!problem.detail().contains("experimental"), "{problem:?}");
 }
 
 /// Every flag of 3.5, 3.6 and 3.7.

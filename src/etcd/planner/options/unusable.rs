@@ -1,9 +1,9 @@
 //! Well-formed option values with which a member would fail to start or be unusable.
 
+use model::Problems;
 use semver::Version;
 
 use super::{Options, Source, find, token::Token};
-use crate::problem::Problems;
 
 /// The suite that members need for TLS 1.2: HTTP/2 requires AES-128-GCM, and the keys are ECDSA.
 const NEEDED_SUITE: &str = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";

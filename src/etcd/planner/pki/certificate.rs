@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use model::Problems;
+
 use super::name_constraints::NameConstraints;
-use crate::problem::Problems;
 
 /// The properties of a certificate that the checks need.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -43,10 +44,8 @@ impl Certificate {
             .filter(|name| !self.name_constraints.allows(name))
             .collect();
         if !refused.is_empty() {
-            problems.error(&[attribute], format!("The name constraints of {} do not permit all names", self.subject),
-                format!("Certificates would contain {}. Nothing was changed.\nHint: Have the constraints permit these names. In a new \
-                     CA or cluster, certificate_domain moves the generated names below your domain, and omits the loopback names.",
-                    Vec::from_iter(refused).join(", ")));
+            problems.error(&[attribute], format!("The name constraints of {} do not permit all names", self.subject), format!("Certificates would contain {}. Nothing was changed.", Vec::from_iter(refused).join(", "))).hint("Have the constraints permit these names. In a new \
+                     CA or cluster, certificate_domain moves the generated names below your domain, and omits the loopback names.");
         }
     }
 }

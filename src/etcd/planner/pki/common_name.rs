@@ -1,8 +1,9 @@
 //! The common name of a client certificate, which etcd uses as the user name.
 
 use formats::role::{self, ROOT_USER, Role};
+use model::Problems;
 
-use crate::{name::Name, problem::Problems};
+use crate::name::Name;
 
 /// `ub-common-name` of RFC 5280.
 const MAX_LENGTH: usize = 64;
@@ -34,12 +35,7 @@ pub fn read(given: Option<&str>, cluster: &Name, problems: &mut Problems) -> Str
 pub fn check(given: &str, problems: &mut Problems) {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:@".contains(&byte);
     if given == ROOT_USER {
-        problems.error(
-            &["common_name"],
-            "Reserved common name",
-            "The etcd user root is the provider's own identity, so no client certificate can have this name.\nHint: \
-             For an administrative client, choose another name and give that user the role root in etcd_rbac.",
-        );
+        problems.error(&["common_name"], "Reserved common name", "The etcd user root is the provider's own identity, so no client certificate can have this name.").hint("For an administrative client, choose another name and give that user the role root in etcd_rbac.");
     } else if (given.len() > MAX_LENGTH && !role::is_reserved(given))
         || !given.bytes().all(is_plain)
     {

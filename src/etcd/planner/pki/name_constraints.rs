@@ -2,7 +2,9 @@
 
 use std::net::IpAddr;
 
-use crate::{config::address, problem::Problems};
+use model::Problems;
+
+use crate::config::address;
 
 /// A set of names. Email addresses and URIs are left out, because no certificate of this provider has one.
 #[derive(Clone, Debug, PartialEq, Eq)]

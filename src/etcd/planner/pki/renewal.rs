@@ -1,9 +1,11 @@
 //! Certificate renewal by systemd timers: their units, their interval, and when a renewal is
 //! overdue.
 
+use model::Problems;
+
 use crate::{
     config::duration, host::rendered_file::RenderedFile, observation::facts::CertificateFact,
-    problem::Problems, timestamp::rfc3339,
+    timestamp::rfc3339,
 };
 
 /// Path of the helper that timers run.

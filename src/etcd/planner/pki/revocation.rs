@@ -7,8 +7,9 @@ use formats::{
     quorum::Quorum,
     revocation::{OPTION, list_path},
 };
+use model::Problems;
 
-use crate::{name::Name, problem::Problems};
+use crate::name::Name;
 
 /// What a revocation achieved on a member's host.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,45 +54,34 @@ pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery
     let instead = "To destroy it without revoking it, apply revoke_on_destroy = false first.";
     let mut problems = Problems::default();
     if !absent.is_empty() {
-        problems.warning(
-            &place,
-            format!("The revocation found no member of cluster {cluster} on some hosts"),
-            format!(
-                "Serial number {serial:016x} was not revoked on {}. If the members have moved to \
-                 other hosts, they may still accept the certificate.\nHint: Unless the cluster was \
+        problems.warning(&place, format!("The revocation found no member of cluster {cluster} on some hosts"), format!("Serial number {serial:016x} was not revoked on {}. If the members have moved to \
+                 other hosts, they may still accept the certificate.", absent.join(", "))).hint(format!("Unless the cluster was \
                  destroyed, add the line {serial:016x} to {} on a current member's host, and apply \
-                 the cluster.",
-                absent.join(", "),
-                list_path(cluster)
-            ),
-        );
+                 the cluster.", list_path(cluster)));
     }
     if !ignored.is_empty() {
-        problems.error(
-            &place,
-            format!("Cluster {cluster} does not check for revoked certificates"),
-            format!(
-                "The members on {} still accept the certificate, which stays in the \
-                 state.\nHint: Apply certificate_revocation = true to the cluster, and destroy \
-                 the certificate again. {instead}",
-                ignored.join(", ")
-            ),
-        );
+        problems
+            .error(
+                &place,
+                format!("Cluster {cluster} does not check for revoked certificates"),
+                format!(
+                    "The members on {} still accept the certificate, which stays in the \
+                 state.",
+                    ignored.join(", ")
+                ),
+            )
+            .hint(format!(
+                "Apply certificate_revocation = true to the cluster, and destroy \
+                 the certificate again. {instead}"
+            ));
     } else if absent.len() == deliveries.len() {
         // The cluster may have been destroyed, which must not block this destroy.
     } else if !Quorum::of(deliveries.len()).is_met_by(enforced.len()) {
         let no_member = absent.iter().map(|host| format!("{host}: no member"));
         let missed: Vec<String> = failed.iter().cloned().chain(no_member).collect();
-        problems.error(
-            &place,
-            format!("The revocation did not reach a majority of cluster {cluster}"),
-            format!(
-                "{}. The certificate stays in the state.\nHint: Destroy it again when those \
+        problems.error(&place, format!("The revocation did not reach a majority of cluster {cluster}"), format!("{}. The certificate stays in the state.", missed.join("; "))).hint(format!("Destroy it again when those \
                  hosts are reachable. If the members have changed, first apply the certificate with \
-                 the cluster's current `cluster` value. {instead}",
-                missed.join("; ")
-            ),
-        );
+                 the cluster's current `cluster` value. {instead}"));
     } else if !failed.is_empty() {
         problems.warning(
             &place,
@@ -118,7 +108,7 @@ mod tests {
         let hosts = ["a", "b", "c"].map(str::to_owned);
         let cluster = Name::parse("k8s").expect("a name");
         let problems = judge(&cluster, 1, &hosts.into_iter().zip(deliveries).collect());
-        problems.0.iter().map(|found| found.is_error).collect()
+        problems.0.iter().map(|found| found.is_error()).collect()
     }
 
     #[test]
@@ -138,7 +128,7 @@ mod tests {
     fn a_host_without_a_member_is_reported_with_the_serial_number() {
         let cluster = Name::parse("k8s").expect("a name");
         let problems = judge(&cluster, 255, &BTreeMap::from([("a".to_owned(), NoMember)]));
-        let detail = &problems.0[0].detail;
+        let detail = &problems.0[0].detail();
         assert!(detail.starts_with("Serial number 00000000000000ff was not revoked on a."));
     }
 }

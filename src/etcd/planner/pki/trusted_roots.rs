@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::{host::rendered_file::sha256, name::Name, pki::issuer::Issuer, problem::Problems};
+use model::Problems;
+
+use crate::{host::rendered_file::sha256, name::Name, pki::issuer::Issuer};
 
 /// The file name suffix of the bundle on a member's host.
 pub const FILE_END: &str = "-trusted-roots.crt";

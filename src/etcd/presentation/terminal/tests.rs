@@ -4,8 +4,8 @@ use planner::etcd_status::{Cause, Health};
 use super::*;
 use crate::fixture::{NOW, degraded, fleet, healthy};
 
-fn problem(health: Health, sentence: &str) -> Problem {
-    Problem::new(health, Cause::Resource, sentence)
+fn problem(health: Health, sentence: &str) -> Symptom {
+    Symptom::new(health, Cause::Resource, sentence)
 }
 
 #[test]

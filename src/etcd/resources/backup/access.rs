@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use host::proto::SaveAccessRequest;
+use model::{Problem, Problems};
 use planner::{etcd_backup_schedule::Cluster, name::NodeKey};
 use runtime::diagnostics::sentence;
-use tf_plugin::{Diagnostic, Diagnostics};
 use tokio::time::timeout;
 
 use crate::remote::hosts::Hosts;
@@ -13,7 +13,7 @@ use crate::remote::hosts::Hosts;
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Asks one of these hosts after another. The change is in effect already, so a failure is a warning.
-pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, cluster: &Cluster) -> Diagnostics {
+pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, cluster: &Cluster) -> Problems {
     let mut failure = None;
     for key in keys {
         let request = SaveAccessRequest {
@@ -23,7 +23,7 @@ pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, cluster: &Cluster) 
             client.save_access(request).await
         });
         match timeout(TIMEOUT, call).await {
-            Ok(Ok(saved)) if saved.schedules > 0 => return Diagnostics::new(),
+            Ok(Ok(saved)) if saved.schedules > 0 => return Problems::new(),
             // It has no schedule, or is not known to have one.
             Ok(Ok(_)) => {}
             Ok(Err(error)) if error.is_unreachable() => {}
@@ -31,13 +31,10 @@ pub(crate) async fn save(hosts: &Hosts, keys: Vec<&NodeKey>, cluster: &Cluster) 
             Err(_) => failure = Some(format!("saving it timed out after {} s", TIMEOUT.as_secs())),
         }
     }
-    failure.map_or_else(Diagnostics::new, |why| {
-        let detail = format!(
-            "{} The change is in effect, but a recovery on new hosts would revert it until the next backup succeeds.\nHint: Run \
-             `terraform-provider-etcd backup {}` when the bucket is available.",
-            sentence(&why),
-            cluster.name
-        );
-        Diagnostic::warning("The change of access was not saved in the bucket", detail).into()
+    failure.map_or_else(Problems::new, |why| {
+        let detail = format!("{} The change is in effect, but a recovery on new hosts would revert it until the next backup succeeds.", sentence(&why));
+let hint = format!("Run \
+             `terraform-provider-etcd backup {}` when the bucket is available.", cluster.name);
+        Problem::warning("The change of access was not saved in the bucket", detail).with_hint(hint).into()
     })
 }

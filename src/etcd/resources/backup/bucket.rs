@@ -1,15 +1,12 @@
 //! Backup storage settings: the `s3` block and the attributes beside it.
 
-use planner::{
-    backup::{S3, S3Config},
-    problem::Problems,
-};
+use model::{Attribute, NestedBlock, Problems, Type, Value};
+use planner::backup::{S3, S3Config};
 use runtime::{
     diagnostics,
     values::{text, texts},
 };
 use store::Credentials;
-use tf_plugin::{Attribute, NestedBlock, Type, Value};
 
 pub(crate) fn compression_attribute() -> Attribute {
     Attribute::optional(
@@ -67,7 +64,7 @@ pub(crate) fn check_access_keys(config: &Value) -> Problems {
         }
     }
     for (name, value) in attributes {
-        problems.extend_in(name, check_access_keys(value));
+        problems.extend_in(name.as_str(), check_access_keys(value));
     }
     problems
 }

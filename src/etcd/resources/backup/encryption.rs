@@ -1,8 +1,8 @@
 //! The attributes that select how backups are encrypted.
 
+use model::{Attribute, Type, Value};
 use planner::backup::Keys;
 use runtime::values::{text, texts};
-use tf_plugin::{Attribute, Type, Value};
 
 use super::{kms, passphrase};
 

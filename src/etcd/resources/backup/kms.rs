@@ -1,9 +1,9 @@
 //! The settings that make KMS independent of the bucket: its region and its credentials.
 
-use planner::{backup::Kms, problem::Problems};
+use model::{Attribute, Block, NestedBlock, Nesting, Problems, Type, Value};
+use planner::backup::Kms;
 use runtime::values::text;
 use store::Credentials;
-use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
 
 use super::bucket;
 
@@ -69,21 +69,20 @@ pub(crate) fn check(values: &Value) -> Problems {
         let region = Kms::of(&key_id, None, bucket::known(s3).as_ref()).region;
         let detail = format!(
             "No bucket in AWS determines the region of {key_id}, so the key is looked up in \
-             \"{region}\".\nHint: Set kms_region, or set kms_key_id to the key's ARN."
+             \"{region}\"."
         );
-        problems.warning(
-            &["kms_key_id"],
-            "The region of the KMS key is not set",
-            detail,
-        );
+        let hint = "Set kms_region, or set kms_key_id to the key's ARN.";
+        problems
+            .warning(
+                &["kms_key_id"],
+                "The region of the KMS key is not set",
+                detail,
+            )
+            .hint(hint);
     }
     if is_elsewhere && is_unset(CREDENTIALS) && !s3.get("access_key_id").is_null() {
-        problems.warning(
-            &["kms_key_id"],
-            "AWS KMS would get the access key of another service",
-            "The access key in s3 is also used for KMS, but the bucket is not in AWS.\nHint: Add a \
-             kms_credentials block with an AWS access key, or an empty one for the default credentials.",
-        );
+        problems.warning(&["kms_key_id"], "AWS KMS would get the access key of another service", "The access key in s3 is also used for KMS, but the bucket is not in AWS.").hint("Add a \
+             kms_credentials block with an AWS access key, or an empty one for the default credentials.");
     }
     problems
 }

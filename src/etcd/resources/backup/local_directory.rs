@@ -2,9 +2,8 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use planner::problem::Problems;
+use model::{Problems, Value};
 use runtime::values::text;
-use tf_plugin::Value;
 
 /// The absolute path, with links and `..` resolved. The path need not exist.
 pub(crate) fn resolve(path: &str) -> PathBuf {
@@ -34,15 +33,19 @@ pub(crate) fn check(values: &Value) -> Problems {
     let mut problems = Problems::default();
     let directory = text(values, "directory").map(|path| resolve(&path));
     if let Some(directory) = directory.filter(|directory| is_in_cache(directory)) {
-        problems.warning(
-            &["directory"],
-            "The snapshot directory is inside Terragrunt's cache",
-            format!(
-                "It resolves to {}, which is deleted with the cache.\nHint: Set directory to an absolute path outside \
+        problems
+            .warning(
+                &["directory"],
+                "The snapshot directory is inside Terragrunt's cache",
+                format!(
+                    "It resolves to {}, which is deleted with the cache.",
+                    directory.display()
+                ),
+            )
+            .hint(
+                "Set directory to an absolute path outside \
                  the cache, such as one built from get_terragrunt_dir(), or use an s3 block.",
-                directory.display()
-            ),
-        );
+            );
     }
     problems
 }

@@ -1,8 +1,8 @@
 //! The `passphrase` block. Its value is write-only, so a state shows only that the block is present.
 
-use planner::{backup::Encryption, problem::Problems};
+use model::{Attribute, Block, NestedBlock, Nesting, Problems, Type, Value};
+use planner::backup::Encryption;
 use runtime::{diagnostics::sentence, values::text};
-use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type, Value};
 
 pub(crate) const NAME: &str = "passphrase";
 

@@ -7,16 +7,15 @@ use host::{
         BackUpRequest, EtcdQuery, ReadSnapshotRequest, SnapshotSource, read_snapshot_response::Part,
     },
 };
+use model::{Attribute, Problems, Type, Value};
 use planner::{
     backup::{BackupName, Compression, Destination, Encryption, Listed, Manifest, folder},
     etcd_backup_schedule::{Cluster, once},
     etcd_cluster::server_name,
     name::NodeKey,
-    problem::Problems,
 };
 use runtime::{diagnostics::HostError, values::text};
 use store::{Bucket, Credentials, Directory, Places, Written, back_up};
-use tf_plugin::{Attribute, Diagnostics, Type, Value};
 use tokio::sync::mpsc;
 use tonic::{Response, Status};
 
@@ -120,11 +119,9 @@ pub(crate) async fn take(
     kms_credentials: Option<&Credentials>,
     label: &str,
 ) -> Result<Taken, HostError> {
-    let refused = |why: &str| HostError::Refused {
-        why: why.to_owned(),
-        hint: "Run an apply with -refresh-only first.".to_owned(),
-    };
-    let cluster = cluster_handle::identify(handle, &mut Diagnostics::new())
+    let refused =
+        |why: &str| HostError::refused(why.to_owned(), "Run an apply with -refresh-only first.");
+    let cluster = cluster_handle::identify(handle, &mut Problems::new())
         .ok_or_else(|| refused("the state does not identify the cluster"))?;
     let store = Store::open(to, credentials, &cluster).await?;
     let mut unreachable = None;
@@ -172,11 +169,13 @@ pub(crate) async fn take_on_host(
     encryption: Encryption,
     compression: Compression,
 ) -> Result<Taken, HostError> {
-    let cluster = cluster_handle::identify(handle, &mut Diagnostics::new());
+    let cluster = cluster_handle::identify(handle, &mut Problems::new());
     let job = cluster.and_then(|cluster| once(&cluster, node, encryption, compression));
-    let job = job.ok_or_else(|| HostError::Refused {
-        why: format!("the cluster has no node \"{node}\""),
-        hint: "Set node to one of the cluster's node keys.".to_owned(),
+    let job = job.ok_or_else(|| {
+        HostError::refused(
+            format!("the cluster has no node \"{node}\""),
+            "Set node to one of the cluster's node keys.",
+        )
     })?;
     let request = BackUpRequest {
         job: serde_json::to_string(&job).expect("a job serializes to JSON"),
@@ -192,9 +191,11 @@ pub(crate) async fn take_on_host(
         .path
         .strip_prefix(&folder)
         .and_then(BackupName::parse);
-    let (manifest, (name, _)) = manifest.ok().zip(name).ok_or_else(|| HostError::Refused {
-        why: format!("the host of node \"{node}\" did not report the snapshot that it wrote"),
-        hint: String::new(),
+    let (manifest, (name, _)) = manifest.ok().zip(name).ok_or_else(|| {
+        HostError::refused(
+            format!("the host of node \"{node}\" did not report the snapshot that it wrote"),
+            String::new(),
+        )
     })?;
     Ok(Taken {
         location: format!(

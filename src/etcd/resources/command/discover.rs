@@ -15,7 +15,7 @@ pub(super) fn run(arguments: &DiscoverArguments) -> CommandResult {
     let access = host_access(&arguments.login)?;
     let ssh = ssh_settings(&arguments.login)?
         .export(first)
-        .map_err(|bad| bad.why)?;
+        .map_err(|bad| bad.cause)?;
     let inventory = tokio::runtime::Runtime::new()?.block_on(async {
         let inventory = Inventory::discover(&access, &hosts).await;
         access.pool.close().await;

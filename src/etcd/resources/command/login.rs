@@ -3,8 +3,8 @@
 use std::{error::Error, sync::OnceLock, time::Duration};
 
 use host::{HelperError, HelperSource, Pool};
+use model::Value;
 use planner::config::node::NodeConfig;
-use tf_plugin::Value;
 
 use super::arguments::LoginArguments;
 use crate::{config::ssh::Settings, etcd_status::HostAccess};

@@ -5,10 +5,10 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
+use model::{Problems, Value};
 use planner::release::{checksums, version};
 use runtime::diagnostics::chain;
 use semver::Version;
-use tf_plugin::{Diagnostics, Value};
 
 use super::{
     arguments::{HostArchitecture, MirrorArguments},
@@ -59,13 +59,14 @@ pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
     }
     let directory = &path::absolute(directory).map_err(failed(Path::new(directory)))?;
     let releases = releases(versions, architectures)?;
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     // As in a plan, the environment may set another source and custom checksums.
     let archives = read_archives(&Value::Null, &mut diagnostics);
     if let Some(problem) = diagnostics.iter().next() {
         return Err(Error::Checksums(format!(
             "{}: {}",
-            problem.summary, problem.detail
+            problem.summary,
+            problem.detail()
         )));
     }
     let downloads = Downloads::new(read_source(&Value::Null), None);

@@ -2,19 +2,19 @@
 
 use std::collections::BTreeMap;
 
+use model::{Path, Problem, Problems, Value};
 use planner::{
     backup::Tls,
     etcd_backup_schedule::{Cluster, Member},
     name::{Name, NodeKey},
 };
 use runtime::values::text;
-use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use crate::config::issuer_handle::{self, Handle};
 
 /// Parses the cluster's CA. Returns `None` if it is unknown or invalid.
-pub(crate) fn read_issuer(cluster: &Value, diagnostics: &mut Diagnostics) -> Option<Handle> {
-    let mut issuer_diagnostics = Diagnostics::new();
+pub(crate) fn read_issuer(cluster: &Value, diagnostics: &mut Problems) -> Option<Handle> {
+    let mut issuer_diagnostics = Problems::new();
     let issuer = match cluster.get("issuer") {
         _ if cluster.is_unknown() => None,
         issuer => issuer_handle::read(issuer, &mut issuer_diagnostics),
@@ -26,7 +26,7 @@ pub(crate) fn read_issuer(cluster: &Value, diagnostics: &mut Diagnostics) -> Opt
 }
 
 /// Parses a `cluster` value, which must be wholly known.
-pub(crate) fn identify(cluster: &Value, diagnostics: &mut Diagnostics) -> Option<Cluster> {
+pub(crate) fn identify(cluster: &Value, diagnostics: &mut Problems) -> Option<Cluster> {
     let text = |name| text(cluster, name).filter(|text| !text.is_empty());
     let name = text("name").and_then(|name| Name::parse(&name).ok());
     let known = name.zip(text("id")).zip(text("client_name"));
@@ -82,9 +82,9 @@ fn members(cluster: &Value) -> BTreeMap<NodeKey, Member> {
     members.filter_map(member).collect()
 }
 
-fn invalid_cluster() -> Diagnostic {
+fn invalid_cluster() -> Problem {
     let detail = "Set cluster to the cluster attribute of an etcd_cluster, such as \
          etcd_cluster.k8s.cluster. If it already is, an older provider version wrote the value: \
          run an apply with -refresh-only first.";
-    Diagnostic::error("Invalid cluster reference", detail).at(Path::attribute("cluster"))
+    Problem::error("Invalid cluster reference", detail).at(Path::attribute("cluster"))
 }

@@ -1,6 +1,6 @@
 //! The type of the `cluster` object, through which other resources refer to a cluster.
 
-use tf_plugin::Type;
+use model::Type;
 
 use super::issuer_handle;
 

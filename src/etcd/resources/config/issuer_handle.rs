@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use model::{Attribute, Path, Problem, Problems, Type, Value};
 use planner::{
     config::node::NodeConfig,
     name::{Name, NodeKey},
     pki::issuer::Issuer,
 };
-use tf_plugin::{Attribute, Diagnostic, Diagnostics, Path, Type, Value};
 
 pub(crate) fn ty() -> Type {
     Type::object([
@@ -156,7 +156,7 @@ pub(crate) struct Handle {
 
 /// Parses an `issuer` object. Returns `None` if it is invalid, or if anything other than the
 /// fingerprint is unknown.
-pub(crate) fn read(value: &Value, diagnostics: &mut Diagnostics) -> Option<Handle> {
+pub(crate) fn read(value: &Value, diagnostics: &mut Problems) -> Option<Handle> {
     if value.is_unknown() {
         return None;
     }
@@ -170,7 +170,7 @@ pub(crate) fn read(value: &Value, diagnostics: &mut Diagnostics) -> Option<Handl
         let detail = "Set issuer to the issuer attribute of an etcd_step_ca, such as \
              etcd_step_ca.main.issuer. For a step-ca that this provider does not manage, set \
              name, urls, root_fingerprint and provisioner, and leave nodes empty.";
-        diagnostics.push(Diagnostic::error("Invalid issuer", detail).at(Path::attribute("issuer")));
+        diagnostics.push(Problem::error("Invalid issuer", detail).at(Path::attribute("issuer")));
     }
     handle
 }

@@ -2,11 +2,9 @@
 
 use std::env;
 
+use model::{Attribute, Block, NestedBlock, Nesting, Path, Problem, Problems, Type, Value};
 use planner::release::checksums::Archives;
 use runtime::ssh;
-use tf_plugin::{
-    Attribute, Block, Diagnostic, Diagnostics, NestedBlock, Nesting, Path, Type, Value,
-};
 
 use super::{Delivery, Source};
 
@@ -68,11 +66,11 @@ pub(crate) fn read_source(config: &Value) -> Source {
 }
 
 /// How archives reach hosts.
-pub(crate) fn read_delivery(config: &Value, diagnostics: &mut Diagnostics) -> Delivery {
+pub(crate) fn read_delivery(config: &Value, diagnostics: &mut Problems) -> Delivery {
     let text = of_download(config, "delivery", "ETCD_DOWNLOAD_DELIVERY");
     let delivery = text.as_deref().unwrap_or("upload").parse();
     delivery.unwrap_or_else(|detail: String| {
-        let error = Diagnostic::error(
+        let error = Problem::error(
             "Invalid download.delivery or ETCD_DOWNLOAD_DELIVERY",
             detail,
         );
@@ -82,7 +80,7 @@ pub(crate) fn read_delivery(config: &Value, diagnostics: &mut Diagnostics) -> De
 }
 
 /// Reads the checksums that installed archives must match.
-pub(crate) fn read_archives(config: &Value, diagnostics: &mut Diagnostics) -> Archives {
+pub(crate) fn read_archives(config: &Value, diagnostics: &mut Problems) -> Archives {
     let path = of_download(config, "sha256sums", "ETCD_DOWNLOAD_SHA256SUMS");
     let Some(path) = path.as_deref().map(ssh::at_home) else {
         return Archives::trusting("").unwrap_or_default();
@@ -101,7 +99,7 @@ pub(crate) fn read_archives(config: &Value, diagnostics: &mut Diagnostics) -> Ar
     archives.unwrap_or_else(|why| {
         let summary = format!("The checksum file cannot be read from {}", path.display());
         let place = Path::attribute("download").member("sha256sums");
-        diagnostics.push(Diagnostic::error(summary, why).at(place));
+        diagnostics.push(Problem::error(summary, why).at(place));
         Archives::default()
     })
 }

@@ -1,19 +1,18 @@
 //! Converts a configuration or a state to the planner's types.
 
+use model::{Path, Problem, Problems, Value, json};
 use planner::{
     backup::{Proxy, Secrets},
     etcd_backup_schedule::{
         Cluster, Config, Desired, PointInTimeConfig, RetentionConfig, check_schedule,
     },
     name::NodeKey,
-    problem::Problems,
 };
 use runtime::{
     config::nodes::{self, Nodes},
     diagnostics,
     values::{integer, record, text, texts},
 };
-use tf_plugin::{Diagnostic, Diagnostics, Path, Value, json};
 
 use super::schema;
 use crate::{
@@ -78,9 +77,9 @@ pub(super) fn complete(config: &Value, planned: &mut Value) {
 }
 
 /// The validation that the planner does not perform.
-pub(super) fn check(values: &Value) -> Diagnostics {
+pub(super) fn check(values: &Value) -> Problems {
     let mut problems = bucket::check(values);
-    problems.0.extend(kms::check(values).0);
+    problems.extend(kms::check(values));
     let retention = values.get("retention");
     if retention.get("delete_versions").as_bool() == Some(true) && retention.get("node").is_null() {
         problems.error(
@@ -91,12 +90,12 @@ pub(super) fn check(values: &Value) -> Diagnostics {
         );
     }
     if let Some(schedule) = text(values, "schedule") {
-        problems.0.extend(check_schedule(&schedule).0);
+        problems.extend(check_schedule(&schedule));
     }
     if let Some(schedule) = text(values.get("rehearsal"), "schedule") {
         problems.extend_in("rehearsal", check_schedule(&schedule));
     }
-    let mut diagnostics = diagnostics::problems(problems);
+    let mut diagnostics = problems;
     let (cluster, issuer) = (values.get("cluster"), values.get("issuer"));
     // An unknown value may turn out to be null.
     let is_known = !cluster.is_unknown() && !issuer.is_unknown();
@@ -105,7 +104,7 @@ pub(super) fn check(values: &Value) -> Diagnostics {
              etcd_step_ca.main.issuer.";
         let place = Path::attribute("cluster");
         diagnostics.push(
-            Diagnostic::error("Exactly one of cluster and issuer is required", detail).at(place),
+            Problem::error("Exactly one of cluster and issuer is required", detail).at(place),
         );
     }
     let secrets = secrets(values);
@@ -115,16 +114,16 @@ pub(super) fn check(values: &Value) -> Diagnostics {
              changes to them. Set secrets_version = 1, and increase it whenever one of them \
              changes.";
         let place = Path::attribute("secrets_version");
-        diagnostics.push(Diagnostic::error("Missing secrets_version", detail).at(place));
+        diagnostics.push(Problem::error("Missing secrets_version", detail).at(place));
     }
     diagnostics
 }
 
 /// Problems with the secrets that an apply would write to hosts.
-pub(super) fn check_write_only(config: &Value) -> Diagnostics {
+pub(super) fn check_write_only(config: &Value) -> Problems {
     let mut problems = passphrase::check(config);
     if problems.has_errors() {
-        return diagnostics::problems(problems);
+        return problems;
     }
     let blocks = [
         passphrase::NAME,
@@ -139,12 +138,8 @@ pub(super) fn check_write_only(config: &Value) -> Diagnostics {
     let version = config.get("secrets_version");
     let secrets = secrets(config);
     if is_known && !version.is_null() && !version.is_unknown() && !has_any(&secrets) {
-        problems.error(
-            &["secrets_version"],
-            "secrets_version is set, but there are no secrets",
-            "No write-only attribute has a value. Nothing was changed.\nHint: Remove \
-             secrets_version, or set the secrets. Ephemeral variables need a value in every plan and apply.",
-        );
+        problems.error(&["secrets_version"], "secrets_version is set, but there are no secrets", "No write-only attribute has a value. Nothing was changed.").hint("Remove \
+             secrets_version, or set the secrets. Ephemeral variables need a value in every plan and apply.");
     }
     if let Some(proxy) = secrets.proxy.as_ref().filter(|_| is_known)
         && store::check_proxy(proxy).is_err()
@@ -166,16 +161,18 @@ pub(super) fn check_write_only(config: &Value) -> Diagnostics {
             .then(|| "rehearsal.identity is not set.".to_owned()),
     };
     if let Some(cause) = cause {
-        problems.error(
-            &["rehearsal", "identity"],
-            "The restore test cannot decrypt the backups",
-            format!(
-                "{cause} Nothing was changed.\nHint: Set it to the age private key of one of the recipients, as in \
-                 identity = file(\"identity.txt\")."
-            ),
-        );
+        problems
+            .error(
+                &["rehearsal", "identity"],
+                "The restore test cannot decrypt the backups",
+                format!("{cause} Nothing was changed."),
+            )
+            .hint(
+                "Set it to the age private key of one of the recipients, as in \
+                 identity = file(\"identity.txt\").",
+            );
     }
-    diagnostics::problems(problems)
+    problems
 }
 
 /// Whether any secret is set.
@@ -231,7 +228,7 @@ pub(super) fn secrets(config: &Value) -> Secrets {
 }
 
 /// Reads a configuration, plan or state.
-pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desired> {
+pub(super) fn read(values: &Value, diagnostics: &mut Problems) -> Read<Desired> {
     let nodes = match values.get("nodes") {
         Value::Null => Nodes::default(),
         given => nodes::read(given, diagnostics),
@@ -263,9 +260,9 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
         let config = config(values, &nodes, diagnostics);
         let desired = Desired::read(&config, of_cluster, &mut problems);
         if is_invalid {
-            problems.leave_out(&["nodes"]);
+            problems.leave_out_named(&["nodes"]);
         }
-        diagnostics.extend(diagnostics::problems(problems));
+        diagnostics.extend(problems);
         desired.filter(|_| !is_invalid).map(|desired| Desired {
             id: text(values, "id").unwrap_or_default(),
             record: record_of(values),
@@ -290,7 +287,7 @@ fn record_of(values: &Value) -> String {
     record.to_string()
 }
 
-fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Config {
+fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Problems) -> Config {
     let text = |name| text(values, name);
     let (s3, retention) = (values.get("s3"), values.get("retention"));
     let rehearsal = values.get("rehearsal");
@@ -343,7 +340,7 @@ mod tests {
     #[test]
     fn a_missing_cluster_and_issuer_is_reported_once() {
         let values = Value::object([("name", Value::string("nightly"))]);
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         assert!(read(&values, &mut diagnostics).desired.is_none());
         diagnostics.extend(check(&values));
         let summaries = diagnostics.iter().map(|found| found.summary.as_str());

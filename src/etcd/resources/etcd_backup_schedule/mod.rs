@@ -6,6 +6,7 @@ mod work;
 
 use async_trait::async_trait;
 use host::proto::{FileQuery, ObserveRequest};
+use model::{Path, Problems, Schema, Value};
 use planner::{
     backup::{delta::progress_file, record_file},
     etcd_backup_schedule::{
@@ -20,7 +21,7 @@ use runtime::{
     diagnostics::HostError,
     executor::{Ensure, Limits},
 };
-use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
+use tf_plugin::provider::Change;
 
 use crate::on_hosts::{
     Job, Kind, Read, RunResult, Steps, Target, check_joining, observe::probe, run_steps,
@@ -43,7 +44,7 @@ impl Kind for EtcdBackupSchedule {
         schema::schema()
     }
 
-    fn read(values: &Value, _archives: &Archives, diagnostics: &mut Diagnostics) -> Read<Desired> {
+    fn read(values: &Value, _archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
         config::read(values, diagnostics)
     }
 
@@ -55,11 +56,11 @@ impl Kind for EtcdBackupSchedule {
         config::complete(&change.config, planned);
     }
 
-    fn check(values: &Value, _archives: &Archives) -> Diagnostics {
+    fn check(values: &Value, _archives: &Archives) -> Problems {
         config::check(values)
     }
 
-    fn check_write_only(config: &Value) -> Diagnostics {
+    fn check_write_only(config: &Value) -> Problems {
         config::check_write_only(config)
     }
 
@@ -88,7 +89,7 @@ impl Kind for EtcdBackupSchedule {
         stage: Stage,
         view: &mut View,
         _config: &Value,
-        diagnostics: &mut Diagnostics,
+        diagnostics: &mut Problems,
     ) {
         check_joining::<Self>(target, view, diagnostics).await;
         let (Some(before), configured) = (&view.before, &view.desired) else {
@@ -103,7 +104,7 @@ impl Kind for EtcdBackupSchedule {
                 &target.hosts,
                 &configured.owner(),
                 request,
-                &mut Diagnostics::new(),
+                &mut Problems::new(),
             )
             .await;
             view.answers = Observed::of(facts);
@@ -114,10 +115,11 @@ impl Kind for EtcdBackupSchedule {
         run_steps::<Self>(job, limits).await
     }
 
-    async fn after_removal(target: &Target<Desired>) -> Diagnostics {
+    async fn after_removal(target: &Target<Desired>) -> Problems {
         let (cluster, location) = (&target.desired.cluster.name, target.desired.location());
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         diagnostics.warning(
+            Path::NONE,
             format!("Backups of cluster {cluster} are kept"),
             format!(
                 "They remain in {location}, and no new backups will be taken. Delete them when \

@@ -1,10 +1,10 @@
 //! The schema of `etcd_backup_schedule`.
 
+use model::{Attribute, Block, NestedBlock, Schema, Type};
 use runtime::config::{
     attributes::{self, CLUSTER_REFERENCE, IDENTIFYING_ADDRESS, ISSUER_REFERENCE},
     timeouts,
 };
-use tf_plugin::{Attribute, Block, NestedBlock, Schema, Type};
 
 use crate::{
     backup::{bucket, encryption, kms, passphrase},

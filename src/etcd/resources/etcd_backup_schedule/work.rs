@@ -66,10 +66,10 @@ async fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostErro
     }
     let mut secrets = config::secrets(job.config);
     if !config::has_any(&secrets) {
-        return Err(HostError::Refused {
-            why: "secrets_version is set, but the configuration has no secrets".to_owned(),
-            hint: "Set the write-only attributes, or remove secrets_version.".to_owned(),
-        });
+        return Err(HostError::refused(
+            "secrets_version is set, but the configuration has no secrets",
+            "Set the write-only attributes, or remove secrets_version.",
+        ));
     }
     if matches!(job.desired.encryption, Encryption::Passphrase(_)) {
         let passphrase = secrets.passphrase.clone().unwrap_or_default();

@@ -1,16 +1,14 @@
 //! Converts a configuration or a state to the planner's types.
 
+use model::{Path, Problem, Problems, Value};
 use planner::{
     etcd_client_certificate::{Cluster, Config, Desired, default_paths},
     pki::{common_name, trusted_roots},
-    problem::Problems,
 };
 use runtime::{
     config::nodes::{self, Nodes},
-    diagnostics,
     values::{record, text, texts},
 };
-use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use super::schema;
 use crate::{
@@ -65,7 +63,7 @@ pub(super) fn complete(config: &Value, planned: &mut Value) {
 }
 
 /// Reserves the files of a planned creation. The hosts cannot detect a conflict between two creations in the same plan.
-pub(super) fn reserve_paths(context: &Context, planned: &Value, nodes: &Nodes) -> Diagnostics {
+pub(super) fn reserve_paths(context: &Context, planned: &Value, nodes: &Nodes) -> Problems {
     let mut conflicts = Vec::new();
     for attribute in PATHS {
         let Some(path) = text(planned, attribute) else {
@@ -75,23 +73,20 @@ pub(super) fn reserve_paths(context: &Context, planned: &Value, nodes: &Nodes) -
             // The same address can lead to different machines.
             let route = format!("{} {:?} {:?}", node.host, node.port, node.ssh_profile);
             if !context.names.take(When::Planned, &path, [route.as_str()]) {
-                let error = Diagnostic::error(
-                    format!("Two certificates use {path} on {}", node.host),
-                    "Another new etcd_client_certificate in this configuration has the same path on this host. The default \
-                     paths contain only the cluster's name.\nHint: Give each certificate on a host its own ca_file, \
-                     certificate_file and key_file.",
-                );
+                let error = Problem::error(format!("Two certificates use {path} on {}", node.host), "Another new etcd_client_certificate in this configuration has the same path on this host. The default \
+                     paths contain only the cluster's name.").with_hint("Give each certificate on a host its own ca_file, \
+                     certificate_file and key_file.");
                 conflicts.push(error.at(Path::attribute(attribute)));
             }
         }
     }
     // The hint covers all of them.
     let first = conflicts.into_iter().next();
-    first.map_or_else(Diagnostics::new, Diagnostics::from)
+    first.map_or_else(Problems::new, Problems::from)
 }
 
 /// Reads a configuration, plan or state.
-pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desired> {
+pub(super) fn read(values: &Value, diagnostics: &mut Problems) -> Read<Desired> {
     let nodes = nodes::read(values.get("nodes"), diagnostics);
     let cluster = values.get("cluster");
     let issuer = cluster_handle::read_issuer(cluster, diagnostics);
@@ -116,9 +111,9 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
         let config = config(values, &nodes, &cluster, diagnostics);
         let desired = Desired::read(&config, cluster, issuer.issuer.clone(), &mut problems);
         if is_invalid {
-            problems.leave_out(&["nodes"]);
+            problems.leave_out_named(&["nodes"]);
         }
-        diagnostics.extend(diagnostics::problems(problems));
+        diagnostics.extend(problems);
         desired.filter(|_| !is_invalid).map(|desired| Desired {
             id: text(values, "id").unwrap_or_default(),
             record: record(values, &schema::attributes()),
@@ -133,20 +128,15 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
 }
 
 /// Validates `common_name` as far as that is possible without the cluster.
-pub(super) fn check_common_name(values: &Value) -> Diagnostics {
+pub(super) fn check_common_name(values: &Value) -> Problems {
     let mut problems = Problems::default();
     if let Some(name) = values.get("common_name").as_str() {
         common_name::check(name, &mut problems);
     }
-    diagnostics::problems(problems)
+    problems
 }
 
-fn config(
-    values: &Value,
-    nodes: &Nodes,
-    cluster: &Cluster,
-    diagnostics: &mut Diagnostics,
-) -> Config {
+fn config(values: &Value, nodes: &Nodes, cluster: &Cluster, diagnostics: &mut Problems) -> Config {
     let text = |name| text(values, name);
     let [ca_file, certificate_file, key_file] = default_paths(cluster.name.as_str());
     Config {
@@ -170,18 +160,18 @@ fn config(
 }
 
 /// Checks that a creation has the password that an external CA needs.
-pub(super) fn check_password(desired: &Desired, config: &Value) -> Diagnostics {
+pub(super) fn check_password(desired: &Desired, config: &Value) -> Problems {
     if !desired.issuer.is_external() || !config.get("issuer_password").is_null() {
-        return Diagnostics::new();
+        return Problems::new();
     }
     let detail = "The cluster uses an external step-ca. Set issuer_password to the password of its provisioner.";
-    Diagnostic::error("issuer_password is required", detail)
+    Problem::error("issuer_password is required", detail)
         .at(Path::attribute("issuer_password"))
         .into()
 }
 
 /// Warns if the cluster is prepared for a CA rotation but this client is not.
-pub(super) fn check_roots(values: &Value) -> Diagnostics {
+pub(super) fn check_roots(values: &Value) -> Problems {
     let members = values.get("cluster").get("members").as_map();
     let mut files = members
         .into_iter()
@@ -190,12 +180,12 @@ pub(super) fn check_roots(values: &Value) -> Diagnostics {
     if !values.get("trusted_roots").is_null()
         || !files.any(|file| file.ends_with(trusted_roots::FILE_END))
     {
-        return Diagnostics::new();
+        return Problems::new();
     }
     let detail = "When the cluster's issuer changes, this client will reject the members until it has \
          loaded the new root. Set trusted_roots = etcd_cluster.NAME.trusted_roots on this \
          resource.";
-    Diagnostic::warning(
+    Problem::warning(
         "The cluster sets trusted_roots, but this client certificate does not",
         detail,
     )
@@ -204,14 +194,14 @@ pub(super) fn check_roots(values: &Value) -> Diagnostics {
 }
 
 /// Refuses names that the cluster's name constraints would reject (ADR 21).
-pub(super) fn check_sans(values: &Value) -> Diagnostics {
+pub(super) fn check_sans(values: &Value) -> Problems {
     let has_gateway = values.get("cluster").get("http_gateway").as_bool() == Some(true);
     if !has_gateway || texts(values, "sans").is_empty() {
-        return Diagnostics::new();
+        return Problems::new();
     }
     let detail = "Members with the HTTP gateway reject a certificate that has additional names. Remove sans. \
          If this certificate is in use, apply that before you set http_gateway on the cluster.";
-    Diagnostic::error("sans cannot be used with http_gateway", detail)
+    Problem::error("sans cannot be used with http_gateway", detail)
         .at(Path::attribute("sans"))
         .into()
 }

@@ -5,14 +5,13 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::{Consumer, SignRequest};
-use planner::{config::duration, pki::common_name, problem::Problems};
+use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
+use planner::{config::duration, pki::common_name};
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
 use runtime::{
     computed, config::attributes::CLUSTER_REFERENCE, diagnostics, setup::ready, values::text,
 };
-use tf_plugin::{
-    Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value, provider::DataSource,
-};
+use tf_plugin::provider::DataSource;
 
 use super::{config::check_common_name, schema};
 use crate::{
@@ -71,19 +70,19 @@ impl DataSource for EphemeralCertificate {
         }
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
+    async fn validate(&self, config: &Value) -> Problems {
         let mut diagnostics = check_common_name(config);
         diagnostics.extend(lifetime_s(config).err().unwrap_or_default());
         diagnostics
     }
 
-    async fn read(&self, mut config: Value) -> (Value, Diagnostics) {
+    async fn read(&self, mut config: Value) -> (Value, Problems) {
         if !config.is_wholly_known() {
             computed::unknown(
                 &mut config,
                 &["certificate", "private_key", "root_certificate"],
             );
-            return (config, Diagnostics::new());
+            return (config, Problems::new());
         }
         let diagnostics = self.issue(&mut config).await.err();
         (config, diagnostics.unwrap_or_default())
@@ -91,8 +90,8 @@ impl DataSource for EphemeralCertificate {
 }
 
 impl EphemeralCertificate {
-    async fn issue(&self, config: &mut Value) -> Result<(), Diagnostics> {
-        let mut diagnostics = Diagnostics::new();
+    async fn issue(&self, config: &mut Value) -> Result<(), Problems> {
+        let mut diagnostics = Problems::new();
         let given = config.get("cluster");
         let read = cluster_handle::identify(given, &mut diagnostics).and_then(|cluster| {
             Some((
@@ -106,11 +105,9 @@ impl EphemeralCertificate {
                 "Cannot issue a client certificate for cluster {}",
                 cluster.name
             );
-            Diagnostic::error(
-                summary,
-                diagnostics::sentence(why) + &diagnostics::hint(hint),
-            )
-            .at(Path::attribute("cluster"))
+            Problem::error(summary, diagnostics::sentence(why))
+                .with_hint(diagnostics::sentence(hint))
+                .at(Path::attribute("cluster"))
         };
         let (issuer, mut problems) = (&handle.issuer, Problems::default());
         let name = common_name::read(
@@ -119,7 +116,7 @@ impl EphemeralCertificate {
             &mut problems,
         );
         if problems.has_errors() {
-            return Err(diagnostics::problems(problems));
+            return Err(problems);
         }
         let (key, csr_pem) = new_key(&name, &cluster.client_name)
             .map_err(|error| failed(&format!("generating the private key failed: {error}"), ""))?;
@@ -173,14 +170,14 @@ fn new_key(common_name: &str, dns_name: &str) -> Result<(KeyPair, String), rcgen
     Ok((key, request))
 }
 
-fn lifetime_s(config: &Value) -> Result<u32, Diagnostics> {
+fn lifetime_s(config: &Value) -> Result<u32, Problems> {
     let given = text(config, "lifetime").unwrap_or_else(|| "1h".to_owned());
     let seconds = duration::milliseconds(&given).and_then(|ms| u32::try_from(ms / 1000).ok());
     seconds
         .filter(|seconds| (60..=24 * 3600).contains(seconds))
         .ok_or_else(|| {
             let detail = format!("\"{given}\" is not a duration between \"1m\" and \"24h\".");
-            Diagnostic::error("Invalid lifetime", detail)
+            Problem::error("Invalid lifetime", detail)
                 .at(Path::attribute("lifetime"))
                 .into()
         })

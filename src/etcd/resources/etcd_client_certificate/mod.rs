@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
+use model::{Problems, Schema, Value};
 use planner::{
     etcd_client_certificate::{
         Desired, Step, View, observed_paths, plan, reloaded, renewing, units,
@@ -22,7 +23,7 @@ use runtime::{
     diagnostics::HostError,
     executor::{Ensure, Error, Limits},
 };
-use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
+use tf_plugin::provider::Change;
 
 use crate::{
     context::Context,
@@ -46,7 +47,7 @@ impl Kind for EtcdClientCertificate {
         schema::schema()
     }
 
-    fn read(values: &Value, _archives: &Archives, diagnostics: &mut Diagnostics) -> Read<Desired> {
+    fn read(values: &Value, _archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
         config::read(values, diagnostics)
     }
 
@@ -58,14 +59,14 @@ impl Kind for EtcdClientCertificate {
         config::complete(&change.config, planned);
     }
 
-    fn check(values: &Value, _archives: &Archives) -> Diagnostics {
+    fn check(values: &Value, _archives: &Archives) -> Problems {
         let mut diagnostics = config::check_roots(values);
         diagnostics.extend(config::check_sans(values));
         diagnostics.extend(revocation::check_cluster(values));
         diagnostics
     }
 
-    fn reserve(context: &Context, planned: &Value, read: &Read<Desired>) -> Diagnostics {
+    fn reserve(context: &Context, planned: &Value, read: &Read<Desired>) -> Problems {
         config::reserve_paths(context, planned, &read.nodes)
     }
 
@@ -107,7 +108,7 @@ impl Kind for EtcdClientCertificate {
         stage: Stage,
         view: &mut View,
         config: &Value,
-        diagnostics: &mut Diagnostics,
+        diagnostics: &mut Problems,
     ) {
         if stage == Stage::PlanCreation {
             diagnostics.extend(config::check_password(&view.desired, config));
@@ -142,7 +143,7 @@ impl Kind for EtcdClientCertificate {
         ran
     }
 
-    fn check_removal(state: &Value) -> Diagnostics {
+    fn check_removal(state: &Value) -> Problems {
         revocation::announce(state)
     }
 
@@ -151,11 +152,11 @@ impl Kind for EtcdClientCertificate {
         context: &Arc<Context>,
         _target: &Target<Desired>,
         state: &Value,
-    ) -> Result<Diagnostics, Diagnostics> {
+    ) -> Result<Problems, Problems> {
         revocation::revoke(context, state).await
     }
 
-    fn after_failed_removal(state: &Value) -> Diagnostics {
+    fn after_failed_removal(state: &Value) -> Problems {
         revocation::warn_already_revoked(state)
     }
 }

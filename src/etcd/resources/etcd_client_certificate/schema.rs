@@ -1,10 +1,10 @@
 //! The schema of `etcd_client_certificate`.
 
+use model::{Attribute, Block, Schema, Type};
 use runtime::config::{
     attributes::{self, CLUSTER_REFERENCE, IDENTIFYING_ADDRESS},
     timeouts,
 };
-use tf_plugin::{Attribute, Block, Schema, Type};
 
 use crate::{config::cluster_type::handle_type, pki::revocation};
 

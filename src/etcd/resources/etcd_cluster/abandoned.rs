@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use host::proto::Consumer;
+use model::{Path, Problems, Value, json};
 use planner::etcd_cluster::{self, Desired, Observed, names};
 use runtime::config::timeouts;
-use tf_plugin::{Diagnostics, Value, json};
 
 use super::{EtcdCluster, certify, observe, schema};
 use crate::{
@@ -51,7 +51,7 @@ pub(crate) async fn remove_unfinished(
     context: &Arc<Context>,
     ca: &Hosts,
     consumer: &Consumer,
-) -> Option<Diagnostics> {
+) -> Option<Problems> {
     let (mut state, target) = registered(context, consumer)?;
     // Members that are down may have had quorum without recording it, so their data is only ever moved aside.
     state.set("delete_data", Value::Bool(false));
@@ -71,10 +71,7 @@ pub(crate) async fn remove_unfinished(
     locked.release().await;
     if !diagnostics.has_errors() {
         diagnostics.extend(certify::forget(ca, desired).await);
-        diagnostics.warning(
-            format!("Cluster {} was also removed", desired.name),
-            "Its creation had failed after the CA issued its certificates, so it was not recorded in any state.",
-        );
+        diagnostics.warning(Path::NONE, format!("Cluster {} was also removed", desired.name), "Its creation had failed after the CA issued its certificates, so it was not recorded in any state.");
     }
     Some(diagnostics)
 }

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use host::proto::{CaQuery, Consumer, EnterConsumerRequest, ForgetConsumerRequest, ObserveRequest};
+use model::{Path, Problems};
 use planner::{
     etcd_cluster::{Desired, KEY_MODE, Registered, Role, admitted, names, subject},
     name::NodeKey,
 };
 use runtime::{diagnostics::sentence, hosts::join_with_grace};
-use tf_plugin::Diagnostics;
 
 use crate::{
     pki::issuance::{Order, STANDBY_GRACE, of_ca},
@@ -106,7 +106,7 @@ fn consumer(desired: &Desired) -> Consumer {
 }
 
 /// Registers the cluster on all reachable CA nodes, and warns if none accepted it.
-pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Diagnostics {
+pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Problems {
     let requests = ca.keys().map(|key| {
         let request = EnterConsumerRequest {
             ca_directory: desired.issuer.directory.clone(),
@@ -117,26 +117,20 @@ pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Diagnostics {
         })
     });
     let answers = join_with_grace(requests, Result::is_ok, STANDBY_GRACE).await;
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     if let Some(Err(error)) = answers.iter().max_by_key(|answer| answer.is_ok()) {
-        diagnostics.warning(
-            format!(
+        diagnostics.warning(Path::NONE, format!(
                 "The CA {} may not have registered {}",
                 desired.issuer.name, desired.name
-            ),
-            format!(
-                "{} The certificates are valid and will still renew, but the CA could be destroyed while this \
-                 cluster depends on it.\nHint: When the CA is reachable, change the cluster's renew_trigger \
-                 and apply.",
-                sentence(&error.line())
-            ),
-        );
+            ), format!("{} The certificates are valid and will still renew, but the CA could be destroyed while this \
+                 cluster depends on it.", sentence(&error.line()))).hint("When the CA is reachable, change the cluster's renew_trigger \
+                 and apply.");
     }
     diagnostics
 }
 
 /// Removes the cluster from the CA's register. A failure is a warning.
-pub(super) async fn forget(ca: &Hosts, desired: &Desired) -> Diagnostics {
+pub(super) async fn forget(ca: &Hosts, desired: &Desired) -> Problems {
     let requests = ca.keys().map(|key| {
         let request = ForgetConsumerRequest {
             ca_directory: desired.issuer.directory.clone(),
@@ -147,20 +141,17 @@ pub(super) async fn forget(ca: &Hosts, desired: &Desired) -> Diagnostics {
         })
     });
     let answers = join_all(requests).await;
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     for error in answers.into_iter().filter_map(Result::err) {
-        diagnostics.warning(
-            format!(
+        diagnostics.warning(Path::NONE, format!(
                 "The CA {} still lists {} as a consumer",
                 desired.issuer.name, desired.name
-            ),
-            format!(
+            ), format!(
                 "{} Before you create another cluster with this name under this CA, remove the name from \
                  {}/consumers.json on the CA host.",
                 sentence(&error.line()),
                 desired.issuer.directory
-            ),
-        );
+            ));
     }
     diagnostics
 }

@@ -1,19 +1,19 @@
 //! Converts a configuration or state to the planner's desired state.
 
+use model::{Path, Problems, Value};
 use planner::{
-    etcd_cluster::{self as cluster, Config, Desired, Directories, Restore, names},
+    etcd_cluster as cluster,
+    etcd_cluster::{Config, Desired, Directories, Restore, names},
     name::Name,
     options::{self, EtcdOption},
-    problem::Problems,
     release::{checksums::Archives, version},
 };
 use runtime::{
     config::nodes::{self, Nodes},
-    diagnostics,
     values::{integer, record, text, text_map, texts},
 };
 use semver::Version;
-use tf_plugin::{Diagnostics, Path, Value, provider::Change};
+use tf_plugin::provider::Change;
 
 use super::schema;
 use crate::{config::issuer_handle, on_hosts::Read, x509::root_certificate};
@@ -71,7 +71,7 @@ fn required_for_planning() -> impl Iterator<Item = &'static str> {
 pub(super) fn read(
     values: &Value,
     archives: &Archives,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) -> Read<Desired> {
     let nodes = nodes::read(values.get("nodes"), diagnostics);
     let has_bad_nodes = diagnostics.has_errors();
@@ -86,7 +86,7 @@ pub(super) fn read(
             desired: None,
         };
     }
-    let mut bad_numbers = Diagnostics::new();
+    let mut bad_numbers = Problems::new();
     let config = Config {
         archives: archives.clone().of_cluster(text_map(values, PINS)),
         ..config(values, &nodes, &mut bad_numbers)
@@ -105,9 +105,9 @@ pub(super) fn read(
             desired
         });
     if has_bad_nodes {
-        problems.leave_out(&["nodes"]);
+        problems.leave_out_named(&["nodes"]);
     }
-    diagnostics.extend(diagnostics::problems(problems));
+    diagnostics.extend(problems);
     Read {
         nodes,
         issuer,
@@ -130,7 +130,7 @@ pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
     unknown
 }
 
-fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Config {
+fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Problems) -> Config {
     let mut number = |name| integer(values.get(name), Path::attribute(name), diagnostics);
     let option = |(name, option): (&'static str, &EtcdOption)| {
         let given = if option.is_number() {
@@ -295,7 +295,7 @@ fn corrected(values: &Value, archives: &Archives) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use tf_plugin::Number;
+    use model::Number;
 
     use super::*;
 
@@ -313,12 +313,11 @@ mod tests {
     }
 
     fn messages(config: &Value) -> Vec<String> {
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         let read = read(config, &Archives::default(), &mut diagnostics);
         assert!(read.desired.is_none(), "the issuer is not known");
-        let line = |found: &tf_plugin::Diagnostic| {
-            let place = found.path.as_ref().map(ToString::to_string);
-            format!("{}: {}", place.unwrap_or_default(), found.detail)
+        let line = |found: &model::Problem| {
+            format!("{}: {}", found.path.clone().in_source(), found.detail())
         };
         diagnostics.iter().map(line).collect()
     }

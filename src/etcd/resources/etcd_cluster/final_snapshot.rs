@@ -1,17 +1,16 @@
 //! The `final_snapshot` block: a last backup before a cluster is destroyed.
 
+use model::{Block, NestedBlock, Nesting, Path, Problems, Severity, Value};
 use planner::{
     backup::{Destination, FINAL_NAME, instant},
     etcd_cluster::{Desired, earlier_final_snapshot, needs_new_final_snapshot},
     lifecycle::on_hosts::OnHosts as _,
     observation::observed::Observed,
-    problem::Problems,
 };
 use runtime::{
     config::{attributes::AWS_CREDENTIALS, timeouts},
-    diagnostics::{self, ToDiagnostic},
+    diagnostics::ToProblem,
 };
-use tf_plugin::{Block, Diagnostics, NestedBlock, Nesting, Value};
 
 use super::observe;
 use crate::{
@@ -62,8 +61,8 @@ pub(super) fn check_removal(state: &Value) -> Problems {
     problems.extend_in(NAME, local_directory::check(block));
     if block.get("s3").is_null() {
         for problem in &mut problems.0 {
-            problem.is_error = true;
-            problem.detail.push_str(
+            problem.severity = Severity::Error;
+            problem.hint.push_str(
                 " Apply that change before the destroy, which reads final_snapshot from the state. Nothing was removed.",
             );
         }
@@ -75,30 +74,27 @@ pub(super) fn check_removal(state: &Value) -> Problems {
 ///
 /// # Errors
 /// The snapshot failed, so the cluster must not be removed.
-pub(super) async fn take(
-    target: &Target<Desired>,
-    state: &Value,
-) -> Result<Diagnostics, Diagnostics> {
-    let (mut diagnostics, block) = (Diagnostics::new(), state.get(NAME));
+pub(super) async fn take(target: &Target<Desired>, state: &Value) -> Result<Problems, Problems> {
+    let (mut diagnostics, block) = (Problems::new(), state.get(NAME));
     if block.is_null() {
         return Ok(diagnostics);
     }
-    let to = snapshot::destination(block).map_err(diagnostics::problems)?;
+    let to = snapshot::destination(block)?;
     let (handle, name) = (state.get("cluster"), target.desired.name());
     let taken = snapshot::take(&target.hosts, handle, &to, None, None, FINAL_NAME).await;
     let location = match taken {
         Ok(taken) => taken.location,
         Err(error) => earlier(target, &to, state).await.ok_or_else(|| {
             let summary = format!("Cluster {name} was not destroyed: the final snapshot failed");
-            let mut failed = error.diagnostic(summary);
-            failed.detail.push_str(
-                "\nNothing was removed. To destroy the cluster without a snapshot, remove the final_snapshot \
+            let mut failed = error.problem(summary);
+            failed.add_line("Nothing was removed. To destroy the cluster without a snapshot, remove the final_snapshot \
                  block and apply first.",
             );
-            Diagnostics::from(failed)
+            Problems::from(failed)
         })?,
     };
     diagnostics.warning(
+        Path::NONE,
         format!("The final snapshot of cluster {name} was saved"),
         format!("It is stored in {location}. Delete it when you no longer need it."),
     );
@@ -112,7 +108,7 @@ async fn earlier(target: &Target<Desired>, to: &Destination, state: &Value) -> O
     if needs_new_final_snapshot(&Observed::of(facts)) {
         return None;
     }
-    let cluster = cluster_handle::identify(state.get("cluster"), &mut Diagnostics::new())?;
+    let cluster = cluster_handle::identify(state.get("cluster"), &mut Problems::new())?;
     let store = Store::open(to, None, &cluster).await.ok()?;
     let files = store.list().await.ok()?;
     let name = earlier_final_snapshot(&files, &cluster.id, now_ms() / 1000)?;

@@ -2,15 +2,15 @@
 
 use std::{sync::Arc, time::Duration};
 
+use model::{Path, Problems, Value};
 use planner::{
     etcd_cluster::{Desired, Observed, Plan, View, plan},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
 };
 use runtime::{
     config::timeouts,
-    diagnostics::{self, ToDiagnostic},
+    diagnostics::{self, ToProblem},
 };
-use tf_plugin::{Diagnostics, Value};
 
 use super::{observe, work};
 use crate::{
@@ -57,7 +57,7 @@ fn cutover(id: &str) -> String {
 async fn withdrawal(
     target: &Target<Desired>,
     limit: Duration,
-) -> Result<(Desired, Observed, Plan), Diagnostics> {
+) -> Result<(Desired, Observed, Plan), Problems> {
     let desired = target.desired.with(|next| next.change.is_withdrawal = true);
     let observed = Observed::of(observe::all(&target.hosts, &desired, limit, false).await.0);
     let plan = plan(&desired, &observed);
@@ -73,23 +73,26 @@ fn title(desired: &Desired) -> String {
 }
 
 /// Announces what a destroy does while the old members remain, or refuses it.
-pub(super) async fn plan_withdrawal(target: &Target<Desired>) -> Diagnostics {
+pub(super) async fn plan_withdrawal(target: &Target<Desired>) -> Problems {
     if let Err(refusal) = withdrawal(target, PLAN_TIMEOUT).await {
         return refusal;
     }
-    let mut diagnostics = Diagnostics::new();
-    diagnostics.warning(
-        format!(
-            "Destroying cluster {} rolls its migration back",
-            target.desired.name
-        ),
-        format!(
+    let mut diagnostics = Problems::new();
+    diagnostics
+        .warning(
+            Path::NONE,
+            format!(
+                "Destroying cluster {} rolls its migration back",
+                target.desired.name
+            ),
             "Its members are removed from the member list one at a time, and the old members keep \
-             all data.\nHint: Before you apply, make sure that all clients use these endpoints \
+             all data.",
+        )
+        .hint(format!(
+            "Before you apply, make sure that all clients use these endpoints \
              again:\n  {}",
             target.desired.migration.endpoints.join(",")
-        ),
-    );
+        ));
     diagnostics
 }
 
@@ -101,15 +104,15 @@ pub(super) async fn withdraw(
     context: &Arc<Context>,
     target: &Target<Desired>,
     state: &Value,
-) -> Result<Diagnostics, Diagnostics> {
+) -> Result<Problems, Problems> {
     let (desired, observed, plan) = withdrawal(target, timeouts::limit(state, "read")).await?;
     if plan.steps.is_empty() {
-        return Ok(Diagnostics::new());
+        return Ok(Problems::new());
     }
     let (what, owner) = (title(&desired), desired.owner());
     let (locked, _) = session::lock_reached(&target.hosts, &owner, &observed.hosts)
         .await
-        .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
+        .map_err(|error| error.problem(format!("{what} could not start")))?;
     let job = Job {
         target,
         desired: &desired,
@@ -123,5 +126,5 @@ pub(super) async fn withdraw(
     let result = Box::pin(work::converge_once(&job, limits)).await;
     locked.release().await;
     result.map_err(|error| diagnostics::run(&what, &error, NOTHING_DESTROYED))?;
-    Ok(Diagnostics::new())
+    Ok(Problems::new())
 }

@@ -22,6 +22,7 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
+use model::{Problems, Schema, Value};
 use planner::{
     etcd_cluster::{Answers, Desired, View, names},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
@@ -29,11 +30,8 @@ use planner::{
     observation::observed::Observed,
     release::checksums::Archives,
 };
-use runtime::{
-    diagnostics::{self, HostError},
-    executor::Limits,
-};
-use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
+use runtime::{diagnostics::HostError, executor::Limits};
+use tf_plugin::provider::Change;
 
 pub(crate) use abandoned::{has_left, is_abandoned, remove_unfinished};
 
@@ -65,7 +63,7 @@ impl Kind for EtcdCluster {
         schema::schema()
     }
 
-    fn read(values: &Value, archives: &Archives, diagnostics: &mut Diagnostics) -> Read<Desired> {
+    fn read(values: &Value, archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
         config::read(values, archives, diagnostics)
     }
 
@@ -77,21 +75,21 @@ impl Kind for EtcdCluster {
         config::complete(change, planned, archives);
     }
 
-    fn check(values: &Value, archives: &Archives) -> Diagnostics {
+    fn check(values: &Value, archives: &Archives) -> Problems {
         let mut problems = config::check_pins(values, archives);
-        problems.0.extend(final_snapshot::check(values).0);
-        problems.0.extend(restore::point_in_time::check(values).0);
-        diagnostics::problems(problems)
+        problems.extend(final_snapshot::check(values));
+        problems.extend(restore::point_in_time::check(values));
+        problems
     }
 
-    fn check_change(prior: &Value, planned: &Value) -> Diagnostics {
-        diagnostics::problems(restore::check_change(prior, planned))
+    fn check_change(prior: &Value, planned: &Value) -> Problems {
+        restore::check_change(prior, planned)
     }
 
-    fn reserve(context: &Context, planned: &Value, _read: &Read<Desired>) -> Diagnostics {
+    fn reserve(context: &Context, planned: &Value, _read: &Read<Desired>) -> Problems {
         unused::note(context, planned);
         restored::note(context, planned);
-        Diagnostics::new()
+        Problems::new()
     }
 
     fn set_derived(state: &mut Value, desired: &Desired) {
@@ -132,7 +130,7 @@ impl Kind for EtcdCluster {
         (facts, failures)
     }
 
-    async fn query_early(target: &Target<Desired>, stage: Stage) -> (Answers, Diagnostics) {
+    async fn query_early(target: &Target<Desired>, stage: Stage) -> (Answers, Problems) {
         questions::query_ca(target, stage).await
     }
 
@@ -141,7 +139,7 @@ impl Kind for EtcdCluster {
         stage: Stage,
         view: &mut View,
         config: &Value,
-        diagnostics: &mut Diagnostics,
+        diagnostics: &mut Problems,
     ) {
         questions::query(target, stage, view, diagnostics).await;
         takeover::query(target, stage, view).await;
@@ -197,19 +195,19 @@ impl Kind for EtcdCluster {
         let former = target.desired.with(|next| next.id.clone_from(&former.id));
         for kept in certify::forget(&target.ca, &former).await.iter() {
             tracing::warn!(
-                error = kept.detail,
+                error = kept.detail(),
                 "the CA still lists an earlier cluster with this name"
             );
         }
     }
 
-    fn check_removal(state: &Value) -> Diagnostics {
-        diagnostics::problems(final_snapshot::check_removal(state))
+    fn check_removal(state: &Value) -> Problems {
+        final_snapshot::check_removal(state)
     }
 
-    async fn plan_removal(_context: &Arc<Context>, target: &Target<Desired>) -> Diagnostics {
+    async fn plan_removal(_context: &Arc<Context>, target: &Target<Desired>) -> Problems {
         if !target.desired.is_migrating() {
-            return Diagnostics::new();
+            return Problems::new();
         }
         migration::plan_withdrawal(target).await
     }
@@ -218,7 +216,7 @@ impl Kind for EtcdCluster {
         context: &Arc<Context>,
         target: &Target<Desired>,
         state: &Value,
-    ) -> Result<Diagnostics, Diagnostics> {
+    ) -> Result<Problems, Problems> {
         if target.desired.is_migrating() {
             // The old members keep the data, so no final snapshot is needed.
             return migration::withdraw(context, target, state).await;
@@ -232,12 +230,12 @@ impl Kind for EtcdCluster {
         context: &Arc<Context>,
         target: &Target<Desired>,
         prior: &Value,
-    ) -> Diagnostics {
-        let Some(handle) = issuer_handle::read(prior.get("issuer"), &mut Diagnostics::new()) else {
-            return Diagnostics::new();
+    ) -> Problems {
+        let Some(handle) = issuer_handle::read(prior.get("issuer"), &mut Problems::new()) else {
+            return Problems::new();
         };
         if handle.issuer == target.desired.issuer {
-            return Diagnostics::new();
+            return Problems::new();
         }
         if target.desired.change.former_issuer.is_none() {
             return certify::enter(&target.ca, &target.desired).await;
@@ -251,7 +249,7 @@ impl Kind for EtcdCluster {
         }
     }
 
-    async fn after_removal(target: &Target<Desired>) -> Diagnostics {
+    async fn after_removal(target: &Target<Desired>) -> Problems {
         certify::forget(&target.ca, &target.desired).await
     }
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use host::proto::ObserveRequest;
+use model::{Path, Problem, Problems};
 use planner::{
     etcd_cluster::{
         self as cluster, Answers, Desired, Observed, Registered, View, leftovers, names,
@@ -14,7 +15,6 @@ use planner::{
 };
 use runtime::diagnostics;
 use semver::Version;
-use tf_plugin::{Diagnostic, Diagnostics, Path};
 
 use super::{EtcdCluster, certify, observe, peer_probe};
 use crate::{
@@ -31,7 +31,7 @@ pub(super) async fn query(
     target: &Target<Desired>,
     stage: Stage,
     view: &mut View,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) {
     if let Some(planned) = authorities::planned(target.hosts.context(), &target.desired.issuer) {
         view.answers.authorities = planned;
@@ -61,8 +61,8 @@ pub(super) async fn query(
 }
 
 /// Queries the CA's register before a creation. If the CA does not respond, signing fails too and reports the cause.
-pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers, Diagnostics) {
-    let (mut answers, mut warnings) = (Answers::default(), Diagnostics::new());
+pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers, Problems) {
+    let (mut answers, mut warnings) = (Answers::default(), Problems::new());
     // A CA that does not exist yet has no consumers.
     if stage == Stage::Creation || target.desired.issuer.fingerprint.is_some() {
         answers.registered = registered(target, &mut warnings).await;
@@ -70,7 +70,7 @@ pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers
         let is_planned = authorities::planned(target.hosts.context(), issuer).is_some();
         // The same apply may restore the CA, whose own plan reports its state.
         if is_planned && target.desired.restore.is_some() {
-            warnings = Diagnostics::new();
+            warnings = Problems::new();
         }
         if stage == Stage::PlanCreation && warnings.iter().next().is_none() && !is_planned {
             answers.authorities = authorities::installed(&target.ca, issuer)
@@ -83,20 +83,14 @@ pub(super) async fn query_ca(target: &Target<Desired>, stage: Stage) -> (Answers
 
 /// The consumer that holds the cluster's name at its CA. Warns if a CA that should exist is unreachable, because the
 /// issuer may be a placeholder.
-async fn registered(target: &Target<Desired>, diagnostics: &mut Diagnostics) -> Option<Registered> {
+async fn registered(target: &Target<Desired>, diagnostics: &mut Problems) -> Option<Registered> {
     let desired = &target.desired;
     certify::registered(&target.ca, desired)
         .await
         .unwrap_or_else(|why| {
-            let warning = Diagnostic::warning(
-                format!("The CA {} is unreachable", desired.issuer.name),
-                format!(
-                    "{} Until it responds, no certificate can be issued and the apply will fail.\nHint: Check \
+            let warning = Problem::warning(format!("The CA {} is unreachable", desired.issuer.name), format!("{} Until it responds, no certificate can be issued and the apply will fail.", diagnostics::sentence(&why))).with_hint("Check \
                      that issuer refers to a CA that has been applied, and is not a placeholder such as \
-                     mock_outputs.",
-                    diagnostics::sentence(&why)
-                ),
-            );
+                     mock_outputs.");
             diagnostics.push(warning.at(Path::attribute("issuer")));
             None
         })
@@ -132,7 +126,7 @@ async fn query_disks(target: &Target<Desired>, view: &mut View) {
 }
 
 /// Adds the facts of the hosts that the change adds. The steps of the plan depend on them.
-async fn query_joining(target: &Target<Desired>, view: &mut View, diagnostics: &mut Diagnostics) {
+async fn query_joining(target: &Target<Desired>, view: &mut View, diagnostics: &mut Problems) {
     let facts = check_joining::<EtcdCluster>(target, view, diagnostics).await;
     view.joining.extend(facts.keys().cloned());
     view.observed.hosts.extend(facts);
@@ -177,14 +171,14 @@ async fn answers(
     target: &Target<Desired>,
     request: impl Fn(&NodeKey) -> ObserveRequest,
 ) -> Observed {
-    let (owner, mut ignored) = (target.desired.owner(), Diagnostics::new());
+    let (owner, mut ignored) = (target.desired.owner(), Problems::new());
     let mut facts = probe(&target.hosts, &owner, request, &mut ignored).await;
     facts.retain(|_, fact| fact.known().is_some());
     Observed::of(facts)
 }
 
 /// Checks that the version is available for the architectures of the observed hosts.
-async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diagnostics) {
+async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Problems) {
     let (desired, context) = (&target.desired, target.hosts.context());
     let observed = architectures(facts);
     let path = cluster::version_path(desired, &Observed::of(facts.clone()));
@@ -213,37 +207,29 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
         else {
             if configured.is_none() && context.downloads.trusts_mirror_checksums() {
                 let file = release.file_name();
-                let warning = Diagnostic::warning(
-                    format!("Only the mirror's checksum verifies {file}"),
-                    format!(
-                        "This provider version does not know the SHA-256 of the archive, so it trusts the \
-                         mirror's checksum file.\nHint: Write a line with the SHA-256 that the project \
-                         publishes and {file} to a file, and set download {{ sha256sums = … }} to it."
-                    ),
-                );
+                let warning = Problem::warning(format!("Only the mirror's checksum verifies {file}"), "This provider version does not know the SHA-256 of the archive, so it trusts the \
+                         mirror's checksum file.").with_hint(format!("Write a line with the SHA-256 that the project \
+                         publishes and {file} to a file, and set download {{ sha256sums = … }} to it."));
                 diagnostics.push(warning.at(Path::attribute("version")));
             }
             continue;
         };
-        let detail = format!(
-            "{}{}",
-            diagnostics::sentence(&diagnostics::chain(&error)),
-            diagnostics::hint(&error.hint())
-        );
+        let detail = diagnostics::sentence(&diagnostics::chain(&error));
+        let hint = diagnostics::sentence(&error.hint());
         let diagnostic = match error {
-            download::Error::NoSuchRelease { .. } => Diagnostic::error(
+            download::Error::NoSuchRelease { .. } => Problem::error(
                 format!("No release archive was found for etcd {version}"),
                 detail,
             ),
             download::Error::Unverified { .. } => {
                 let what = format!("etcd {version} cannot be verified");
-                Diagnostic::error(what, detail)
+                Problem::error(what, detail)
             }
-            _ => Diagnostic::warning(
+            _ => Problem::warning(
                 format!("Could not check whether etcd {version} exists"),
                 detail,
             ),
         };
-        diagnostics.push(diagnostic.at(Path::attribute("version")));
+        diagnostics.push(diagnostic.with_hint(hint).at(Path::attribute("version")));
     }
 }

@@ -1,11 +1,11 @@
 //! Finds the backup that a plan restores, and describes what it returns.
 
+use model::{Path, Problem, Problems, Value};
 use planner::{
     etcd_cluster::{RestoredAccess, View, backup_in_progress, is_restore_pending, scope_of},
     lifecycle::check::Stage,
     timestamp::rfc3339,
 };
-use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use crate::restore::{self, Backup, Subject, point_in_time::is_moving};
 
@@ -13,7 +13,7 @@ pub(super) async fn query(
     stage: Stage,
     view: &mut View,
     config: &Value,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) {
     let Some(restore) = &view.desired.restore else {
         return;
@@ -28,9 +28,11 @@ pub(super) async fn query(
         return;
     }
     if !is_new && !is_restore_pending(&view.desired, &view.observed) {
-        let detail = "The hosts have completed a restore with this trigger.\nHint: To restore again, set a trigger that has not been used.";
+        let detail = "The hosts have completed a restore with this trigger.";
+        let hint = "To restore again, set a trigger that has not been used.";
         diagnostics.push(
-            Diagnostic::warning(format!("Cluster {name} will not be restored again"), detail)
+            Problem::warning(format!("Cluster {name} will not be restored again"), detail)
+                .with_hint(hint)
                 .at(Path::attribute("restore").member("trigger")),
         );
         view.answers.backup = Some((in_progress.unwrap_or_else(|| restore.from.clone()), None));
@@ -40,9 +42,9 @@ pub(super) async fn query(
         let diagnostic = if is_new {
             let detail = "A new cluster has no members to recover from. Set restore.from to a backup; member:<key> \
                  applies only to an existing cluster.";
-            Diagnostic::error(format!("There is no member {source_member}"), detail)
+            Problem::error(format!("There is no member {source_member}"), detail)
         } else {
-            Diagnostic::warning(
+            Problem::warning(
                 format!("Cluster {name} will be recovered from the data of member {source_member}"),
                 "Writes that this member has not received will be lost, and all other members will rejoin \
                  with its data. Use this only after a permanent loss of quorum.",
@@ -58,9 +60,9 @@ pub(super) async fn query(
         Ok(found) => found,
         // The apply that creates a cluster may also create its backup. An existing cluster must not be stopped for a missing one.
         Err(error) => {
-            return diagnostics.push(
-                error.diagnostic(stage == Stage::PlanCreation && view.desired.id.is_empty()),
-            );
+            diagnostics
+                .push(error.problem(stage == Stage::PlanCreation && view.desired.id.is_empty()));
+            return;
         }
     };
     // A creation resolves it before its first step, and an update in the step that restores.
@@ -81,7 +83,7 @@ pub(super) async fn query(
         describe_access(view, &found, !is_new)
     );
     diagnostics.push(
-        Diagnostic::warning(
+        Problem::warning(
             format!("Cluster {name} will be restored from {}", found.name),
             host::shown(&detail),
         )

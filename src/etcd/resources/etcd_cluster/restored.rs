@@ -1,7 +1,7 @@
 //! Remembers the clusters that this run restores from a backup. The users and roles in it are unknown at plan time.
 
+use model::Value;
 use runtime::values::text;
-use tf_plugin::Value;
 
 use crate::context::{Context, When};
 

@@ -1,11 +1,11 @@
 //! The schema of `etcd_cluster`.
 
+use model::{Attribute, Block, Schema, Type};
 use planner::options::{self, EtcdOption};
 use runtime::config::{
     attributes::{self, ISSUER_REFERENCE},
     timeouts,
 };
-use tf_plugin::{Attribute, Block, Schema, Type};
 
 use super::final_snapshot;
 use crate::{

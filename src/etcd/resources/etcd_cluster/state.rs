@@ -1,5 +1,6 @@
 //! Builds a cluster's state from its configuration and the observed facts.
 
+use model::Value;
 use planner::{
     config::node::Node,
     etcd_cluster::{Desired, Observed, Role, admitted, backup_to_restore, names},
@@ -7,7 +8,6 @@ use planner::{
     name::NodeKey,
 };
 use runtime::computed;
-use tf_plugin::Value;
 
 use super::config::RESTORED;
 

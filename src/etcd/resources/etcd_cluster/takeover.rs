@@ -183,8 +183,8 @@ pub(super) async fn read_roots(
             (None, None) => break,
         }
     }
-    Err(HostError::Refused {
-        why: format!("{path}, which the member trusts, is not a readable file"),
-        hint: "put a copy of the root certificate there, and apply again.".to_owned(),
-    })
+    Err(HostError::refused(
+        format!("{path}, which the member trusts, is not a readable file"),
+        "put a copy of the root certificate there, and apply again.",
+    ))
 }

@@ -1,7 +1,7 @@
 //! Remembers the clusters that this run creates without data. No client can be using one yet.
 
+use model::Value;
 use runtime::values::text;
-use tf_plugin::Value;
 
 use crate::context::{Context, When};
 

@@ -6,12 +6,12 @@ use host::{
     Target,
     proto::{CaQuery, CertificateQuery, ObserveRequest},
 };
+use model::Value;
 use planner::{
     config::{address, node::NodeConfig},
     etcd_cluster::Config,
     etcd_discovery::{UnmanagedCa, UnmanagedMember},
 };
-use tf_plugin::Value;
 
 use crate::{etcd_status::HostAccess, recorded::Recorded, remote::facts};
 

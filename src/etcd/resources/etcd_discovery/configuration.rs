@@ -1,6 +1,6 @@
 //! Generates the provider, resource and import blocks for discovered resources.
 
-use tf_plugin::{Attribute, Mode, Value};
+use model::{Attribute, Mode, Value};
 
 use super::hcl::{Body, literal, quoted};
 use crate::recorded::{Recorded, hosts_in, schema};

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use model::{Attribute, Block, Problems, Schema, Type, Value};
 use planner::config::node::NodeConfig;
 use runtime::{
     setup::ready,
     values::{text, texts},
 };
-use tf_plugin::{Attribute, Block, Diagnostics, Schema, Type, Value, provider::DataSource};
+use tf_plugin::provider::DataSource;
 
 use super::inventory::{Inventory, node_for_host};
 use crate::{context::Shared, etcd_status::HostAccess, recorded::Recorded};
@@ -85,7 +86,7 @@ impl DataSource for EtcdDiscovery {
         }
     }
 
-    async fn read(&self, config: Value) -> (Value, Diagnostics) {
+    async fn read(&self, config: Value) -> (Value, Problems) {
         let mut state = config.clone();
         let context = match ready(&self.0.get()) {
             Ok(context) => context,
@@ -124,6 +125,6 @@ impl DataSource for EtcdDiscovery {
             .iter()
             .map(|problem| problem.sentence.as_str());
         state.set("problems", Value::strings(problems));
-        (state, Diagnostics::new())
+        (state, Problems::new())
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use tf_plugin::Value;
+use model::Value;
 
 /// The attributes and nested blocks inside a block.
 #[derive(Default)]

@@ -11,7 +11,7 @@ use planner::{
     config::node::NodeConfig,
     etcd_cluster::Manifest,
     etcd_discovery::{UnmanagedMember, clusters, undiscovered_hosts},
-    etcd_status::Problem,
+    etcd_status::Symptom,
     observation::facts::EtcdFact,
 };
 
@@ -36,7 +36,7 @@ pub(crate) struct Inventory {
     /// The unmanaged CAs that can be taken over with their clusters.
     authorities: Authorities,
     /// The unreachable hosts.
-    pub(crate) problems: Vec<Problem>,
+    pub(crate) problems: Vec<Symptom>,
     /// Whether any host responded.
     pub(super) has_response: bool,
 }

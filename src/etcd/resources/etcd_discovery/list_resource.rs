@@ -3,16 +3,14 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
 use planner::{
     config::{address, node::NodeConfig},
     etcd_cluster, etcd_step_ca,
     lifecycle::on_hosts::OnHosts as _,
 };
 use runtime::{setup::ready, values::texts};
-use tf_plugin::{
-    Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value,
-    provider::{ListResource, Listed},
-};
+use tf_plugin::provider::{ListResource, Listed};
 
 use super::inventory::{Inventory, node_for_host};
 use crate::{context::Shared, etcd_status::HostAccess, lifecycle::identity};
@@ -57,35 +55,25 @@ impl ListOnHosts {
     }
 
     /// Reports what the list lacks. Without any response, an empty list would wrongly mean that nothing exists.
-    fn omissions(&self, inventory: &Inventory, hosts: &[String]) -> Diagnostics {
+    fn omissions(&self, inventory: &Inventory, hosts: &[String]) -> Problems {
         let plural = self.plural;
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         let problems = inventory.problems.iter();
         let unreachable = bullets(problems.map(|problem| &problem.sentence));
         if !inventory.has_response {
             diagnostics.error(
+                Path::NONE,
                 format!("Cannot list {plural}: no host is reachable"),
                 format!("{unreachable}Hint: Check hosts, and the ssh block of the provider."),
             );
         } else if !unreachable.is_empty() {
-            diagnostics.warning(
-                format!("The list of {plural} may be incomplete"),
-                format!(
-                    "{unreachable}Resources that exist only on these hosts are not listed.\nHint: An import needs \
-                     every host in its identity. Remove the unreachable ones from hosts in the import block."
-                ),
-            );
+            diagnostics.warning(Path::NONE, format!("The list of {plural} may be incomplete"), format!("{unreachable}Resources that exist only on these hosts are not listed.")).hint("An import needs \
+                     every host in its identity. Remove the unreachable ones from hosts in the import block.");
         }
         let unmanaged = bullets((self.unmanaged)(inventory).iter());
         if !unmanaged.is_empty() {
-            diagnostics.warning(
-                format!("Unmanaged {plural} are not listed"),
-                format!(
-                    "{unmanaged}Only {plural} that this provider manages can be imported.\nHint: To generate the \
-                     configuration that takes the others over, run\n  terraform-provider-etcd discover {}",
-                    hosts.join(" ")
-                ),
-            );
+            diagnostics.warning(Path::NONE, format!("Unmanaged {plural} are not listed"), format!("{unmanaged}Only {plural} that this provider manages can be imported.")).hint(format!("To generate the \
+                     configuration that takes the others over, run\n  terraform-provider-etcd discover {}", hosts.join(" ")));
         }
         diagnostics
     }
@@ -130,15 +118,15 @@ impl ListResource for ListOnHosts {
         }
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
+    async fn validate(&self, config: &Value) -> Problems {
         let (hosts, place) = (config.get("hosts"), Path::attribute("config"));
         let is_invalid =
             |host: &&Value| !host.is_unknown() && !host.as_str().is_some_and(address::is_name);
         let detail = match hosts.as_list() {
-            None if hosts.is_unknown() => return Diagnostics::new(),
+            None if hosts.is_unknown() => return Problems::new(),
             None | Some([]) => "Set hosts in the config block to at least one host.".to_owned(),
             Some(hosts) => match hosts.iter().find(is_invalid).map(Value::as_str) {
-                None => return Diagnostics::new(),
+                None => return Problems::new(),
                 Some(None) => "hosts must not contain null.".to_owned(),
                 Some(Some(host)) => format!(
                     "{host:?} is not a hostname or an IP address. Set the SSH user and port in the ssh block of \
@@ -146,11 +134,11 @@ impl ListResource for ListOnHosts {
                 ),
             },
         };
-        let error = Diagnostic::error("Invalid hosts", detail);
+        let error = Problem::error("Invalid hosts", detail);
         error.at(place.member("hosts")).into()
     }
 
-    async fn list(&self, config: Value) -> (Vec<Listed>, Diagnostics) {
+    async fn list(&self, config: Value) -> (Vec<Listed>, Problems) {
         let context = match ready(&self.shared.get()) {
             Ok(context) => context,
             Err(diagnostics) => return (Vec::new(), diagnostics),

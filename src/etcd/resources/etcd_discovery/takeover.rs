@@ -1,7 +1,7 @@
 //! Generates the resources that take over an unmanaged cluster. They have no ID and need no import block.
 
+use model::Value;
 use planner::{config::node::NodeConfig, etcd_cluster::Config, options};
-use tf_plugin::Value;
 
 use super::authorities::Adoption;
 use crate::recorded::{Recorded, hosts_in};

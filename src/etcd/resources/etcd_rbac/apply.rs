@@ -2,18 +2,15 @@
 
 use std::time::Duration;
 
-use planner::{
-    etcd_rbac::{
-        Desired, Rules, Step, check_announced, check_cluster_version, needs_all_members, plan,
-        unobservable,
-    },
-    problem::Problems,
+use model::{Problem, Problems, Value};
+use planner::etcd_rbac::{
+    Desired, Rules, Step, check_announced, check_cluster_version, needs_all_members, plan,
+    unobservable,
 };
 use runtime::{
-    diagnostics::{self, HostError, ToDiagnostic as _},
+    diagnostics::{self, HostError, ToProblem as _},
     executor::Retry,
 };
-use tf_plugin::{Diagnostic, Diagnostics, Value};
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -39,12 +36,12 @@ pub(super) struct Run<'a> {
 enum Failure {
     /// With the action that failed.
     Host(String, HostError),
-    Refused(Diagnostics),
+    Refused(Problems),
 }
 
 impl Run<'_> {
     /// Returns the rules as last observed.
-    pub(super) async fn finish(&self, limit: Duration) -> Result<Rules, Diagnostics> {
+    pub(super) async fn finish(&self, limit: Duration) -> Result<Rules, Problems> {
         let mut stop = self.members.hosts.context().stop.subscribe();
         let mut last_failure = String::new();
         let why = tokio::select! {
@@ -54,14 +51,14 @@ impl Run<'_> {
             },
             _ = stop.wait_for(|is_stopped| *is_stopped) => "was cancelled".to_owned(),
         };
-        Err(Diagnostic::error(
+        Err(Problem::error(
             format!("{}: the apply {why}", what(self.config)),
             last_failure + RESUMES,
         )
         .into())
     }
 
-    async fn retry(&self, last_failure: &mut String) -> Result<Rules, Diagnostics> {
+    async fn retry(&self, last_failure: &mut String) -> Result<Rules, Problems> {
         loop {
             match self.converge().await {
                 Ok(rules) => return Ok(rules),
@@ -69,7 +66,7 @@ impl Run<'_> {
                 Err(Failure::Host(action, error)) => {
                     if matches!(self.members.hosts.retry(&error), Retry::Permanent) {
                         return Err(error
-                            .diagnostic(format!("{}: cannot {action}", what(self.config)))
+                            .problem(format!("{}: cannot {action}", what(self.config)))
                             .into());
                     }
                     *last_failure = format!(
@@ -107,10 +104,13 @@ impl Run<'_> {
             if rounds == MAX_ROUNDS {
                 let summary = format!("{}: the changes do not persist", what(self.config));
                 let detail = format!(
-                    "After {MAX_ROUNDS} attempts, the provider would still have to {first}. {RESUMES}\nHint: Make sure that \
-                     nothing else manages the users and roles of this cluster."
+                    "After {MAX_ROUNDS} attempts, the provider would still have to {first}. {RESUMES}"
                 );
-                return Err(Failure::Refused(Diagnostic::error(summary, detail).into()));
+                let hint = "Make sure that \
+                     nothing else manages the users and roles of this cluster.";
+                return Err(Failure::Refused(
+                    Problem::error(summary, detail).with_hint(hint).into(),
+                ));
             }
             let mut problems = Problems::default();
             check_cluster_version(
@@ -121,7 +121,7 @@ impl Run<'_> {
             );
             if problems.has_errors() {
                 if !is_cutover_planned(self.members.hosts.context(), self.config.get("cluster")) {
-                    return Err(Failure::Refused(diagnostics::problems(problems)));
+                    return Err(Failure::Refused(problems));
                 }
                 // The cluster version rises a few seconds after the last old member has left.
                 let why = format!(
@@ -140,7 +140,7 @@ impl Run<'_> {
         }
     }
 
-    async fn check(&self, steps: &[Step]) -> Result<(), Diagnostics> {
+    async fn check(&self, steps: &[Step]) -> Result<(), Problems> {
         let (announced, mut problems) = (self.baseline.steps(self.desired), Problems::default());
         if !self.baseline.is_restored {
             check_announced(
@@ -155,7 +155,7 @@ impl Run<'_> {
             self.members.verify(&mut problems).await;
         }
         if problems.has_errors() {
-            return Err(diagnostics::problems(problems));
+            return Err(problems);
         }
         Ok(())
     }

@@ -1,11 +1,9 @@
 //! What a plan assumes about the cluster, from the prior state and the last refresh.
 
-use planner::{
-    etcd_rbac::{Desired, Rules, Step, Versions, plan},
-    problem::Problems,
-};
+use model::{Problems, Value};
+use planner::etcd_rbac::{Desired, Rules, Step, Versions, plan};
 use serde_json::{Value as Json, json};
-use tf_plugin::{Value, provider::Change};
+use tf_plugin::provider::Change;
 
 use super::config;
 

@@ -2,12 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use planner::{
-    etcd_rbac::{Config, Desired, Permission, PermissionConfig, Rules, UserConfig},
-    problem::Problems,
-};
+use model::{Problems, Value};
+use planner::etcd_rbac::{Config, Desired, Permission, PermissionConfig, Rules, UserConfig};
 use runtime::values::{text, texts};
-use tf_plugin::Value;
 
 use super::maps;
 

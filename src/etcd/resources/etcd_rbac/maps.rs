@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use planner::problem::Problems;
-use tf_plugin::{Attribute, Type, Value};
+use model::{Attribute, Problems, Segment, Type, Value};
 
 const PERMISSION_KEYS: [&str; 4] = ["access", "prefix", "key", "range_end"];
 
@@ -125,10 +124,10 @@ pub(super) fn check(values: &Value, problems: &mut Problems) {
 /// Moves the problems of blocks that [`as_blocks`] added to the attribute that the user wrote.
 pub(super) fn relocate(values: &Value, problems: &mut Problems) {
     for problem in &mut problems.0 {
-        if let [block, name] = problem.place.as_slice()
+        if let [Segment::Attribute(block), Segment::Key(name)] = problem.path.segments()
             && entries(values.get(&format!("{block}s"))).contains_key(name)
         {
-            problem.place = vec![format!("{block}s")];
+            problem.path = format!("{block}s").as_str().into();
         }
     }
 }
@@ -161,7 +160,7 @@ mod tests {
             let mut problems = Problems::default();
             (
                 config::read(values, &mut problems),
-                problems.0.pop().map(|problem| problem.place.concat()),
+                problems.0.pop().map(|problem| problem.path.dotted()),
             )
         };
         let mut valid = values("prefix", "app", "app");

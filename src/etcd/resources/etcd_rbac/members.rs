@@ -6,15 +6,14 @@ use host::proto::{
     CertificateQuery, ChangeRbacRequest, EtcdPermission, EtcdQuery, FileQuery, ObserveRequest,
     ReadRbacRequest, ReadRbacResponse, change_rbac_request::Action, etcd_permission,
 };
+use model::{Problems, Value};
 use planner::{
     etcd_backup_schedule::Cluster,
     etcd_cluster::server_name,
     etcd_rbac::{Access, Keys, Permission, Rules, Step, check_member},
     name::NodeKey,
-    problem::Problems,
 };
 use runtime::{config::nodes, diagnostics::HostError};
-use tf_plugin::{Diagnostics, Value};
 
 use super::config::password;
 use crate::{
@@ -42,8 +41,8 @@ pub(super) struct Members {
 
 impl Members {
     /// From a plan or state whose `cluster` and `nodes` are known.
-    pub(super) fn of(context: &Arc<Context>, values: &Value) -> Result<Self, Diagnostics> {
-        let mut diagnostics = Diagnostics::new();
+    pub(super) fn of(context: &Arc<Context>, values: &Value) -> Result<Self, Problems> {
+        let mut diagnostics = Problems::new();
         let nodes = nodes::read(values.get("nodes"), &mut diagnostics);
         match cluster_handle::identify(values.get("cluster"), &mut diagnostics) {
             Some(cluster) if !diagnostics.has_errors() => Ok(Self {
@@ -77,10 +76,10 @@ impl Members {
 
     /// Reads the rules from the first member that answers, and returns them with its node.
     pub(super) async fn read(&self) -> Result<(&NodeKey, Observed), HostError> {
-        let mut failure = HostError::Refused {
-            why: "nodes has none of the cluster's node keys".to_owned(),
-            hint: "use the cluster's node keys, or remove nodes.".to_owned(),
-        };
+        let mut failure = HostError::refused(
+            "nodes has none of the cluster's node keys",
+            "use the cluster's node keys, or remove nodes.",
+        );
         for key in self.hosts.keys() {
             let Some(query) = self.query(key) else {
                 continue;
@@ -98,7 +97,7 @@ impl Members {
     }
 
     /// Saves the rules for a recovery on new hosts. Returns warnings.
-    pub(super) async fn save(&self) -> Diagnostics {
+    pub(super) async fn save(&self) -> Problems {
         access::save(&self.hosts, self.hosts.keys().collect(), &self.cluster).await
     }
 
@@ -140,11 +139,11 @@ impl Members {
         }
         | Step::SetPassword { user } = step
         {
-            let password = password(config, user).ok_or_else(|| HostError::Refused {
-                why: format!("the password of user {user:?} is null during the apply"),
-                hint:
-                    "if it comes from an ephemeral variable, set that variable for the apply too."
-                        .to_owned(),
+            let password = password(config, user).ok_or_else(|| {
+                HostError::refused(
+                    format!("the password of user {user:?} is null during the apply"),
+                    "if it comes from an ephemeral variable, set that variable for the apply too.",
+                )
             })?;
             password.clone_into(&mut request.password);
         }

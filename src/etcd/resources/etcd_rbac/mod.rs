@@ -10,12 +10,10 @@ mod schema;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use planner::{
-    etcd_rbac::{
-        Desired, check_administrator, check_announced, check_cluster_version, check_password_only,
-        drift, plan, warn,
-    },
-    problem::Problems,
+use model::{Path, Problem, Problems, Schema, Value};
+use planner::etcd_rbac::{
+    Desired, check_administrator, check_announced, check_cluster_version, check_password_only,
+    drift, plan, warn,
 };
 use runtime::{
     computed::set_sentences,
@@ -26,10 +24,7 @@ use runtime::{
     diagnostics,
     setup::{not_read, ready},
 };
-use tf_plugin::{
-    Diagnostic, Diagnostics, Schema, Value,
-    provider::{Change, Current, Import, Outcome, Plan, Resource},
-};
+use tf_plugin::provider::{Change, Current, Import, Outcome, Plan, Resource};
 use tokio::time::timeout;
 
 use self::{
@@ -59,11 +54,11 @@ impl Resource for EtcdRbac {
         schema::schema()
     }
 
-    async fn validate(&self, values: &Value) -> Diagnostics {
+    async fn validate(&self, values: &Value) -> Problems {
         let mut problems = Problems::default();
         config::read(values, &mut problems);
         config::check_passwords(values, &mut problems);
-        let mut diagnostics = diagnostics::problems(problems);
+        let mut diagnostics = problems;
         nodes::read(values.get("nodes"), &mut diagnostics);
         timeouts::validate(values, &mut diagnostics);
         diagnostics
@@ -74,7 +69,7 @@ impl Resource for EtcdRbac {
         if !matches!(setup, Setup::Ready(_)) {
             return not_read(&setup, current);
         }
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         match self.observe(&current.state).await {
             Ok(Observed { rules, .. }) => {
                 let desired =
@@ -88,6 +83,7 @@ impl Resource for EtcdRbac {
                     .state
                     .set("status", Value::string("users and roles could not be read"));
                 diagnostics.warning(
+                    Path::NONE,
                     format!("{} was not refreshed", what(&current.state)),
                     format!("{why} The plan uses the last known users and roles."),
                 );
@@ -128,15 +124,20 @@ impl Resource for EtcdRbac {
             Some(_) if problems.has_errors() => {}
             Some(desired) => {
                 steps.extend(baseline.steps(desired).iter().map(ToString::to_string));
-                steps.extend((baseline.is_restored && !baseline.is_creation).then(|| AFTER_RESTORE.to_owned()));
+                steps.extend(
+                    (baseline.is_restored && !baseline.is_creation)
+                        .then(|| AFTER_RESTORE.to_owned()),
+                );
                 self.check(&change, &baseline, desired, &mut problems).await;
             }
             None if self.has_no_clients(&change.config) => {}
-            None => problems.warning(
+            None => {
+                problems.warning(
                 &[],
                 format!("{what}: clients may lose access"),
                 "Some users or roles are known only after apply, so the plan cannot list the changes.",
-            ),
+            );
+            }
         }
         // The steps differ if the cluster turns out to be a new one.
         if desired.is_none() || (!baseline.is_creation && cluster.get("id").as_str().is_none()) {
@@ -146,7 +147,7 @@ impl Resource for EtcdRbac {
             change_plan::announce(&mut planned, &change.prior, steps.clone());
             planned.set("status", Value::string(READY));
         }
-        let mut diagnostics = diagnostics::problems(problems);
+        let mut diagnostics = problems;
         if !change.prior.is_null() {
             change_plan::list_steps(&what, &steps, &mut diagnostics);
         }
@@ -167,20 +168,17 @@ impl Resource for EtcdRbac {
         result.unwrap_or_else(|diagnostics| outcome(change.prior, change.private, diagnostics))
     }
 
-    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
-        let mut diagnostics = Diagnostics::new();
+    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Problems) {
+        let mut diagnostics = Problems::new();
         if current.state.get("enabled").as_bool() != Some(false) {
-            diagnostics.warning(
-                format!("{}: authentication stays enabled", what(&current.state)),
-                "Destroying this resource changes nothing in etcd, so all users keep their access.\nHint: To disable \
-                 authentication, first apply enabled = false.",
-            );
+            diagnostics.warning(Path::NONE, format!("{}: authentication stays enabled", what(&current.state)), "Destroying this resource changes nothing in etcd, so all users keep their access.").hint("To disable \
+                 authentication, first apply enabled = false.");
         }
         (current.private, diagnostics)
     }
 
     async fn delete(&self, _current: Current) -> Outcome {
-        removed(Diagnostics::new())
+        removed(Problems::new())
     }
 
     async fn import(&self, target: Import) -> Outcome {
@@ -193,9 +191,7 @@ impl EtcdRbac {
     async fn observe(&self, values: &Value) -> Result<Observed, String> {
         let members = ready(&self.0.get()).and_then(|context| Members::of(&context, values));
         let members = members.map(Members::hurried).map_err(|diagnostics| {
-            let details = diagnostics
-                .iter()
-                .map(|diagnostic| diagnostic.detail.as_str());
+            let details = diagnostics.iter().map(Problem::detail);
             details.collect::<Vec<_>>().join(" ")
         })?;
         let limit = timeouts::limit(values, "read");
@@ -260,7 +256,7 @@ impl EtcdRbac {
         }
     }
 
-    async fn apply(&self, change: &Change, operation: &str) -> Result<Outcome, Diagnostics> {
+    async fn apply(&self, change: &Change, operation: &str) -> Result<Outcome, Problems> {
         let mut problems = Problems::default();
         let desired = config::read(&change.config, &mut problems);
         config::check_passwords(&change.config, &mut problems);
@@ -270,10 +266,10 @@ impl EtcdRbac {
                 "Invalid users or roles",
                 "The configuration is invalid or incomplete. Nothing was changed.",
             );
-            return Err(diagnostics::problems(problems));
+            return Err(problems);
         };
         let baseline = self.baseline(change);
-        let (mut private, mut warnings) = (change.private.clone(), Diagnostics::new());
+        let (mut private, mut warnings) = (change.private.clone(), Problems::new());
         if baseline.is_creation || baseline.is_restored || !baseline.steps(&desired).is_empty() {
             let run = Run {
                 members: Members::of(&ready(&self.0.get())?, &change.planned)?,
@@ -289,7 +285,7 @@ impl EtcdRbac {
     }
 
     /// Finds the cluster as its own import would, and reads its rules.
-    async fn find(&self, target: Import) -> Result<Outcome, Diagnostics> {
+    async fn find(&self, target: Import) -> Result<Outcome, Problems> {
         let found = HostResource::<EtcdCluster>::new(Arc::clone(&self.0))
             .import(target)
             .await;
@@ -300,6 +296,7 @@ impl EtcdRbac {
         let read = EtcdCluster::read(&cluster, &known_archives(&self.0.get()), &mut diagnostics);
         let Some(desired) = read.desired else {
             diagnostics.error(
+                Path::NONE,
                 "Cannot import users and roles",
                 "The cluster's record on its hosts is incomplete. Apply the cluster first.",
             );
@@ -313,15 +310,15 @@ impl EtcdRbac {
         ]);
         let Observed { rules, .. } = self.observe(&state).await.map_err(|why| {
             let hint = "If authentication is enabled, first apply admin_user = \"root\" in the etcd_cluster.";
-            Diagnostic::error(format!("Cannot import {}", what(&state)), format!("{why}\nHint: {hint}"))
+            Problem::error(format!("Cannot import {}", what(&state)), why).with_hint(hint)
         })?;
         config::describe(&mut state, &rules);
         set_sentences(&mut state, &[], READY);
-        Ok(outcome(state, store(&rules), Diagnostics::new()))
+        Ok(outcome(state, store(&rules), Problems::new()))
     }
 }
 
-fn outcome(state: Value, private: Vec<u8>, diagnostics: Diagnostics) -> Outcome {
+fn outcome(state: Value, private: Vec<u8>, diagnostics: Problems) -> Outcome {
     Outcome {
         state,
         private,

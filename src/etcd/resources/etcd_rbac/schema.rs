@@ -1,10 +1,10 @@
 //! The schema of `etcd_rbac`.
 
+use model::{Attribute, Block, NestedBlock, Nesting, Schema, Type};
 use runtime::config::{
     attributes::{self, CLUSTER_REFERENCE},
     timeouts,
 };
-use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Schema, Type};
 
 use crate::config::cluster_type::handle_type;
 

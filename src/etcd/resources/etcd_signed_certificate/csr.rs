@@ -1,8 +1,8 @@
 //! Validates the user's certificate signing request.
 
+use model::{Path, Problem};
 use planner::text::normalize_pem;
 use rustls::pki_types::{CertificateSigningRequestDer, pem::PemObject as _};
-use tf_plugin::{Diagnostic, Path};
 use x509_parser::{certification_request::X509CertificationRequest, prelude::FromDer as _};
 
 use crate::x509::ca_certificate::pem;
@@ -11,9 +11,9 @@ use crate::x509::ca_certificate::pem;
 const MIN_MODULUS_BYTES: usize = 257;
 
 /// The request in `text`, as PEM without anything else.
-pub(super) fn read(text: &str) -> Result<String, Diagnostic> {
+pub(super) fn read(text: &str) -> Result<String, Problem> {
     parse(text).map_err(|detail| {
-        Diagnostic::error("Invalid certificate signing request", detail).at(Path::attribute("csr"))
+        Problem::error("Invalid certificate signing request", detail).at(Path::attribute("csr"))
     })
 }
 

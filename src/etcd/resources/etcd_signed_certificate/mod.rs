@@ -7,16 +7,13 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::SignRequest;
+use model::{Path, Problem, Problems, Schema, Value};
 use planner::{
     etcd_signed_certificate::{Config, READY, Schedule},
     name::Name,
-    problem::Problems,
 };
 use runtime::{computed, diagnostics, session::new_id, setup::ready, values::text};
-use tf_plugin::{
-    Diagnostic, Diagnostics, Path, Schema, Value,
-    provider::{Change, Current, Outcome, Plan, Resource},
-};
+use tf_plugin::provider::{Change, Current, Outcome, Plan, Resource};
 
 use crate::{
     clock::now_ms,
@@ -54,15 +51,15 @@ fn config(values: &Value) -> Config {
 }
 
 /// Reads a configuration, which must be known.
-fn order(values: &Value) -> Result<Order, Diagnostics> {
-    let (handle, mut found) = (values.get("cluster"), Diagnostics::new());
+fn order(values: &Value) -> Result<Order, Problems> {
+    let (handle, mut found) = (values.get("cluster"), Problems::new());
     let cluster = cluster_handle::identify(handle, &mut found);
     let read = cluster
         .and_then(|cluster| Some((cluster, cluster_handle::read_issuer(handle, &mut found)?)));
     let (cluster, ca) = read.ok_or(found)?;
     let mut problems = Problems::default();
     let desired = config(values).read(&cluster.name, &ca.issuer, &mut problems);
-    let desired = desired.ok_or_else(|| diagnostics::problems(problems))?;
+    let desired = desired.ok_or_else(|| problems)?;
     let request = SignRequest {
         ca_directory: ca.issuer.directory.clone(),
         csr_pem: csr::read(&text(values, "csr").unwrap_or_default())?,
@@ -93,7 +90,7 @@ fn inputs(values: &Value) -> [&Value; 6] {
     ]
 }
 
-fn outcome(state: Value, diagnostics: Diagnostics) -> Outcome {
+fn outcome(state: Value, diagnostics: Problems) -> Outcome {
     Outcome {
         state,
         private: Vec::new(),
@@ -103,7 +100,7 @@ fn outcome(state: Value, diagnostics: Diagnostics) -> Outcome {
 }
 
 impl EtcdSignedCertificate {
-    async fn issue(&self, mut state: Value) -> Result<Outcome, Diagnostics> {
+    async fn issue(&self, mut state: Value) -> Result<Outcome, Problems> {
         let Order {
             cluster,
             ca,
@@ -113,8 +110,10 @@ impl EtcdSignedCertificate {
         request.serial = planner::revocation::serial(&id).unwrap_or_default();
         let failed = |why: &str, hint: &str| {
             let summary = format!("Cannot sign a client certificate for cluster {cluster}");
-            let detail = diagnostics::sentence(why) + &diagnostics::hint(hint);
-            Diagnostic::error(summary, detail).at(Path::attribute("cluster"))
+
+            Problem::error(summary, diagnostics::sentence(why))
+                .with_hint(diagnostics::sentence(hint))
+                .at(Path::attribute("cluster"))
         };
         let name = &ca.issuer.name;
         let hosts = Hosts::known(&ready(&self.0.get())?, &ca.nodes)?;
@@ -149,7 +148,7 @@ impl EtcdSignedCertificate {
         ] {
             state.set(attribute, Value::string(value));
         }
-        Ok(outcome(state, Diagnostics::new()))
+        Ok(outcome(state, Problems::new()))
     }
 }
 
@@ -163,10 +162,10 @@ impl Resource for EtcdSignedCertificate {
         schema::schema()
     }
 
-    async fn validate(&self, values: &Value) -> Diagnostics {
+    async fn validate(&self, values: &Value) -> Problems {
         let mut problems = Problems::default();
         config(values).check(&mut problems);
-        let mut found = diagnostics::problems(problems);
+        let mut found = problems;
         if let Some(Err(error)) = values.get("csr").as_str().map(csr::read) {
             found.push(error);
         }
@@ -181,7 +180,7 @@ impl Resource for EtcdSignedCertificate {
         };
         let status = Value::string(schedule.status(now_ms()));
         current.state.set("status", status);
-        Outcome::unchanged(current, Diagnostics::new())
+        Outcome::unchanged(current, Problems::new())
     }
 
     async fn plan(&self, change: Change) -> Plan {
@@ -210,13 +209,13 @@ impl Resource for EtcdSignedCertificate {
 
     async fn update(&self, change: Change) -> Outcome {
         if change.planned.is_wholly_known() {
-            return outcome(change.planned, Diagnostics::new());
+            return outcome(change.planned, Problems::new());
         }
         let result = self.issue(change.planned).await;
         result.unwrap_or_else(|diagnostics| outcome(change.prior, diagnostics))
     }
 
-    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
+    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Problems) {
         (current.private, revocation::announce(&current.state))
     }
 

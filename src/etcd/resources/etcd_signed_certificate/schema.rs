@@ -1,7 +1,7 @@
 //! The schema of `etcd_signed_certificate`.
 
+use model::{Attribute, Block, Schema, Type};
 use runtime::config::attributes::{self, CLUSTER_REFERENCE};
-use tf_plugin::{Attribute, Block, Schema, Type};
 
 use crate::{
     config::{cluster_type::handle_type, ssh},

@@ -11,11 +11,12 @@ use host::{
     Pool, Target,
     proto::{ObserveRequest, ObserveResponse},
 };
+use model::Problem;
 use planner::{
     config::node::NodeConfig,
-    etcd_status::{Cause, Health, Problem},
+    etcd_status::{Cause, Health, Symptom},
 };
-use runtime::{diagnostics::chain, ssh::BadTarget};
+use runtime::diagnostics::chain;
 
 use crate::context::Context;
 
@@ -23,7 +24,7 @@ use crate::context::Context;
 const DATA_SOURCE_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Resolves the SSH settings of a node.
-type Route = dyn Fn(&NodeConfig) -> Result<Target, BadTarget> + Send + Sync;
+type Route = dyn Fn(&NodeConfig) -> Result<Target, Problem> + Send + Sync;
 
 /// The response of a host, or the reason why it is unreachable.
 pub(super) type HostResult = Result<ObserveResponse, String>;
@@ -50,11 +51,11 @@ impl HostAccess {
     }
 
     /// One problem for each of `hosts` that failed in `results`.
-    pub(crate) fn unreachable(&self, hosts: &[NodeConfig], results: &HostResults) -> Vec<Problem> {
+    pub(crate) fn unreachable(&self, hosts: &[NodeConfig], results: &HostResults) -> Vec<Symptom> {
         let problem = |node: &NodeConfig| {
             let reason = self.reachable_target(node, results).err()?;
             let sentence = format!("{} is unreachable: {reason}", node.host);
-            Some(Problem::new(
+            Some(Symptom::new(
                 Health::Unknown,
                 Cause::HostsUnreachable,
                 sentence,
@@ -69,7 +70,7 @@ impl HostAccess {
         node: &NodeConfig,
         results: &HostResults,
     ) -> Result<Target, String> {
-        let target = (self.route)(node).map_err(|bad| bad.why)?;
+        let target = (self.route)(node).map_err(|bad| bad.cause)?;
         match results.get(&target) {
             Some(Err(reason)) => Err(reason.clone()),
             _ => Ok(target),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use model::{Attribute, Block, Problems, Schema, Type, Value};
 use planner::{config::node::NodeConfig, etcd_status::Cluster};
 use presentation::{
     html,
@@ -12,7 +13,7 @@ use runtime::{
     setup::ready,
     values::{text, texts},
 };
-use tf_plugin::{Attribute, Block, Diagnostics, Schema, Type, Value, provider::DataSource};
+use tf_plugin::provider::DataSource;
 
 use super::{Depth, HostAccess, Scope, Survey};
 use crate::context::Shared;
@@ -187,7 +188,7 @@ impl DataSource for EtcdStatus {
         }
     }
 
-    async fn read(&self, config: Value) -> (Value, Diagnostics) {
+    async fn read(&self, config: Value) -> (Value, Problems) {
         let mut state = config.clone();
         let context = match ready(&self.0.get()) {
             Ok(context) => context,
@@ -229,7 +230,7 @@ impl DataSource for EtcdStatus {
             Value::string(terminal::summary(&fleet, Style::Plain)),
         );
         state.set("html", Value::string(html::page(&fleet)));
-        (state, Diagnostics::new())
+        (state, Problems::new())
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use host::proto::ObserveRequest;
+use model::{Problems, Value};
 use planner::{
     config::node::NodeConfig,
     etcd_backup_schedule, etcd_client_certificate, etcd_cluster,
@@ -13,7 +14,6 @@ use planner::{
     observation::observed::Observed,
     release::checksums::Archives,
 };
-use tf_plugin::{Diagnostics, Value};
 
 use crate::{
     etcd_backup_schedule::EtcdBackupSchedule, etcd_client_certificate::EtcdClientCertificate,
@@ -45,7 +45,7 @@ pub(crate) enum Desired {
 
 fn read_as<K: Kind>(values: &Value, wrap: fn(Box<K::Desired>) -> Desired) -> Option<Resource> {
     // The provider block's checksums are not in the state, so binaries are not compared with them here.
-    let read = K::read(values, &Archives::default(), &mut Diagnostics::new());
+    let read = K::read(values, &Archives::default(), &mut Problems::new());
     Some(Resource {
         desired: wrap(Box::new(read.desired?)),
         nodes: read.nodes.entries,

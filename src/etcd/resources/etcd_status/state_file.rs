@@ -1,7 +1,7 @@
 //! Reads this provider's resources from a state file.
 
+use model::json;
 use serde::Deserialize;
-use tf_plugin::json;
 
 use super::resource::Resource;
 use crate::recorded::schema;

@@ -10,7 +10,7 @@ use host::{
 use planner::{
     config::node::NodeConfig,
     etcd_status::{
-        Authority, Cause, Cluster, Dependent, Finding, Fleet, Health, Problem, Timestamp, diagnose,
+        Authority, Cause, Cluster, Dependent, Finding, Fleet, Health, Symptom, Timestamp, diagnose,
     },
     name::NodeKey,
     observation::{
@@ -41,7 +41,7 @@ pub(crate) struct Scope {
 /// The result of observing a [`Scope`].
 pub(crate) struct Survey {
     resources: Vec<(Resource, Observed)>,
-    unreachable_hosts: Vec<Problem>,
+    unreachable_hosts: Vec<Symptom>,
     /// The latest lines of the hosts' operation logs, oldest first.
     pub(crate) recent_operations: Vec<String>,
 }
@@ -100,7 +100,7 @@ impl Survey {
         }
         // Wiped hosts or the wrong directory must not pass a health check.
         if self.resources.is_empty() && problems.is_empty() {
-            problems.push(Problem::new(
+            problems.push(Symptom::new(
                 Health::Unknown,
                 Cause::Resource,
                 "no cluster or CA was found",
@@ -129,7 +129,7 @@ impl Survey {
     }
 
     /// A problem for each named host that could not be observed.
-    pub(crate) fn unreachable_hosts(&self) -> &[Problem] {
+    pub(crate) fn unreachable_hosts(&self) -> &[Symptom] {
         &self.unreachable_hosts
     }
 

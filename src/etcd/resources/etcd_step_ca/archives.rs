@@ -1,8 +1,8 @@
 //! Checks at plan time that the release archives of a CA can be obtained.
 
+use model::{Problem, Problems};
 use planner::{etcd_step_ca::Desired, release::version};
 use runtime::diagnostics;
-use tf_plugin::{Diagnostic, Diagnostics};
 
 use crate::{
     download::{Error, Project, Release},
@@ -12,7 +12,7 @@ use crate::{
 
 /// Reports the archives that are missing for the architectures of these hosts. Other failures may be transient, and the
 /// apply retries them.
-pub(super) async fn check(target: &Target<Desired>, hosts: &Facts, diagnostics: &mut Diagnostics) {
+pub(super) async fn check(target: &Target<Desired>, hosts: &Facts, diagnostics: &mut Problems) {
     let downloads = &target.hosts.context().downloads;
     for architecture in architectures(hosts) {
         for (project, version) in [
@@ -28,14 +28,16 @@ pub(super) async fn check(target: &Target<Desired>, hosts: &Facts, diagnostics: 
             if let Err(error @ (Error::NoSuchRelease { .. } | Error::Unverified { .. })) =
                 downloads.offers(&release, checksum.as_ref()).await
             {
-                diagnostics.push(Diagnostic::error(
-                    format!("The archive {} is not available", release.file_name()),
-                    format!(
-                        "{} Nothing was changed.{}",
-                        diagnostics::sentence(&diagnostics::chain(&error)),
-                        diagnostics::hint(&error.hint())
-                    ),
-                ));
+                diagnostics.push(
+                    Problem::error(
+                        format!("The archive {} is not available", release.file_name()),
+                        format!(
+                            "{} Nothing was changed.",
+                            diagnostics::sentence(&diagnostics::chain(&error))
+                        ),
+                    )
+                    .with_hint(diagnostics::sentence(&error.hint())),
+                );
             }
         }
     }

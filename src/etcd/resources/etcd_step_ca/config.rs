@@ -1,16 +1,14 @@
 //! Converts a configuration or a state to the planner's types.
 
+use model::{Path, Problems, Value};
 use planner::{
     etcd_step_ca::{Config, Desired},
-    problem::Problems,
     release::checksums::Archives,
 };
 use runtime::{
     config::nodes,
-    diagnostics,
     values::{integer, record, text, texts},
 };
-use tf_plugin::{Diagnostics, Path, Value};
 
 use crate::{on_hosts::Read, x509::ca_certificate};
 
@@ -50,7 +48,7 @@ pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
 pub(super) fn read(
     values: &Value,
     archives: &Archives,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) -> Read<Desired> {
     let nodes = nodes::read(values.get("nodes"), diagnostics);
     let has_bad_nodes = diagnostics.has_errors();
@@ -65,7 +63,7 @@ pub(super) fn read(
             desired: None,
         };
     }
-    let mut bad_numbers = Diagnostics::new();
+    let mut bad_numbers = Problems::new();
     let may_issue = values.get("may_issue");
     let clusters = may_issue.as_map().into_iter().flatten();
     let mut problems = Problems::default();
@@ -104,9 +102,9 @@ pub(super) fn read(
         desired
     });
     if has_bad_nodes {
-        problems.leave_out(&["nodes", "active_node"]);
+        problems.leave_out_named(&["nodes", "active_node"]);
     }
-    diagnostics.extend(diagnostics::problems(problems));
+    diagnostics.extend(problems);
     Read {
         nodes,
         issuer: None,
@@ -116,7 +114,7 @@ pub(super) fn read(
 
 #[cfg(test)]
 mod tests {
-    use tf_plugin::Number;
+    use model::Number;
 
     use super::*;
 
@@ -129,7 +127,7 @@ mod tests {
             ("active_node", Value::string("1")),
         ]);
         let parse = |config: &Value| {
-            let mut diagnostics = Diagnostics::new();
+            let mut diagnostics = Problems::new();
             let port = read(config, &Archives::default(), &mut diagnostics)
                 .desired
                 .map(|desired| desired.port);

@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use host::proto::Consumer;
+use model::{Problem, Problems};
 use planner::etcd_step_ca::{self as planner_ca, Desired};
-use tf_plugin::{Diagnostic, Diagnostics};
 
 use super::observe;
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Rejects a plan that destroys the CA but keeps some of its consumers.
-pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> Diagnostics {
+pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> Problems {
     let consumers = registered(target).await;
     let ids = consumers.iter().map(|consumer| consumer.id.clone());
     let stay = context.in_state.stay(&target.desired.id, ids.collect());
@@ -29,7 +29,7 @@ pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> D
         }
     }
     if served.is_empty() {
-        return Diagnostics::new();
+        return Problems::new();
     }
     still_serves(&target.desired, &served).into()
 }
@@ -38,14 +38,14 @@ pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> D
 pub(super) async fn release(
     context: &Arc<Context>,
     target: &Target<Desired>,
-) -> Result<Diagnostics, Diagnostics> {
-    let (mut served, mut diagnostics) = (Vec::new(), Diagnostics::new());
+) -> Result<Problems, Problems> {
+    let (mut served, mut diagnostics) = (Vec::new(), Problems::new());
     for consumer in registered(target).await {
         if has_left(context, &consumer).await {
             continue;
         }
         let removed = remove_unfinished(context, &target.hosts, &consumer).await;
-        if removed.as_ref().is_none_or(Diagnostics::has_errors) {
+        if removed.as_ref().is_none_or(Problems::has_errors) {
             served.push(consumer.name);
         }
         diagnostics.extend(removed.unwrap_or_default());
@@ -71,15 +71,16 @@ async fn registered(target: &Target<Desired>) -> Vec<Consumer> {
     consumers
 }
 
-fn still_serves(desired: &Desired, served: &[String]) -> Diagnostic {
-    Diagnostic::error(
+fn still_serves(desired: &Desired, served: &[String]) -> Problem {
+    Problem::error(
         format!("CA {} still serves {}", desired.name, served.join(", ")),
-        format!(
-            "Without the CA, their certificates cannot be renewed, and they stop working when the \
-             certificates expire. Nothing was changed.\nHint: Destroy them first. Import a \
+        "Without the CA, their certificates cannot be renewed, and they stop working when the \
+             certificates expire. Nothing was changed.",
+    )
+    .with_hint(format!(
+        "Destroy them first. Import a \
              cluster that is not in any state with the ID NAME@HOST,HOST. If they no longer \
              exist, remove their names from {}/consumers.json on the CA's host.",
-            planner_ca::directory(desired.instance.as_ref())
-        ),
-    )
+        planner_ca::directory(desired.instance.as_ref())
+    ))
 }

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
+use model::{Problem, Problems, Schema, Value};
 use planner::{
     etcd_step_ca::Desired,
     lifecycle::{check::Stage, on_hosts::View},
@@ -22,7 +23,6 @@ use planner::{
     release::checksums::Archives,
 };
 use runtime::executor::Limits;
-use tf_plugin::{Diagnostic, Diagnostics, Schema, Value};
 
 use crate::{
     clock,
@@ -48,7 +48,7 @@ impl Kind for EtcdStepCa {
         schema::schema()
     }
 
-    fn read(values: &Value, archives: &Archives, diagnostics: &mut Diagnostics) -> Read<Desired> {
+    fn read(values: &Value, archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
         config::read(values, archives, diagnostics)
     }
 
@@ -56,8 +56,8 @@ impl Kind for EtcdStepCa {
         config::unknown(values)
     }
 
-    fn check_change(prior: &Value, planned: &Value) -> Diagnostics {
-        runtime::diagnostics::problems(crate::restore::check_change(prior, planned))
+    fn check_change(prior: &Value, planned: &Value) -> Problems {
+        crate::restore::check_change(prior, planned)
     }
 
     fn set_derived(state: &mut Value, desired: &Desired) {
@@ -81,7 +81,7 @@ impl Kind for EtcdStepCa {
         stage: Stage,
         view: &mut View<Desired>,
         config: &Value,
-        diagnostics: &mut Diagnostics,
+        diagnostics: &mut Problems,
     ) {
         authorities::note(target.hosts.context(), &view.desired);
         view.answers.now_ms = Some(clock::now_ms());
@@ -115,23 +115,27 @@ impl Kind for EtcdStepCa {
         )
     }
 
-    fn check_removal(state: &Value) -> Diagnostics {
+    fn check_removal(state: &Value) -> Problems {
         let Some(unit) = state.get("take_over_unit").as_str() else {
-            return Diagnostics::new();
+            return Problems::new();
         };
         let detail = format!(
             "{unit} stays stopped, so the previous tool's certificates are no longer renewed. Its keys stay on \
-             the hosts, even with delete_data.\nHint: To return to that CA, run `systemctl enable --now {unit}` on \
+             the hosts, even with delete_data."
+        );
+        let hint = format!(
+            "To return to that CA, run `systemctl enable --now {unit}` on \
              its former active host after the destroy."
         );
-        Diagnostic::warning(
+        Problem::warning(
             "Destroying the CA does not restart the one that it took over",
             detail,
         )
+        .with_hint(hint)
         .into()
     }
 
-    async fn plan_removal(context: &Arc<Context>, target: &Target<Desired>) -> Diagnostics {
+    async fn plan_removal(context: &Arc<Context>, target: &Target<Desired>) -> Problems {
         consumers::check(context, target).await
     }
 
@@ -139,7 +143,7 @@ impl Kind for EtcdStepCa {
         context: &Arc<Context>,
         target: &Target<Desired>,
         _state: &Value,
-    ) -> Result<Diagnostics, Diagnostics> {
+    ) -> Result<Problems, Problems> {
         consumers::release(context, target).await
     }
 }

@@ -1,13 +1,12 @@
 //! The attributes that put a CA under a parent CA or import an existing one.
 
 use host::proto::CaImport;
+use model::{Attribute, Problems, Type, Value};
 use planner::{
     etcd_step_ca::{Desired, Import, OriginConfig, View, check_period, check_usable},
-    problem::Problems,
     text::normalize_pem,
 };
-use runtime::{config::attributes::certificate_domain, diagnostics, values::text};
-use tf_plugin::{Attribute, Diagnostics, Type, Value};
+use runtime::{config::attributes::certificate_domain, values::text};
 
 use crate::x509::ca_certificate;
 
@@ -87,7 +86,7 @@ pub(super) fn read(values: &Value, problems: &mut Problems) -> OriginConfig {
 
 /// Checks the parts of an import that the planner cannot read: the write-only key, and the content
 /// of the certificate's file.
-pub(super) fn check_import(view: &View, config: &Value) -> Diagnostics {
+pub(super) fn check_import(view: &View, config: &Value) -> Problems {
     let mut problems = Problems::default();
     let key = config.get("import_key");
     match &view.desired.origin.import {
@@ -102,11 +101,13 @@ pub(super) fn check_import(view: &View, config: &Value) -> Diagnostics {
                 );
             }
         }
-        _ if key.as_str().is_some() => problems.error(
-            &["import_key"],
-            "import_key requires import_certificate",
-            "Set import_certificate to the key's certificate, or remove import_key.",
-        ),
+        _ if key.as_str().is_some() => {
+            problems.error(
+                &["import_key"],
+                "import_key requires import_certificate",
+                "Set import_certificate to the key's certificate, or remove import_key.",
+            );
+        }
         Some(Import::Files { certificate, .. }) => {
             let host = view.observed.host(&view.desired.active);
             let found = host.and_then(|host| {
@@ -125,7 +126,7 @@ pub(super) fn check_import(view: &View, config: &Value) -> Diagnostics {
         }
         None => {}
     }
-    diagnostics::problems(problems)
+    problems
 }
 
 /// What the helper is to import. `None` once the CA exists, so that the key is sent only once.

@@ -1,12 +1,12 @@
 //! The `restore` block of a CA: finds the backup of its keys, and encrypts it to a helper.
 
+use model::{Attribute, NestedBlock, Path, Problem, Problems, Type, Value};
 use planner::{
     etcd_backup_schedule::ca_subject,
     etcd_step_ca::{Desired, View, backup_to_restore},
     timestamp::rfc3339,
 };
 use runtime::diagnostics::HostError;
-use tf_plugin::{Attribute, Diagnostic, Diagnostics, NestedBlock, Path, Type, Value};
 use tokio::io::AsyncReadExt as _;
 use zeroize::Zeroizing;
 
@@ -52,10 +52,10 @@ async fn find(desired: &Desired, config: &Value) -> Result<Backup, Error> {
 }
 
 /// Reports the backup that an apply would restore, or why it cannot.
-pub(super) async fn announce(view: &View, config: &Value) -> Diagnostics {
+pub(super) async fn announce(view: &View, config: &Value) -> Problems {
     let desired = &view.desired;
     if backup_to_restore(desired, &view.observed).is_none() {
-        return Diagnostics::new();
+        return Problems::new();
     }
     match find(desired, config).await {
         Ok(backup) => {
@@ -66,14 +66,14 @@ pub(super) async fn announce(view: &View, config: &Value) -> Diagnostics {
                 "No reachable node has its keys.{} Certificates under its root remain valid.",
                 taken.unwrap_or_default()
             );
-            Diagnostic::warning(
+            Problem::warning(
                 format!("CA {} will be restored from {}", desired.name, backup.name),
                 detail,
             )
             .at(Path::attribute("restore").member("from"))
             .into()
         }
-        Err(error) => error.diagnostic(false).into(),
+        Err(error) => error.problem(false).into(),
     }
 }
 
@@ -85,10 +85,7 @@ pub(super) async fn seal(
 ) -> Result<Vec<u8>, HostError> {
     let backup = find(desired, config)
         .await
-        .map_err(|error| HostError::Refused {
-            hint: error.hint(),
-            why: error.to_string(),
-        })?;
+        .map_err(|error| HostError::refused(error.to_string(), error.hint()))?;
     let ((content, feeding), mut archive) = (backup.read().await?, Vec::with_capacity(MAX_BYTES));
     let read = content
         .take(MAX_BYTES as u64)
@@ -101,10 +98,10 @@ pub(super) async fn seal(
         .and_then(Result::err)
         .or_else(|| read.err().map(|error| error.to_string()))
     {
-        return Err(HostError::Refused {
-            why: format!("backup {} cannot be read: {why}", backup.name),
-            hint: "Set restore.from to another backup.".to_owned(),
-        });
+        return Err(HostError::refused(
+            format!("backup {} cannot be read: {why}", backup.name),
+            "Set restore.from to another backup.",
+        ));
     }
     Ok(store::seal(&archive, &[recipient])?)
 }

@@ -1,7 +1,7 @@
 //! The schema of `etcd_step_ca`.
 
+use model::{Attribute, Block, Schema, Type};
 use runtime::config::{attributes, timeouts};
-use tf_plugin::{Attribute, Block, Schema, Type};
 
 use super::{origin, restore};
 use crate::config::issuer_handle;

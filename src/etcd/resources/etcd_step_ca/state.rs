@@ -1,11 +1,11 @@
 //! Writes a CA's computed attributes to the state.
 
+use model::{Problems, Value};
 use planner::{
     etcd_step_ca::{Desired, Observed},
     lifecycle::on_hosts::OnHosts as _,
 };
 use runtime::{computed, config::nodes};
-use tf_plugin::{Diagnostics, Value};
 
 use crate::config::issuer_handle;
 
@@ -13,7 +13,7 @@ use crate::config::issuer_handle;
 /// root exists.
 pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
     let handle = desired.issuer();
-    let nodes = nodes::read(state.get("nodes"), &mut Diagnostics::new());
+    let nodes = nodes::read(state.get("nodes"), &mut Problems::new());
     state.set(
         "urls",
         Value::strings(handle.urls.iter().map(String::as_str)),

@@ -8,6 +8,7 @@ use host::proto::{
     EnsureRequest, InitialiseCaRequest, OfferKeyRequest, PlaceCaRequest, RetireCaRequest,
     SealCaRequest, control_unit_request::Verb,
 };
+use model::Value;
 use planner::{
     etcd_step_ca::{self as planner_ca, Desired, Observed, Step},
     host::item::Item,
@@ -20,7 +21,6 @@ use runtime::{
     executor::{Ensure, Limits, Next, Retry, Work},
     mutex::held,
 };
-use tf_plugin::Value;
 use tokio::time::{Instant, timeout};
 
 use super::{observe, origin, restore};
@@ -317,15 +317,15 @@ impl CaWork<'_> {
                 fact.error
             )));
         }
-        Err(HostError::Refused {
-            why: format!(
+        Err(HostError::refused(
+            format!(
                 "step-ca on {} is not responding {} s after it was started: {}",
                 self.desired.label(key),
                 limit.as_secs(),
                 fact.error
             ),
-            hint: requests::journal(&self.unit(), &self.hosts.target(key).host),
-        })
+            requests::journal(&self.unit(), &self.hosts.target(key).host),
+        ))
     }
 }
 

@@ -1,17 +1,17 @@
 //! The start of a creation on hosts: reserving its name and ports, and detecting what it replaces
 //! or resumes.
 
+use model::{Path, Problem, Problems, Value};
 use planner::{
     lifecycle::on_hosts::{self, OnHosts},
     name::Name,
     observation::{facts::Fact, observed::Observed},
 };
 use runtime::{
-    diagnostics::{HostError, ToDiagnostic},
+    diagnostics::{HostError, ToProblem},
     setup::ready,
     values::text,
 };
-use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use crate::{
     context::{Context, Setup, When},
@@ -30,7 +30,7 @@ pub(crate) fn note<D: OnHosts>(setup: &Setup, state: &Value) {
 
 /// Refuses to replace a protected object. Core plans the new object with the private state of the old one, so this works
 /// even if the new one has other hosts, or values that are not known yet.
-pub(crate) fn check_replacement<D: OnHosts>(setup: &Setup, private: &[u8]) -> Diagnostics {
+pub(crate) fn check_replacement<D: OnHosts>(setup: &Setup, private: &[u8]) -> Problems {
     let known = Observed::load(private).ok().flatten().unwrap_or_default();
     let mut owners = known
         .hosts
@@ -39,7 +39,7 @@ pub(crate) fn check_replacement<D: OnHosts>(setup: &Setup, private: &[u8]) -> Di
     let replaced = ready(setup)
         .ok()
         .and_then(|context| owners.find_map(|owner| context.in_state.get(&owner.id)));
-    replaced.map_or_else(Diagnostics::new, |state| protected(&state, D::WHAT))
+    replaced.map_or_else(Problems::new, |state| protected(&state, D::WHAT))
 }
 
 /// Reserves the name of a planned creation, and returns the ID of the object that it replaces.
@@ -49,8 +49,8 @@ pub(crate) fn plan(
     owner: &str,
     what: &str,
     facts: &Facts,
-    diagnostics: &mut Diagnostics,
-) -> Result<Option<String>, Diagnostics> {
+    diagnostics: &mut Problems,
+) -> Result<Option<String>, Problems> {
     let context = hosts.context();
     let replaced = replaced(context, owner, what, facts, diagnostics)?;
     let names = hosts.keys().map(|key| hosts.target(key).host.as_str());
@@ -62,16 +62,17 @@ pub(crate) fn plan(
 
 /// Reserves the ports of a planned creation. The hosts cannot detect a conflict between two
 /// creations in the same plan.
-pub(crate) fn take_ports(hosts: &Hosts, ports: &[(&str, u16)], diagnostics: &mut Diagnostics) {
+pub(crate) fn take_ports(hosts: &Hosts, ports: &[(&str, u16)], diagnostics: &mut Problems) {
     for (attribute, port) in ports {
         let names = hosts.keys().map(|key| hosts.target(key).host.as_str());
         let claim = format!("port {port}");
         if !hosts.context().names.take(When::Planned, &claim, names) {
-            let error = Diagnostic::error(
+            let error = Problem::error(
                 format!("Two resources use port {port}"),
                 "Another new resource in this configuration uses the same port on the same \
-                 hosts.\nHint: Give each resource its own ports.",
-            );
+                 hosts.",
+            )
+            .with_hint("Give each resource its own ports.");
             diagnostics.push(error.at(Path::attribute(*attribute)));
         }
     }
@@ -79,7 +80,7 @@ pub(crate) fn take_ports(hosts: &Hosts, ports: &[(&str, u16)], diagnostics: &mut
 
 /// Reserves the name on the observed machines when a creation starts. Fails if another creation in
 /// this run has it.
-pub(crate) fn begin(context: &Context, owner: &str, facts: &Facts) -> Result<(), Diagnostics> {
+pub(crate) fn begin(context: &Context, owner: &str, facts: &Facts) -> Result<(), Problems> {
     let machines = facts.values().filter_map(Fact::known);
     let machines = machines.map(|host| host.machine_id.as_str());
     if context.names.take(When::Created, owner, machines) {
@@ -90,19 +91,22 @@ pub(crate) fn begin(context: &Context, owner: &str, facts: &Facts) -> Result<(),
 }
 
 /// The error for a creation that failed before its first step.
-pub(crate) fn start_failed<D: OnHosts>(desired: &D, error: &HostError) -> Diagnostics {
+pub(crate) fn start_failed<D: OnHosts>(desired: &D, error: &HostError) -> Problems {
     let summary = format!("Creation of {} {} could not start", D::WHAT, desired.name());
-    error.diagnostic(summary).into()
+    error.problem(summary).into()
 }
 
 /// The error for two resources with the same name on the same hosts.
-fn duplicate_name(owner: &str) -> Diagnostic {
+fn duplicate_name(owner: &str) -> Problem {
     let (kind, name) = owner.split_once('/').unwrap_or_default();
-    Diagnostic::error(
+    Problem::error(
         format!("Two {kind} resources are named {name}"),
         "Another new resource in this configuration has the same name on the same hosts. Both \
          would own the same files, and destroying one would destroy the other. Nothing was \
-         changed.\nHint: Give each resource a unique name, such as name = each.key with \
+         changed.",
+    )
+    .with_hint(
+        "Give each resource a unique name, such as name = each.key with \
          for_each.",
     )
     .at(Path::attribute("name"))
@@ -115,8 +119,8 @@ fn replaced(
     owner: &str,
     what: &str,
     facts: &Facts,
-    diagnostics: &mut Diagnostics,
-) -> Result<Option<String>, Diagnostics> {
+    diagnostics: &mut Problems,
+) -> Result<Option<String>, Problems> {
     let Some((id, state)) = context.in_state.on(owner, facts) else {
         return Ok(None);
     };
@@ -126,6 +130,7 @@ fn replaced(
     }
     let name = state.get("name").as_str().unwrap_or_default();
     diagnostics.warning(
+        Path::NONE,
         format!("The {what} {name} exists on its hosts and would be recreated"),
         format!(
             "If this is a replacement, the existing one is destroyed first, and delete_data \

@@ -4,19 +4,19 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use host::proto::RemoveRequest;
+use model::{Path, Problem, Problems, Value};
 use planner::etcd_cluster::names;
-use runtime::diagnostics::ToDiagnostic;
-use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
+use runtime::diagnostics::ToProblem;
 
 use crate::{clock::now_ms, remote::hosts::Hosts};
 
 /// Returns an error if `deletion_protection` is enabled.
-pub(crate) fn protected(state: &Value, what: &str) -> Diagnostics {
+pub(crate) fn protected(state: &Value, what: &str) -> Problems {
     if state.get("deletion_protection").as_bool() == Some(false) {
-        return Diagnostics::new();
+        return Problems::new();
     }
     let name = state.get("name").as_str().unwrap_or_default();
-    Diagnostic::error(
+    Problem::error(
         format!("The {what} {name} is protected from deletion"),
         "Nothing was changed.\nHint: To destroy it, set deletion_protection = false, apply, and \
          then destroy. If the plan replaces it unexpectedly, remove the -replace option, or run \
@@ -36,7 +36,7 @@ pub(crate) async fn remove(
     owner: &str,
     limit: Duration,
     holds: &str,
-) -> Diagnostics {
+) -> Problems {
     let id = state.get("id").as_str().unwrap_or_default();
     let delete_data = state.get("delete_data").as_bool() == Some(true);
     let forget = state.get("forget_unreachable").as_bool() == Some(true);
@@ -52,7 +52,7 @@ pub(crate) async fn remove(
         });
         async move { (key, tokio::time::timeout(limit, removal).await) }
     });
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     // Core shows only the first of several warnings with the same summary, so these name the owner.
     for (key, removal) in join_all(removals).await {
         let host = &hosts.target(key).host;
@@ -60,41 +60,27 @@ pub(crate) async fn remove(
             Ok(Ok(response)) => {
                 for kept in response.kept {
                     tracing::info!(host, path = kept, "data was moved aside");
-                    diagnostics.warning(
-                        format!("Data of {owner} is kept on {host}"),
-                        format!(
+                    diagnostics.warning(Path::NONE, format!("Data of {owner} is kept on {host}"), format!(
                             "It was moved to {kept}.{holds} Delete it when you no longer need it."
-                        ),
-                    );
+                        ));
                 }
             }
-            Ok(Err(error)) if forget && error.is_unreachable() => diagnostics.warning(
-                format!("Host {host} of {owner} was forgotten"),
-                format!(
-                    "The host is unreachable ({}). Its files and units were not removed, and the \
-                     units will start if it comes back.\nHint: If the host comes back, run this \
-                     command on it:\n  {}",
-                    error.line(),
-                    names::leave_command(owner, id)
-                ),
-            ),
+            Ok(Err(error)) if forget && error.is_unreachable() => diagnostics.warning(Path::NONE, format!("Host {host} of {owner} was forgotten"), format!("The host is unreachable ({}). Its files and units were not removed, and the \
+                     units will start if it comes back.", error.line())).hint(format!("If the host comes back, run this \
+                     command on it:\n  {}", names::leave_command(owner, id))),
             Ok(Err(error)) => {
-                let mut diagnostic = error.diagnostic(format!("Deleting from {host} failed"));
+                let mut diagnostic = error.problem(format!("Deleting from {host} failed"));
                 if error.is_unreachable() {
-                    diagnostic.detail.push_str(
-                        "\nIf the host is permanently lost, set forget_unreachable = true and \
+                    diagnostic.add_line("If the host is permanently lost, set forget_unreachable = true and \
                          apply. If you were destroying the resource, then run the destroy again.",
                     );
                 }
                 diagnostics.push(diagnostic);
             }
-            Err(_) => diagnostics.error(
-                format!("Deleting from {host} timed out"),
-                format!(
+            Err(_) => { diagnostics.error(Path::NONE, format!("Deleting from {host} timed out"), format!(
                     "The deletion did not finish within {} s. Run the destroy again to resume it.",
                     limit.as_secs()
-                ),
-            ),
+                )); },
         }
     }
     diagnostics

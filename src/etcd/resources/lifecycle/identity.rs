@@ -1,7 +1,8 @@
 //! The identity by which Terraform Core imports and lists a resource on hosts.
 
+use model::{Problems, Value};
 use runtime::config::nodes;
-use tf_plugin::{Diagnostics, Value, provider::Identity};
+use tf_plugin::provider::Identity;
 
 /// The identity schema of a resource on hosts.
 pub(crate) fn schema() -> Identity {
@@ -18,7 +19,7 @@ pub(crate) fn schema() -> Identity {
 }
 
 pub(crate) fn of(state: &Value) -> Value {
-    let read = nodes::read(state.get("nodes"), &mut Diagnostics::new());
+    let read = nodes::read(state.get("nodes"), &mut Problems::new());
     let hosts: Vec<&str> = read
         .entries
         .values()

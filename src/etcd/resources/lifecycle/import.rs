@@ -4,12 +4,10 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use host::proto::ObserveRequest;
+use model::{Problem, Problems, Schema, Value, json};
 use planner::config::node::NodeConfig;
-use runtime::{diagnostics::ToDiagnostic, setup::ready};
-use tf_plugin::{
-    Diagnostic, Diagnostics, Schema, Value, json,
-    provider::{Import, Outcome},
-};
+use runtime::{diagnostics::ToProblem, setup::ready};
+use tf_plugin::provider::{Import, Outcome};
 
 use crate::{
     context::{Context, Setup},
@@ -52,7 +50,7 @@ pub(crate) async fn import(setup: &Setup, kind: &str, schema: &Schema, target: &
         find(&context, kind, schema, target).await
     };
     match found.await {
-        Ok(state) => present(state, Vec::new(), Diagnostics::new()),
+        Ok(state) => present(state, Vec::new(), Problems::new()),
         Err(diagnostics) => Outcome::failed(diagnostics),
     }
 }
@@ -63,9 +61,9 @@ async fn find(
     kind: &str,
     schema: &Schema,
     target: &Import,
-) -> Result<Value, Diagnostics> {
+) -> Result<Value, Problems> {
     let Some((name, list)) = split(target) else {
-        return Err(Diagnostic::error(
+        return Err(Problem::error(
             "Invalid import ID",
             "The ID has the form NAME@HOST[,HOST…]: the resource's name and the hosts that it \
              runs on, such as k8s@10.0.1.10,10.0.1.11,10.0.1.12.",
@@ -94,7 +92,7 @@ async fn find(
     let (facts, failures) = observe_hosts(&hosts, &owner, OBSERVE_TIMEOUT, request).await;
     if let Some(error) = failures.first() {
         return Err(error
-            .diagnostic(format!(
+            .problem(format!(
                 "Cannot import {name}: a host could not be observed"
             ))
             .into());
@@ -106,16 +104,19 @@ async fn find(
         .collect();
     found.sort();
     let Some((id, manifest)) = found.first() else {
-        return Err(Diagnostic::error(
+        return Err(Problem::error(
             format!("There is no {owner} on {}", list.join(", ")),
-            "This provider has not created a resource with that name on these hosts.\nHint: To \
+            "This provider has not created a resource with that name on these hosts.",
+        )
+        .with_hint(
+            "To \
              list the resources on a host, run `sudo /opt/etcd-node/current/etcd-node status` on \
              it.",
         )
         .into());
     };
     if let Some((other, _)) = found.iter().find(|(other, _)| other != id) {
-        return Err(Diagnostic::error(
+        return Err(Problem::error(
             format!("The hosts have different resources named {name}"),
             format!(
                 "One has the ID {id}, and another has the ID {other}. List only the hosts of the \
@@ -125,7 +126,7 @@ async fn find(
         .into());
     }
     recorded(schema, id, manifest).ok_or_else(|| {
-        Diagnostic::error(
+        Problem::error(
             format!("Cannot import {owner}"),
             "This provider version cannot read the record on its hosts. If a newer version \
              created it, use that version.",
@@ -187,7 +188,7 @@ pub(crate) fn reset_ssh_settings(value: &mut Value) {
 
 #[cfg(test)]
 mod tests {
-    use tf_plugin::Type;
+    use model::Type;
 
     use super::*;
 

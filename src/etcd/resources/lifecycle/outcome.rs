@@ -1,15 +1,13 @@
 //! Builds the results of read, create, update and delete for Core.
 
+use model::{Problems, Value};
 use runtime::config::settings::with_settings;
-use tf_plugin::{
-    Diagnostics, Value,
-    provider::{Change, Current, Outcome},
-};
+use tf_plugin::provider::{Change, Current, Outcome};
 
 use crate::lifecycle::identity;
 
 /// An object with its identity.
-pub(crate) fn present(state: Value, private: Vec<u8>, diagnostics: Diagnostics) -> Outcome {
+pub(crate) fn present(state: Value, private: Vec<u8>, diagnostics: Problems) -> Outcome {
     let identity = identity::of(&state);
     Outcome {
         state,
@@ -42,11 +40,11 @@ pub(crate) fn without_hosts(change: &Change) -> Option<Outcome> {
     }
     state
         .is_wholly_known()
-        .then(|| present(state, change.private.clone(), Diagnostics::new()))
+        .then(|| present(state, change.private.clone(), Problems::new()))
 }
 
 /// The result for an object that no longer exists.
-pub(crate) fn removed(diagnostics: Diagnostics) -> Outcome {
+pub(crate) fn removed(diagnostics: Problems) -> Outcome {
     Outcome {
         state: Value::Null,
         private: Vec::new(),
@@ -56,12 +54,12 @@ pub(crate) fn removed(diagnostics: Diagnostics) -> Outcome {
 }
 
 /// The result of a creation. A failed creation stores nothing, so nothing is tainted.
-pub(crate) fn created(result: Result<Outcome, Diagnostics>) -> Outcome {
+pub(crate) fn created(result: Result<Outcome, Problems>) -> Outcome {
     result.unwrap_or_else(Outcome::failed)
 }
 
 /// The result of an update. After an error, only the settings change.
-pub(crate) fn updated(change: Change, result: Result<Outcome, Diagnostics>) -> Outcome {
+pub(crate) fn updated(change: Change, result: Result<Outcome, Problems>) -> Outcome {
     result.unwrap_or_else(|diagnostics| {
         let state = with_settings(&change.prior, &change.planned);
         present(state, change.private, diagnostics)
@@ -70,7 +68,7 @@ pub(crate) fn updated(change: Change, result: Result<Outcome, Diagnostics>) -> O
 
 /// The result of a deletion. After an error the object stays in the state, and the next deletion
 /// resumes.
-pub(crate) fn deleted(current: Current, result: Result<Diagnostics, Diagnostics>) -> Outcome {
+pub(crate) fn deleted(current: Current, result: Result<Problems, Problems>) -> Outcome {
     match result {
         Ok(diagnostics) => removed(diagnostics),
         Err(diagnostics) => Outcome::unchanged(current, diagnostics),
@@ -115,7 +113,7 @@ mod tests {
         // The settings change together with something that needs the hosts.
         let more = object(Value::unknown(), Value::Bool(true), 2);
         assert!(without_hosts(&change(&prior, &more)).is_none());
-        let failed = updated(change(&prior, &more), Err(Diagnostics::new()));
+        let failed = updated(change(&prior, &more), Err(Problems::new()));
         assert_eq!(failed.state, stored);
     }
 

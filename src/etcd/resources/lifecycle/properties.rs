@@ -1,7 +1,8 @@
 //! Property tests of the parser of import IDs.
 
+use model::Value;
 use property::check_mutations;
-use tf_plugin::{Value, provider::Import};
+use tf_plugin::provider::Import;
 
 use super::import::split;
 

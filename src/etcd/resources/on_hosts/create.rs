@@ -1,6 +1,7 @@
 //! Creates a resource, or resumes an interrupted creation.
 
 use futures::future::join;
+use model::{Problem, Problems, Value};
 use planner::{
     lifecycle::{
         check::Stage,
@@ -10,14 +11,11 @@ use planner::{
 };
 use runtime::{
     config::timeouts::{self, limits},
-    diagnostics::{self, errors},
+    diagnostics,
     executor::Error,
     setup::ready,
 };
-use tf_plugin::{
-    Diagnostic, Diagnostics, Value,
-    provider::{Change, Outcome},
-};
+use tf_plugin::provider::{Change, Outcome};
 
 use super::{
     Job, Kind, Target, generation,
@@ -41,8 +39,8 @@ pub(super) async fn create<K: Kind>(setup: &Setup, change: Change) -> Outcome {
 pub(super) async fn recreate<K: Kind>(
     setup: &Setup,
     change: &Change,
-) -> Option<Result<Outcome, Diagnostics>> {
-    let (context, ignored) = (ready(setup).ok()?, &mut Diagnostics::new());
+) -> Option<Result<Outcome, Problems>> {
+    let (context, ignored) = (ready(setup).ok()?, &mut Problems::new());
     let [mut stored, planned] =
         [&change.prior, &change.planned].map(|values| K::read(values, &context.archives, ignored));
     let (before, desired) = stored.desired.zip(planned.desired)?;
@@ -61,24 +59,24 @@ pub(super) async fn recreate<K: Kind>(
         let (facts, failures) =
             observe_hosts(&hosts, &before.owner(), PROBE_TIMEOUT, request).await;
         if let Some(error) = failures.iter().find(|error| !error.is_unreachable()) {
-            let detail = format!(
-                "{}\nHint: Power it off. If another machine has its address now, run `tofu state rm` for this resource, and apply again.",
-                diagnostics::sentence(&error.line())
-            );
+            let detail = diagnostics::sentence(&error.line());
+            let hint = "Power it off. If another machine has its address now, run `tofu state rm` for this resource, and apply again.";
             return Err(
-                Diagnostic::error("A host that was declared lost still answers", detail).into(),
+                Problem::error("A host that was declared lost still answers", detail)
+                    .with_hint(hint)
+                    .into(),
             );
         }
         let problems = refuse_survivors(&before, &Observed::of(facts));
         if problems.has_errors() {
-            return Err(diagnostics::problems(problems));
+            return Err(problems);
         }
         try_create::<K>(setup, change).await
     };
     Some(Box::pin(recreated).await)
 }
 
-async fn try_create<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, Diagnostics> {
+async fn try_create<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, Problems> {
     let context = ready(setup)?;
     let target = Target::read::<K>(&context, &change.planned)?;
     let owner = target.desired.owner();
@@ -97,7 +95,7 @@ async fn try_create<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, 
 async fn admitted<K: Kind>(
     target: &Target<K::Desired>,
     change: &Change,
-) -> Result<View<K::Desired>, Diagnostics> {
+) -> Result<View<K::Desired>, Problems> {
     let Target { hosts, desired, .. } = target;
     let limit = timeouts::limit(&change.planned, "read");
     let request = |key: &_| K::request(desired, key, Stage::Creation);
@@ -111,7 +109,7 @@ async fn admitted<K: Kind>(
     if let (false, Ok(Some(known))) = (change.prior.is_null(), Observed::load(&change.private)) {
         view.observed = view.observed.with_revoked(&known.revoked());
     }
-    let mut found = Diagnostics::new();
+    let mut found = Problems::new();
     K::query(
         target,
         Stage::Creation,
@@ -120,12 +118,9 @@ async fn admitted<K: Kind>(
         &mut found,
     )
     .await;
-    found.extend(diagnostics::problems(K::Desired::check(
-        Stage::Creation,
-        &view,
-    )));
+    found.extend(K::Desired::check(Stage::Creation, &view));
     if found.has_errors() {
-        return Err(errors(&found));
+        return Err(found.errors());
     }
     Ok(view)
 }
@@ -135,7 +130,7 @@ async fn create_locked<K: Kind>(
     target: &Target<K::Desired>,
     locked: &Locked<'_>,
     change: &Change,
-) -> Result<Outcome, Diagnostics> {
+) -> Result<Outcome, Problems> {
     // The lock's previous holder may have created the resource meanwhile.
     let view = admitted::<K>(target, change).await?;
     let hosts = &target.hosts;
@@ -173,7 +168,7 @@ async fn create_locked<K: Kind>(
     }
     let what = format!("Creation of {} {}", K::Desired::WHAT, desired.name());
     let outcome = match std::mem::replace(&mut ran.result, Ok(())) {
-        Ok(()) => stored::<K>(change, &desired, ran, Diagnostics::new()),
+        Ok(()) => stored::<K>(change, &desired, ran, Problems::new()),
         // It may already hold data, so it must be stored in the state and not be tainted.
         Err(error) if ran.exists => {
             let failure = diagnostics::run(&what, &error, "");
@@ -203,7 +198,7 @@ async fn create_locked<K: Kind>(
 }
 
 /// The warning that replaces the error of a creation (ADR 5). It has no attribute, so the CLI shows it before the others.
-fn incomplete<D: OnHosts>(desired: &D, observed: &Observed, failure: &Diagnostic) -> Diagnostic {
+fn incomplete<D: OnHosts>(desired: &D, observed: &Observed, failure: &Problem) -> Problem {
     let (condition, next) = if desired.has_lost_quorum(observed) {
         (
             "is incomplete and has lost quorum",
@@ -212,14 +207,14 @@ fn incomplete<D: OnHosts>(desired: &D, observed: &Observed, failure: &Diagnostic
     } else {
         ("is incomplete", "Apply again")
     };
-    Diagnostic::warning(
+    Problem::warning(
         format!("The {} {} {condition}", D::WHAT, desired.name()),
         format!(
             "The creation failed, even if the apply reports success. Status: {}.\n\n{}. {}\nThe {} is in the state. {next} to \
              complete it in place.",
             desired.status(observed),
             failure.summary,
-            failure.detail,
+            failure.detail(),
             D::WHAT
         ),
     )

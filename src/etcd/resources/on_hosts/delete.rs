@@ -1,5 +1,6 @@
 //! Removes a resource from its hosts.
 
+use model::{Problems, Value};
 use planner::{
     lifecycle::{
         check::Stage,
@@ -7,16 +8,8 @@ use planner::{
     },
     observation::observed::Observed,
 };
-use runtime::{
-    config::timeouts,
-    diagnostics::{self, ToDiagnostic},
-    setup::ready,
-    values,
-};
-use tf_plugin::{
-    Diagnostics, Value,
-    provider::{Current, Outcome},
-};
+use runtime::{config::timeouts, diagnostics::ToProblem, setup::ready, values};
+use tf_plugin::provider::{Current, Outcome};
 
 use super::{Kind, Target, generation};
 use crate::{
@@ -26,7 +19,7 @@ use crate::{
 };
 
 /// Checks a planned removal.
-pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current) -> Diagnostics {
+pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current) -> Problems {
     let (state, known) = (
         &current.state,
         Observed::load(&current.private)
@@ -57,7 +50,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current) -> Diagnosti
 }
 
 /// Checks that need no host. They run again at apply: Core does not plan the removal that is part of a replacement.
-fn check<K: Kind>(state: &Value) -> Diagnostics {
+fn check<K: Kind>(state: &Value) -> Problems {
     let mut diagnostics = deletion::protected(state, K::Desired::WHAT);
     diagnostics.extend(K::check_removal(state));
     diagnostics
@@ -68,7 +61,7 @@ pub(super) async fn delete<K: Kind>(setup: &Setup, current: Current) -> Outcome 
     deleted(current, result)
 }
 
-async fn try_delete<K: Kind>(setup: &Setup, current: &Current) -> Result<Diagnostics, Diagnostics> {
+async fn try_delete<K: Kind>(setup: &Setup, current: &Current) -> Result<Problems, Problems> {
     let state = &current.state;
     let checked = check::<K>(state);
     if checked.has_errors() {
@@ -100,13 +93,13 @@ async fn try_delete<K: Kind>(setup: &Setup, current: &Current) -> Result<Diagnos
 pub(super) async fn remove_from_hosts<K: Kind>(
     target: &Target<K::Desired>,
     state: &Value,
-) -> Result<Diagnostics, Diagnostics> {
+) -> Result<Problems, Problems> {
     let Target { hosts, desired, .. } = target;
     let limit = timeouts::limit(state, "read");
     let (facts, _) = K::observe(target, Stage::Removal, limit).await;
     // Without its ledger, a host would remove what other resources need and leave this one running.
     let view = View::of(desired.clone(), Observed::of(facts));
-    let mut diagnostics = diagnostics::problems(K::Desired::check(Stage::Removal, &view));
+    let mut diagnostics = K::Desired::check(Stage::Removal, &view);
     if diagnostics.has_errors() {
         return Err(diagnostics);
     }
@@ -115,7 +108,7 @@ pub(super) async fn remove_from_hosts<K: Kind>(
         .await
         .map_err(|error| {
             let what = K::Desired::WHAT;
-            error.diagnostic(format!(
+            error.problem(format!(
                 "Removal of {what} {} could not start",
                 desired.name()
             ))

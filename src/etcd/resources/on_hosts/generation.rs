@@ -2,14 +2,15 @@
 
 use futures::future::join_all;
 use host::proto::{EnsureRequest, File, Item, ObserveRequest, item};
+use model::{Attribute, Problems, Type, Value, json::to_json};
 use planner::{
     host::rendered_file::sha256,
     lifecycle::{on_hosts::OnHosts as _, state_age::StateAge},
     observation::{generation::Generation, observed::Observed},
 };
-use runtime::{config::settings::SETTINGS, diagnostics, values::text};
+use runtime::{config::settings::SETTINGS, values::text};
 use serde_json::Value as Json;
-use tf_plugin::{Attribute, Diagnostics, Type, Value, json::to_json, provider::Change};
+use tf_plugin::provider::Change;
 
 use super::{Kind, OBSERVE_TIMEOUT, Target, titled};
 use crate::{
@@ -56,21 +57,18 @@ fn drop_unset(value: &mut Json) {
 }
 
 /// Refuses a state that is behind, unless `config` lets it catch up. A destroy has none.
-pub(super) fn check<K: Kind>(state: &Value, config: Option<&Value>, age: &StateAge) -> Diagnostics {
+pub(super) fn check<K: Kind>(state: &Value, config: Option<&Value>, age: &StateAge) -> Problems {
     if age.missed().is_none() {
-        return Diagnostics::new();
+        return Problems::new();
     }
     let name = text(state, "name").unwrap_or_default();
     let hosts = text(&identity::of(state), "hosts").unwrap_or_default();
     let (what, digest) = (titled::<K::Desired>(&name), config.map(digest::<K>));
-    diagnostics::problems(age.check(&what, &format!("{name}@{hosts}"), digest.as_deref()))
+    age.check(&what, &format!("{name}@{hosts}"), digest.as_deref())
 }
 
 /// Like [`check`] for a destroy, with fresh facts.
-pub(super) async fn check_removal<K: Kind>(
-    target: &Target<K::Desired>,
-    state: &Value,
-) -> Diagnostics {
+pub(super) async fn check_removal<K: Kind>(target: &Target<K::Desired>, state: &Value) -> Problems {
     let owner = target.desired.owner();
     let request = |_: &_| ObserveRequest {
         owners: vec![owner.clone()],

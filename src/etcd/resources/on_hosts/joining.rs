@@ -1,6 +1,7 @@
 //! Plan-time checks of the hosts that a change adds to a resource.
 
 use futures::future::join_all;
+use model::{Path, Problem, Problems};
 use planner::{
     lifecycle::{
         check::Stage,
@@ -11,7 +12,6 @@ use planner::{
     observation::{facts::Fact, observed::Observed},
 };
 use runtime::diagnostics;
-use tf_plugin::{Diagnostic, Diagnostics, Path};
 
 use super::{Kind, Target, observe::PROBE_TIMEOUT};
 use crate::{
@@ -24,7 +24,7 @@ use crate::{
 pub(crate) async fn check_joining<K: Kind>(
     target: &Target<K::Desired>,
     view: &View<K::Desired>,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) -> Facts {
     let Some(before) = &view.before else {
         return Facts::new();
@@ -50,7 +50,7 @@ pub(crate) async fn check_joining<K: Kind>(
                 facts.insert(key.clone(), Fact::Known(host));
             }
             Err(cause) => {
-                let warning = Diagnostic::warning(
+                let warning = Problem::warning(
                     format!(
                         "Host {} cannot be checked yet",
                         target.hosts.target(key).host
@@ -68,13 +68,10 @@ pub(crate) async fn check_joining<K: Kind>(
         joining,
         ..View::of(view.desired.clone(), Observed::of(facts.clone()))
     };
-    diagnostics.extend(diagnostics::problems(refuse_clones(
-        view,
-        &new_hosts.observed,
-    )));
+    diagnostics.extend(refuse_clones(view, &new_hosts.observed));
     let skew = clock::warn(&view.desired, &new_hosts.observed, &(started_ms..=now_ms()));
-    diagnostics.extend(diagnostics::problems(skew));
+    diagnostics.extend(skew);
     let problems = K::Desired::check(Stage::PlanJoin, &new_hosts);
-    diagnostics.extend(diagnostics::problems(problems));
+    diagnostics.extend(problems);
     facts
 }

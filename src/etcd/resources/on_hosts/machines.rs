@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use model::{Path, Problem, Problems, Value};
 use planner::{
     lifecycle::{
         check::Stage,
@@ -12,7 +13,6 @@ use planner::{
     observation::{facts::Fact, observed::Observed},
 };
 use runtime::diagnostics::sentence;
-use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use super::{Kind, Read, observe::probe};
 use crate::{
@@ -46,10 +46,10 @@ impl Machines {
         prior: &Value,
         known: &Observed,
         planned: &Read<K::Desired>,
-        diagnostics: &mut Diagnostics,
+        diagnostics: &mut Problems,
     ) -> Self {
         let mut machines = Self::unchanged(prior, known);
-        let stored = K::read(prior, &context.archives, &mut Diagnostics::new());
+        let stored = K::read(prior, &context.archives, &mut Problems::new());
         let Some((before, desired)) = stored.desired.as_ref().zip(planned.desired.as_ref()) else {
             return machines;
         };
@@ -79,7 +79,7 @@ impl Machines {
             .map(|change| (change.key.to_string(), change.was.clone()))
             .collect();
         let previous = Observed::of(match Hosts::new(context, &twice) {
-            Ok(hosts) => probe(&hosts, &desired.owner(), request, &mut Diagnostics::new()).await,
+            Ok(hosts) => probe(&hosts, &desired.owner(), request, &mut Problems::new()).await,
             Err(_) => Facts::new(),
         });
         for change @ NodeChange { key, was, now } in changes {
@@ -115,7 +115,7 @@ impl Machines {
                     now.host
                 );
                 diagnostics.push(
-                    Diagnostic::warning(summary, sentence(why))
+                    Problem::warning(summary, sentence(why))
                         .at(Path::attribute("nodes").key(key.as_str())),
                 );
             }

@@ -18,6 +18,7 @@ use std::{marker::PhantomData, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
+use model::{Problems, Schema, Value};
 use planner::{
     consent::Consent,
     etcd_cluster::names,
@@ -32,13 +33,10 @@ use planner::{
 use runtime::{
     computed::set_sentences,
     config::timeouts,
-    diagnostics::{self, HostError},
+    diagnostics::HostError,
     executor::{self, Ensure, Limits, Work},
 };
-use tf_plugin::{
-    Diagnostics, Schema, Value,
-    provider::{Change, Current, Identity, Import, Outcome, Plan, Resource},
-};
+use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
 pub(crate) use joining::check_joining;
 pub(crate) use steps::{Steps, run_steps};
@@ -80,11 +78,8 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     fn schema() -> Schema;
 
     /// Reads a configuration, plan or state.
-    fn read(
-        values: &Value,
-        archives: &Archives,
-        diagnostics: &mut Diagnostics,
-    ) -> Read<Self::Desired>;
+    fn read(values: &Value, archives: &Archives, diagnostics: &mut Problems)
+    -> Read<Self::Desired>;
 
     /// Attributes that determine the steps and are known only after apply.
     fn unknown(values: &Value) -> Vec<&'static str>;
@@ -93,23 +88,23 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     fn complete(_change: &Change, _planned: &mut Value, _archives: &Archives) {}
 
     /// Validation beyond what [`Kind::read`] checks.
-    fn check(_values: &Value, _archives: &Archives) -> Diagnostics {
-        Diagnostics::new()
+    fn check(_values: &Value, _archives: &Archives) -> Problems {
+        Problems::new()
     }
 
     /// Problems with values that differ from the prior state, even if others are unknown.
-    fn check_change(_prior: &Value, _planned: &Value) -> Diagnostics {
-        Diagnostics::new()
+    fn check_change(_prior: &Value, _planned: &Value) -> Problems {
+        Problems::new()
     }
 
     /// Records a planned creation for the other resources of this run, even if some of its values are unknown.
-    fn reserve(_context: &Context, _planned: &Value, _read: &Read<Self::Desired>) -> Diagnostics {
-        Diagnostics::new()
+    fn reserve(_context: &Context, _planned: &Value, _read: &Read<Self::Desired>) -> Problems {
+        Problems::new()
     }
 
     /// Problems with write-only attributes, which only the configuration has. Checked when a plan has steps.
-    fn check_write_only(_config: &Value) -> Diagnostics {
-        Diagnostics::new()
+    fn check_write_only(_config: &Value) -> Problems {
+        Problems::new()
     }
 
     /// Sets the attributes that are derived from the configuration alone.
@@ -143,10 +138,10 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     async fn query_early(
         _target: &Target<Self::Desired>,
         _stage: Stage,
-    ) -> (<Self::Desired as OnHosts>::Answers, Diagnostics) {
+    ) -> (<Self::Desired as OnHosts>::Answers, Problems) {
         (
             <Self::Desired as OnHosts>::Answers::default(),
-            Diagnostics::new(),
+            Problems::new(),
         )
     }
 
@@ -156,7 +151,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         _stage: Stage,
         view: &mut View<Self::Desired>,
         _config: &Value,
-        diagnostics: &mut Diagnostics,
+        diagnostics: &mut Problems,
     ) {
         check_joining::<Self>(target, view, diagnostics).await;
     }
@@ -181,13 +176,13 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     }
 
     /// Problems with a removal that the state alone shows.
-    fn check_removal(_state: &Value) -> Diagnostics {
-        Diagnostics::new()
+    fn check_removal(_state: &Value) -> Problems {
+        Problems::new()
     }
 
     /// Checks a planned removal.
-    async fn plan_removal(_context: &Arc<Context>, _target: &Target<Self::Desired>) -> Diagnostics {
-        Diagnostics::new()
+    async fn plan_removal(_context: &Arc<Context>, _target: &Target<Self::Desired>) -> Problems {
+        Problems::new()
     }
 
     /// Prepares and checks the removal.
@@ -198,13 +193,13 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         _context: &Arc<Context>,
         _target: &Target<Self::Desired>,
         _state: &Value,
-    ) -> Result<Diagnostics, Diagnostics> {
-        Ok(Diagnostics::new())
+    ) -> Result<Problems, Problems> {
+        Ok(Problems::new())
     }
 
     /// Reports what remains in effect from [`Self::before_removal`] when the removal then fails.
-    fn after_failed_removal(_state: &Value) -> Diagnostics {
-        Diagnostics::new()
+    fn after_failed_removal(_state: &Value) -> Problems {
+        Problems::new()
     }
 
     /// Notifies related resources after `prior` was changed.
@@ -212,13 +207,13 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         _context: &Arc<Context>,
         _target: &Target<Self::Desired>,
         _prior: &Value,
-    ) -> Diagnostics {
-        Diagnostics::new()
+    ) -> Problems {
+        Problems::new()
     }
 
     /// Notifies related resources after the removal.
-    async fn after_removal(_target: &Target<Self::Desired>) -> Diagnostics {
-        Diagnostics::new()
+    async fn after_removal(_target: &Target<Self::Desired>) -> Problems {
+        Problems::new()
     }
 }
 
@@ -306,7 +301,7 @@ fn stored<K: Kind>(
     change: &Change,
     desired: &K::Desired,
     ran: RunResult,
-    diagnostics: Diagnostics,
+    diagnostics: Problems,
 ) -> Outcome {
     let known = Observed::load(&change.private).ok().flatten();
     let mut observed = ran.observed.remembering(&known.unwrap_or_default());
@@ -357,12 +352,12 @@ impl<K: Kind> Resource for HostResource<K> {
         Some(identity::schema())
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
-        let mut diagnostics = Diagnostics::new();
+    async fn validate(&self, config: &Value) -> Problems {
+        let mut diagnostics = Problems::new();
         let (archives, real) = (Archives::default(), issuer_handle::without_mock(config));
         K::read(&real, &archives, &mut diagnostics);
         diagnostics.extend(K::check(config, &archives));
-        diagnostics.extend(diagnostics::problems(bucket::check_access_keys(config)));
+        diagnostics.extend(bucket::check_access_keys(config));
         timeouts::validate(config, &mut diagnostics);
         diagnostics
     }
@@ -375,7 +370,7 @@ impl<K: Kind> Resource for HostResource<K> {
         plan::plan::<K>(&self.shared.get(), change).await
     }
 
-    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
+    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Problems) {
         let diagnostics = delete::plan::<K>(&self.shared.get(), &current).await;
         (current.private, diagnostics)
     }

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use host::proto::ObserveRequest;
+use model::{Path, Problem, Problems, Severity};
 use planner::{config::node::NodeConfig, name::NodeKey, observation::facts::Fact};
 use runtime::{
     config::nodes::Nodes,
-    diagnostics::{HostError, ToDiagnostic, sentence},
+    diagnostics::{HostError, ToProblem, sentence},
     mutex::held,
 };
-use tf_plugin::{Diagnostic, Diagnostics, Severity};
 
 use crate::{
     context::Context,
@@ -28,13 +28,13 @@ pub(crate) async fn probe(
     hosts: &Hosts,
     owner: &str,
     request: impl Fn(&NodeKey) -> ObserveRequest,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) -> Facts {
     let (mut facts, failures) = observe_hosts(hosts, owner, PROBE_TIMEOUT, request).await;
     for error in failures.iter().filter(|error| !hosts.may_be_booting(error)) {
         let Some(key) = error.key() else { continue };
         let host = &hosts.target(key).host;
-        diagnostics.push(error.diagnostic(format!("Cannot manage host {host}")));
+        diagnostics.push(error.problem(format!("Cannot manage host {host}")));
         facts.remove(key);
     }
     facts
@@ -49,7 +49,7 @@ pub(crate) async fn observe(
     owner: &str,
     limit: Duration,
     request: impl Fn(&NodeKey) -> ObserveRequest,
-) -> Result<Facts, Diagnostics> {
+) -> Result<Facts, Problems> {
     let (facts, failures) = observe_hosts(hosts, owner, limit, request).await;
     let diagnostics = unobserved(hosts, &facts, &failures);
     if diagnostics.has_errors() {
@@ -60,19 +60,23 @@ pub(crate) async fn observe(
 }
 
 /// One error for each host that could not be observed.
-pub(crate) fn unobserved(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Diagnostics {
-    let mut diagnostics = Diagnostics::new();
+pub(crate) fn unobserved(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Problems {
+    let mut diagnostics = Problems::new();
     for error in failures {
         let host = error
             .key()
             .map_or("", |key| hosts.target(key).host.as_str());
-        diagnostics.push(error.diagnostic(format!("Cannot manage host {host}")));
+        diagnostics.push(error.problem(format!("Cannot manage host {host}")));
     }
     for (key, fact) in facts {
         let is_reported = failures.iter().any(|error| error.key() == Some(key));
         if let (Fact::Unknown(why), false) = (fact, is_reported) {
             let host = &hosts.target(key).host;
-            diagnostics.error(format!("Cannot manage host {host}"), why.clone());
+            diagnostics.error(
+                Path::NONE,
+                format!("Cannot manage host {host}"),
+                why.clone(),
+            );
         }
     }
     diagnostics
@@ -86,8 +90,8 @@ pub(crate) fn warn_unobserved(
     facts: &Facts,
     failures: &[HostError],
     what: &str,
-) -> Diagnostics {
-    let mut diagnostics = Diagnostics::new();
+) -> Problems {
+    let mut diagnostics = Problems::new();
     for (key, fact) in facts {
         let Fact::Unknown(why) = fact else { continue };
         let error = failures.iter().find(|error| error.key() == Some(key));
@@ -105,8 +109,8 @@ pub(crate) fn warn_unobserved(
             hosts.target(key).host
         );
         let mut diagnostic = match error {
-            Some(error) => error.diagnostic(summary),
-            None => Diagnostic::error(summary, sentence(why)),
+            Some(error) => error.problem(summary),
+            None => Problem::error(summary, sentence(why)),
         };
         let target = hosts.target(key);
         if let Some(expected) = target.host_key.clone().filter(|_| is_wrong_key) {
@@ -117,14 +121,16 @@ pub(crate) fn warn_unobserved(
             continue;
         }
         diagnostic.severity = Severity::Warning;
-        diagnostic.detail = format!("Its last known state is used. {}", diagnostic.detail);
+        diagnostic
+            .cause
+            .insert_str(0, "Its last known state is used. ");
         diagnostics.push(diagnostic);
     }
     diagnostics
 }
 
 /// An error for each node that still has a `host_key` that its host did not present during the refresh.
-pub(super) fn refuse_wrong_keys(context: &Context, nodes: &Nodes, diagnostics: &mut Diagnostics) {
+pub(super) fn refuse_wrong_keys(context: &Context, nodes: &Nodes, diagnostics: &mut Problems) {
     let wrong_keys = held(&context.wrong_keys);
     let error = |node: &NodeConfig| {
         wrong_keys

@@ -1,6 +1,7 @@
 //! Plans a creation or an update: its steps, warnings and errors.
 
 use futures::future::join;
+use model::{Mode, Path, Problem, Problems, Value};
 use planner::{
     consent::Consent,
     lifecycle::{
@@ -14,14 +15,11 @@ use planner::{
 use runtime::{
     computed,
     config::{change_plan, nodes},
-    diagnostics::{self, errors},
+    diagnostics,
     setup::ready,
     values::{text, texts},
 };
-use tf_plugin::{
-    Diagnostic, Diagnostics, Mode, Path, Value,
-    provider::{Change, Plan},
-};
+use tf_plugin::provider::{Change, Plan};
 
 use super::{
     Kind, Read, Target, generation,
@@ -37,7 +35,7 @@ use crate::{
 };
 
 pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     let mut planned = change.planned.clone();
     planned.set(
         "nodes",
@@ -46,7 +44,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
     let archives = known_archives(setup);
     K::complete(&change, &mut planned, &archives);
     let read = K::read(&planned, &archives, &mut diagnostics);
-    let mut diagnostics = errors(&diagnostics);
+    let mut diagnostics = diagnostics.errors();
     diagnostics.extend(K::check(&planned, &archives));
     diagnostics.extend(K::check_change(&change.prior, &planned));
     creation::note::<K::Desired>(setup, &change.prior);
@@ -86,7 +84,11 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
                 private = known.store_planned(&private, &consent);
             }
             Err(too_new) => {
-                diagnostics.error("The state is from a newer provider", format!("{too_new}."));
+                diagnostics.error(
+                    Path::NONE,
+                    "The state is from a newer provider",
+                    format!("{too_new}."),
+                );
             }
         }
     }
@@ -94,7 +96,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
         let mut found = K::check_write_only(&change.config);
         // Core plans an update before a destroy, so drift alone must not fail for lack of secrets.
         if change.planned == change.prior {
-            found.soften(tf_plugin::Severity::Warning);
+            found.set_severity(model::Severity::Warning);
         }
         diagnostics.extend(found);
     }
@@ -112,7 +114,7 @@ fn target<K: Kind>(
     setup: &Setup,
     read: &Read<K::Desired>,
     desired: &K::Desired,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) -> Option<Target<K::Desired>> {
     let context = ready(setup).ok()?;
     let target = Target::new(&context, &read.nodes, read.issuer.as_ref(), desired.clone());
@@ -124,7 +126,7 @@ async fn plan_creation<K: Kind>(
     config: &Value,
     planned: &mut Value,
     read: &Read<K::Desired>,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) {
     for attribute in K::schema().block.attributes {
         if attribute.mode == Mode::Computed {
@@ -147,7 +149,7 @@ async fn preview_creation<K: Kind>(
     planned: &mut Value,
     read: &Read<K::Desired>,
     desired: &K::Desired,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) {
     K::set_derived(planned, desired);
     change_plan::announce(planned, &Value::Null, desired.announce_creation());
@@ -157,7 +159,7 @@ async fn preview_creation<K: Kind>(
     }
     K::set_answered(planned, &view);
     let problems = K::Desired::check(Stage::PlanCreation, &view);
-    diagnostics.extend(diagnostics::problems(problems));
+    diagnostics.extend(problems);
 }
 
 /// Observes the hosts of a creation. Unreachable ones may be created by the same apply.
@@ -165,7 +167,7 @@ async fn observe<K: Kind>(
     target: &Target<K::Desired>,
     config: &Value,
     view: &mut View<K::Desired>,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) {
     let Target { hosts, desired, .. } = target;
     let owner = desired.owner();
@@ -187,11 +189,7 @@ async fn observe<K: Kind>(
         }
     }
     view.observed = Observed::of(facts);
-    diagnostics.extend(diagnostics::problems(clock::warn(
-        desired,
-        &view.observed,
-        &period_ms,
-    )));
+    diagnostics.extend(clock::warn(desired, &view.observed, &period_ms));
     view.answers = answers;
     diagnostics.extend(warnings);
     K::query(target, Stage::PlanCreation, view, config, diagnostics).await;
@@ -204,7 +202,7 @@ async fn plan_change<K: Kind>(
     known: &Observed,
     planned: &mut Value,
     read: &Read<K::Desired>,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) -> Consent {
     let prior = &change.prior;
     let stores_settings = stores_settings(prior, planned);
@@ -218,7 +216,7 @@ async fn plan_change<K: Kind>(
     let before = K::read(
         &machines.prior,
         &known_archives(setup),
-        &mut Diagnostics::new(),
+        &mut Problems::new(),
     )
     .desired;
     if let Some(before) = &before {
@@ -229,9 +227,7 @@ async fn plan_change<K: Kind>(
             .iter()
             .filter(|key| machines.probed[*key].known().is_some());
         uncertain.extend(doomed.map(ToString::to_string));
-        diagnostics.extend(diagnostics::problems(
-            before.check_machine_loss(&uncertain, known),
-        ));
+        diagnostics.extend(before.check_machine_loss(&uncertain, known));
     }
     // Also while inputs are unknown: Core plans again during the apply, and compares the results.
     planned.set("drift", Value::List(Vec::new()));
@@ -247,9 +243,7 @@ async fn plan_change<K: Kind>(
         .as_ref()
         .is_some_and(|before| before.is_recreated(desired, &machines.known))
     {
-        diagnostics.warning(
-format!("{}: the previous hosts must stay off", titled::<K::Desired>(desired.name().as_str())),
-format!("One that returns would serve its old data, and its backups would count as the latest.\nHint: Erase their \
+        diagnostics.warning(Path::NONE, format!("{}: the previous hosts must stay off", titled::<K::Desired>(desired.name().as_str())), "One that returns would serve its old data, and its backups would count as the latest.").hint(format!("Erase their \
                  disks, or run this on each before it reaches the network:\n  {}", leave_command(&desired.owner(), desired.id())));
         computed::unknown(planned, &["status"]);
         preview_creation::<K>(setup, &change.config, planned, read, desired, diagnostics).await;
@@ -288,10 +282,10 @@ format!("One that returns would serve its old data, and its backups would count 
     }
     K::set_answered(planned, &view);
     let problems = K::Desired::check(Stage::PlanChange, &view);
-    diagnostics.extend(diagnostics::problems(problems));
+    diagnostics.extend(problems);
     K::set_derived(planned, desired);
     if !forgets_unreachable {
-        diagnostics.extend(diagnostics::problems(check_departures(&view)));
+        diagnostics.extend(check_departures(&view));
     }
     let mut outlook = K::Desired::outlook(&view);
     let departures = departures(&view);
@@ -304,7 +298,7 @@ format!("One that returns would serve its old data, and its backups would count 
     if let Some((attribute, summary, detail)) = outlook.refusal {
         // The apply will fail with this refusal.
         computed::unknown(planned, &["status"]);
-        let warning = Diagnostic::warning(summary, detail).at(Path::attribute(attribute));
+        let warning = Problem::warning(summary, detail).at(Path::attribute(attribute));
         diagnostics.push(warning);
         return Consent::default();
     }
@@ -322,7 +316,11 @@ format!("One that returns would serve its old data, and its backups would count 
         computed::unknown(planned, &["change_plan"]);
         let detail = "A node has a new machine, which has not been observed yet. If the apply finds an empty machine, it \
                       installs the node there again. The plan cannot list those steps.";
-        diagnostics.warning(format!("{what}: a machine may be replaced"), detail);
+        diagnostics.warning(
+            Path::NONE,
+            format!("{what}: a machine may be replaced"),
+            detail,
+        );
     }
     // The refreshed status describes the prior configuration, even if an interrupted apply left no steps.
     let is_changed =
@@ -334,6 +332,7 @@ format!("One that returns would serve its old data, and its backups would count 
     if has_drift || planned != prior {
         for reason in outlook.blocked {
             diagnostics.warning(
+                Path::NONE,
                 format!("{what}: part of the change is blocked"),
                 diagnostics::sentence(&reason),
             );

@@ -1,5 +1,6 @@
 //! Refreshes a resource.
 
+use model::Value;
 use planner::{
     lifecycle::{
         check::Stage,
@@ -10,13 +11,9 @@ use planner::{
 };
 use runtime::{
     config::timeouts,
-    diagnostics,
     setup::{not_read, ready},
 };
-use tf_plugin::{
-    Value,
-    provider::{Current, Outcome},
-};
+use tf_plugin::provider::{Current, Outcome};
 
 use super::{Kind, Target, generation, observe::warn_unobserved, titled};
 use crate::{
@@ -51,14 +48,10 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
     let before = Observed::load(&current.private).ok().flatten();
     let before = before.unwrap_or_default();
     let view = View::of(desired.clone(), Observed::of(facts).remembering(&before));
-    diagnostics.extend(diagnostics::problems(clock::warn(
-        desired,
-        &view.observed,
-        &period_ms,
-    )));
+    diagnostics.extend(clock::warn(desired, &view.observed, &period_ms));
     let problems = K::Desired::check(Stage::Read, &view);
     let is_refused = problems.has_errors();
-    diagnostics.extend(diagnostics::problems(problems));
+    diagnostics.extend(problems);
     if is_refused {
         return Outcome::unchanged(current, diagnostics);
     }

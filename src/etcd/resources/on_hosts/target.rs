@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use model::{Problems, Value};
 use planner::{config::node::NodeConfig, lifecycle::on_hosts::OnHosts};
-use runtime::{config::nodes::Nodes, diagnostics::errors};
-use tf_plugin::{Diagnostics, Value};
+use runtime::config::nodes::Nodes;
 
 use super::Kind;
 use crate::{config::issuer_handle::Handle, context::Context, remote::hosts::Hosts};
@@ -36,7 +36,7 @@ impl<D: OnHosts> Target<D> {
         nodes: &Nodes,
         issuer: Option<&Handle>,
         desired: D,
-    ) -> Result<Self, Diagnostics> {
+    ) -> Result<Self, Problems> {
         let none = std::collections::BTreeMap::<String, NodeConfig>::new();
         let mut hosts = Hosts::new(context, &nodes.entries)?;
         hosts.shorten_connect_timeouts(|key| desired.can_spare(key));
@@ -55,10 +55,10 @@ impl<D: OnHosts> Target<D> {
     pub(crate) fn read<K: Kind<Desired = D>>(
         context: &Arc<Context>,
         values: &Value,
-    ) -> Result<Self, Diagnostics> {
-        let mut diagnostics = Diagnostics::new();
+    ) -> Result<Self, Problems> {
+        let mut diagnostics = Problems::new();
         let read = K::read(values, &context.archives, &mut diagnostics);
-        let desired = read.desired.ok_or_else(|| errors(&diagnostics))?;
+        let desired = read.desired.ok_or_else(|| diagnostics.errors())?;
         Self::new(context, &read.nodes, read.issuer.as_ref(), desired)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use model::{Problems, Severity, Value};
 use planner::{
     consent::Consent,
     etcd_cluster::names,
@@ -18,14 +19,11 @@ use runtime::{
         settings::with_settings,
         timeouts::{self, limits},
     },
-    diagnostics::{self, ToDiagnostic},
+    diagnostics::{self, ToProblem},
     executor::Error,
     setup::ready,
 };
-use tf_plugin::{
-    Diagnostics, Severity, Value,
-    provider::{Change, Outcome},
-};
+use tf_plugin::provider::{Change, Outcome};
 
 use super::{
     Job, Kind, Target, create::recreate, delete::remove_from_hosts, generation, machines::Machines,
@@ -38,12 +36,12 @@ use crate::{
 };
 
 pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcome {
-    let mut collected = Diagnostics::new();
+    let mut collected = Problems::new();
     let consent = Observed::load_consent(&change.private);
     let mut unidentified = Vec::new();
     if let (Ok(context), Ok(Some(known))) = (ready(setup), Observed::load(&change.private)) {
         // The plan has reported the problems.
-        let ignored = &mut Diagnostics::new();
+        let ignored = &mut Problems::new();
         let planned = K::read(&change.planned, &context.archives, ignored);
         let machines =
             Machines::observe::<K>(&context, &change.prior, &known, &planned, ignored).await;
@@ -84,7 +82,7 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
 
 /// The planned state of each update that the planner puts before the configured one.
 async fn partial_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
-    let read = |values| K::read(values, &known_archives(setup), &mut Diagnostics::new()).desired;
+    let read = |values| K::read(values, &known_archives(setup), &mut Problems::new()).desired;
     let Some((before, configured)) = read(&change.prior).zip(read(&change.planned)) else {
         return Vec::new();
     };
@@ -123,13 +121,13 @@ async fn try_update<K: Kind>(
     change: &Change,
     consent: &Consent,
     unidentified: &[NodeKey],
-) -> Result<Outcome, Diagnostics> {
+) -> Result<Outcome, Problems> {
     if let Some(outcome) = without_hosts(change) {
         return Ok(outcome);
     }
     let context = ready(setup)?;
     let mut target = Target::read::<K>(&context, &change.planned)?;
-    let before = K::read(&change.prior, &context.archives, &mut Diagnostics::new()).desired;
+    let before = K::read(&change.prior, &context.archives, &mut Problems::new()).desired;
     if let Some(before) = &before {
         target.desired = target.desired.succeeding(before);
     }
@@ -158,9 +156,9 @@ async fn try_update<K: Kind>(
     let mut problems = K::Desired::check(Stage::Change, &view);
     refuse_unidentified(&view, unidentified, &mut problems);
     if problems.has_errors() {
-        return Err(diagnostics::problems(problems));
+        return Err(problems);
     }
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     if !K::Desired::LEAVES_LAST {
         diagnostics.extend(leave::<K>(&context, change, desired).await?);
     }
@@ -172,7 +170,7 @@ async fn try_update<K: Kind>(
     lockable.retain(|key, fact| fact.known().is_some() || !lost.contains(key));
     let locked = session::lock(hosts, &desired.owner(), &lockable)
         .await
-        .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
+        .map_err(|error| error.problem(format!("{what} could not start")))?;
 
     let job = Job {
         target: &target,
@@ -221,17 +219,16 @@ async fn clean_up_removed_hosts<K: Kind>(
     context: &Arc<Context>,
     change: &Change,
     desired: &K::Desired,
-) -> Diagnostics {
+) -> Problems {
     let left = leave::<K>(context, change, desired).await;
-    let mut warnings = Diagnostics::new();
+    let mut warnings = Problems::new();
     for mut found in left.unwrap_or_else(|errors| errors).iter().cloned() {
         if found.severity == Severity::Error {
             found.severity = Severity::Warning;
-            found.detail = format!(
-                "{}\nThat host is no longer needed. To remove what is left on it, run\n  {}",
-                found.detail,
+            found.add_line(&format!(
+                "That host is no longer needed. To remove what is left on it, run\n  {}",
                 names::leave_command(&desired.owner(), desired.id())
-            );
+            ));
         }
         warnings.push(found);
     }
@@ -244,12 +241,12 @@ async fn leave<K: Kind>(
     context: &Arc<Context>,
     change: &Change,
     desired: &K::Desired,
-) -> Result<Diagnostics, Diagnostics> {
+) -> Result<Problems, Problems> {
     let mut state = change.planned.clone();
     if K::Desired::LEAVES_DEAD_HOSTS {
         state.set("forget_unreachable", Value::Bool(true));
     }
-    let mut before = K::read(&change.prior, &context.archives, &mut Diagnostics::new());
+    let mut before = K::read(&change.prior, &context.archives, &mut Problems::new());
     let leaving = before
         .desired
         .as_ref()
@@ -262,6 +259,6 @@ async fn leave<K: Kind>(
             let target = Target::new(context, &before.nodes, None, desired)?;
             remove_from_hosts::<K>(&target, &state).await
         }
-        _ => Ok(Diagnostics::new()),
+        _ => Ok(Problems::new()),
     }
 }

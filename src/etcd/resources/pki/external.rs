@@ -7,11 +7,11 @@ use host::{
     Secret,
     proto::{CaQuery, ExternalCa, ObserveRequest, SignRequest},
 };
+use model::Value;
 use planner::{name::NodeKey, pki::issuer::Issuer};
 use provisioner::token::{self, Grant, Signer};
 use runtime::{diagnostics::HostError, values::text};
 use rustls::pki_types::{CertificateSigningRequestDer, pem::PemObject as _};
-use tf_plugin::Value;
 
 use crate::{clock::now_ms, remote::hosts::Hosts, x509::root_certificate};
 
@@ -38,12 +38,14 @@ impl Provisioner {
         if !issuer.is_external() {
             return Ok(None);
         }
-        let password = text(config, "issuer_password").ok_or_else(|| HostError::Refused {
-            why: format!(
-                "the CA {} requires its provisioner password to sign certificates",
-                issuer.name
-            ),
-            hint: "set issuer_password, and apply again.".to_owned(),
+        let password = text(config, "issuer_password").ok_or_else(|| {
+            HostError::refused(
+                format!(
+                    "the CA {} requires its provisioner password to sign certificates",
+                    issuer.name
+                ),
+                "set issuer_password, and apply again.",
+            )
         })?;
         Ok(Some(Self {
             urls: issuer
@@ -161,14 +163,14 @@ impl Provisioner {
     }
 
     fn unusable(&self, why: &str) -> HostError {
-        HostError::Refused {
-            why: format!(
+        HostError::refused(
+            format!(
                 "the provisioner {} of the CA at {} cannot be used: {why}",
                 self.name,
                 self.urls.join(", ")
             ),
-            hint: "check issuer and issuer_password, and apply again.".to_owned(),
-        }
+            "check issuer and issuer_password, and apply again.",
+        )
     }
 }
 
@@ -195,13 +197,12 @@ pub(super) async fn root(hosts: &Hosts, issuer: &Issuer) -> Result<String, HostE
         }
         why = fact.error;
     }
-    Err(HostError::Refused {
-        why: format!(
+    Err(HostError::refused(
+        format!(
             "cannot fetch the root certificate of CA {}: {why}",
             issuer.name
         ),
-        hint: "check urls and root_fingerprint in issuer, and make sure that the hosts can reach \
-             the CA's port."
-            .to_owned(),
-    })
+        "check urls and root_fingerprint in issuer, and make sure that the hosts can reach \
+             the CA's port.",
+    ))
 }

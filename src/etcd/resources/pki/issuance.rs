@@ -67,20 +67,21 @@ pub(crate) async fn root(hosts: &Hosts, ca: &Hosts, issuer: &Issuer) -> Result<S
         if let Some(root) = root_certificate::find(&fact.root_pem, &expected) {
             return Ok(root);
         }
-        return Err(HostError::Refused {
-            why: format!(
+        return Err(HostError::refused(
+            format!(
                 "CA {} on {} has root fingerprint {}, but issuer expects {expected}",
                 issuer.name,
                 ca.target(key).host,
                 fact.root_fingerprint
             ),
-            hint: "plan again. If the error persists, the CA was replaced with a different one."
-                .to_owned(),
-        });
+            "plan again. If the error persists, the CA was replaced with a different one.",
+        ));
     }
-    Err(last.unwrap_or_else(|| HostError::Refused {
-        why: format!("no host of CA {} has the CA's files", issuer.name),
-        hint: "apply the CA first.".to_owned(),
+    Err(last.unwrap_or_else(|| {
+        HostError::refused(
+            format!("no host of CA {} has the CA's files", issuer.name),
+            "apply the CA first.",
+        )
     }))
 }
 
@@ -213,10 +214,11 @@ pub(crate) async fn sign(
             Err(error) => failed = Some(of_ca(ca, key, name, error)),
         }
     }
-    Err(failed.unwrap_or_else(|| HostError::Refused {
-        why: "issuer has no nodes".to_owned(),
-        hint: "set issuer to the issuer attribute of an etcd_step_ca. If the cluster uses an \
-             external CA, use the etcd_client_certificate resource or the step CLI."
-            .to_owned(),
+    Err(failed.unwrap_or_else(|| {
+        HostError::refused(
+            "issuer has no nodes",
+            "set issuer to the issuer attribute of an etcd_step_ca. If the cluster uses an \
+             external CA, use the etcd_client_certificate resource or the step CLI.",
+        )
     }))
 }

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use host::proto::{EnsureRequest, FileQuery, ObserveRequest};
+use model::{Attribute, Path, Problem, Problems, Type, Value};
 use planner::{
     etcd_backup_schedule::Cluster,
     etcd_cluster::names,
@@ -12,11 +13,7 @@ use planner::{
     pki::revocation::{Delivery, judge},
     revocation,
 };
-use runtime::{
-    diagnostics::{self, HostError},
-    values::text,
-};
-use tf_plugin::{Attribute, Diagnostic, Diagnostics, Path, Type, Value};
+use runtime::{diagnostics::HostError, values::text};
 
 use crate::{
     backup::access,
@@ -38,51 +35,53 @@ pub(crate) fn attribute(note: &str) -> Attribute {
 
 /// Warns if the cluster would not enforce a revocation. This is not an error, because an existing
 /// certificate cannot become revocable, so it may have to be created before the members can restart.
-pub(crate) fn check_cluster(values: &Value) -> Diagnostics {
+pub(crate) fn check_cluster(values: &Value) -> Problems {
     let cluster = values.get("cluster");
     let is_off = cluster.as_map().is_some() && cluster.get("certificate_revocation").is_null();
     if !is_off || values.get("revoke_on_destroy").as_bool() != Some(true) {
-        return Diagnostics::new();
+        return Problems::new();
     }
     let detail = "The members do not check for revoked certificates, so destroying or replacing this \
-         resource will fail.\nHint: Set certificate_revocation = true on the etcd_cluster, which \
+         resource will fail.";
+    let hint = "Set certificate_revocation = true on the etcd_cluster, which \
          restarts its members one at a time.";
-    Diagnostic::warning("revoke_on_destroy requires certificate_revocation", detail)
+    Problem::warning("revoke_on_destroy requires certificate_revocation", detail)
+        .with_hint(hint)
         .at(Path::attribute("revoke_on_destroy"))
         .into()
 }
 
 /// Announces the revocation in the plan that destroys the resource in `state`.
-pub(crate) fn announce(state: &Value) -> Diagnostics {
+pub(crate) fn announce(state: &Value) -> Problems {
     if state.get("revoke_on_destroy").as_bool() != Some(true) {
-        return Diagnostics::new();
+        return Problems::new();
     }
     let cluster = text(state.get("cluster"), "name").unwrap_or_default();
     let detail = format!(
         "The members of cluster {cluster} will reject every certificate that this resource has issued, \
-         including copies. This cannot be undone.\nHint: To destroy it without revoking it, apply \
-         revoke_on_destroy = false first."
+         including copies. This cannot be undone."
     );
-    Diagnostic::warning("The certificate will be revoked", detail).into()
+    let hint = "To destroy it without revoking it, apply \
+         revoke_on_destroy = false first.";
+    Problem::warning("The certificate will be revoked", detail)
+        .with_hint(hint)
+        .into()
 }
 
 /// Revokes the certificates of the resource in `state`, if it asks for that. Returns warnings.
 ///
 /// # Errors
 /// The revocation is not in effect, so the resource must stay in the state.
-pub(crate) async fn revoke(
-    context: &Arc<Context>,
-    state: &Value,
-) -> Result<Diagnostics, Diagnostics> {
+pub(crate) async fn revoke(context: &Arc<Context>, state: &Value) -> Result<Problems, Problems> {
     if state.get("revoke_on_destroy").as_bool() != Some(true) {
-        return Ok(Diagnostics::new());
+        return Ok(Problems::new());
     }
     let id = text(state, "id").unwrap_or_default();
     let serial = revocation::serial(&id).ok_or_else(|| {
         let detail = format!("The ID \"{id}\" in the state is not a serial number.");
-        Diagnostic::error("Cannot revoke the certificate", detail)
+        Problem::error("Cannot revoke the certificate", detail)
     })?;
-    let (handle, mut invalid) = (state.get("cluster"), Diagnostics::new());
+    let (handle, mut invalid) = (state.get("cluster"), Problems::new());
     let cluster = cluster_handle::identify(handle, &mut invalid).ok_or(invalid)?;
     let hosts = Hosts::known(context, &ssh::member_nodes(&context.logins, handle)?)?;
     let (hosts, cluster) = (&hosts, &cluster);
@@ -103,7 +102,7 @@ pub(crate) async fn revoke(
         .filter(|(_, (_, delivery))| *delivery == Delivery::Enforced);
     let unsaved = access::save(hosts, reached.map(|(key, _)| key).collect(), cluster).await;
     let deliveries = BTreeMap::from_iter(deliveries);
-    let mut found = diagnostics::problems(judge(&cluster.name, serial, &deliveries));
+    let mut found = judge(&cluster.name, serial, &deliveries);
     found.extend(unsaved);
     if found.has_errors() {
         return Err(found);
@@ -115,24 +114,30 @@ pub(crate) async fn revoke(
     if enforced > 0 {
         let detail = format!(
             "Serial number {serial:016x} is revoked on {enforced} of {members} members of cluster {}. Connections \
-             that are already open keep working.\nHint: To close them, change the cluster's restart_trigger.",
+             that are already open keep working.",
             cluster.name
         );
-        found.warning("The certificate was revoked", detail);
+        let hint = "To close them, change the cluster's restart_trigger.";
+        found
+            .warning(Path::NONE, "The certificate was revoked", detail)
+            .hint(hint);
     }
     Ok(found)
 }
 
 /// The warning for a destroy that failed after [`revoke`] had succeeded.
-pub(crate) fn warn_already_revoked(state: &Value) -> Diagnostics {
+pub(crate) fn warn_already_revoked(state: &Value) -> Problems {
     if state.get("revoke_on_destroy").as_bool() != Some(true) {
-        return Diagnostics::new();
+        return Problems::new();
     }
     let detail = "The revocation preceded the failed removal, and applies on all members except those \
          that other warnings name. The resource stays in the state, and any certificate that it \
-         reissues is rejected too.\nHint: Repeat the destroy. If a host is permanently \
+         reissues is rejected too.";
+    let hint = "Repeat the destroy. If a host is permanently \
          lost, apply forget_unreachable = true first.";
-    Diagnostic::warning("The certificate is already revoked", detail).into()
+    Problem::warning("The certificate is already revoked", detail)
+        .with_hint(hint)
+        .into()
 }
 
 async fn deliver(

@@ -131,11 +131,12 @@ impl<'a> Route<'a> {
         key: &'a NodeKey,
         installation: &Installation<'_>,
     ) -> Result<Self, HostError> {
-        let architecture =
-            Architecture::from_machine(installation.machine).ok_or_else(|| HostError::Refused {
-                why: format!("no binaries are available for {}", installation.machine),
-                hint: "use x86_64 or aarch64 hosts.".to_owned(),
-            })?;
+        let architecture = Architecture::from_machine(installation.machine).ok_or_else(|| {
+            HostError::refused(
+                format!("no binaries are available for {}", installation.machine),
+                "use x86_64 or aarch64 hosts.",
+            )
+        })?;
         let release = Release {
             project: installation.project,
             version: installation.version.clone(),

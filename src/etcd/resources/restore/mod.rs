@@ -7,17 +7,16 @@ pub(crate) mod point_in_time;
 
 use std::path::PathBuf;
 
+use model::{Attribute, Block, NestedBlock, Nesting, Path, Problem, Problems, Type, Value};
 use planner::{
     backup::{
         BackupName, Catalogue, Choice, Kms, MANIFEST_FORMAT, Manifest, S3, Sealed, delta, folder,
     },
     etcd_cluster::{Desired, Role, admitted},
     name::Name,
-    problem::Problems,
 };
 use runtime::{config::attributes::AWS_CREDENTIALS, diagnostics::sentence, values::text};
 use store::{Bucket, KmsCiphertext};
-use tf_plugin::{Attribute, Block, Diagnostic, NestedBlock, Nesting, Path, Type, Value};
 use tokio::sync::OnceCell;
 
 pub(crate) use backup::Backup;
@@ -153,13 +152,13 @@ pub(crate) enum Error {
 
 impl Error {
     /// A warning if the backup `may_appear` before it is needed, and otherwise an error.
-    pub(crate) fn diagnostic(&self, may_appear: bool) -> Diagnostic {
+    pub(crate) fn problem(&self, may_appear: bool) -> Problem {
         let (cause, hint, (summary, attribute)) =
             (sentence(&self.to_string()), self.hint(), self.headline());
         let diagnostic = if may_appear && !self.is_permanent() {
-            Diagnostic::warning(summary, format!("{cause} {hint}").trim())
+            Problem::warning(summary, format!("{cause} {hint}").trim())
         } else {
-            Diagnostic::error(
+            Problem::error(
                 summary,
                 format!("{cause} Nothing was changed. {hint}").trim(),
             )

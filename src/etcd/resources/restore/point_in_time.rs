@@ -3,16 +3,13 @@
 use std::collections::BTreeSet;
 
 use futures::future::try_join_all;
-use planner::{
-    backup::{
-        Catalogue, Choice,
-        delta::{Entry, Target},
-    },
-    problem::Problems,
+use model::{Attribute, Problems, Type, Value};
+use planner::backup::{
+    Catalogue, Choice,
+    delta::{Entry, Target},
 };
 use runtime::values::text;
 use store::Bucket;
-use tf_plugin::{Attribute, Type, Value};
 
 use super::{
     Error, Keys, MAX_MANIFEST_BYTES,

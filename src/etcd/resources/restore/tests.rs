@@ -20,7 +20,7 @@ fn an_invalid_ca_certificate_fails_every_plan_that_changes_the_block() {
     let (unused, triggered) = (cluster(Value::Null), cluster(Value::string("now")));
     for (prior, planned) in [(&Value::Null, &unused), (&unused, &triggered)] {
         let problem = &check_change(prior, planned).0[0];
-        assert!(problem.is_error);
+        assert!(problem.is_error());
         assert_eq!(problem.summary, "Invalid CA certificate");
     }
     assert_eq!(check_change(&unused, &unused).0, []);

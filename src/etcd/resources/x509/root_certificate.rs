@@ -1,10 +1,10 @@
 //! Extracts a CA's root certificate from untrusted text.
 
+use model::{Path, Problem, Problems, Value};
 use planner::pki::trusted_roots::Roots;
 use runtime::values::texts;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use sha2::{Digest, Sha256};
-use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 const END: &str = "-----END CERTIFICATE-----";
@@ -35,7 +35,7 @@ pub(crate) fn only(text: &str) -> Option<(String, String)> {
 }
 
 /// Parses `trusted_roots`.
-pub(crate) fn trusted(values: &Value, diagnostics: &mut Diagnostics) -> Roots {
+pub(crate) fn trusted(values: &Value, diagnostics: &mut Problems) -> Roots {
     let roots: Option<_> = texts(values, "trusted_roots")
         .iter()
         .map(|text| only(text))
@@ -44,8 +44,7 @@ pub(crate) fn trusted(values: &Value, diagnostics: &mut Diagnostics) -> Roots {
         let detail = "Each element must be exactly one PEM-encoded certificate, such as \
              etcd_step_ca.main.root_certificate.";
         diagnostics.push(
-            Diagnostic::error("Invalid root certificate", detail)
-                .at(Path::attribute("trusted_roots")),
+            Problem::error("Invalid root certificate", detail).at(Path::attribute("trusted_roots")),
         );
     }
     Roots(roots.unwrap_or_default())

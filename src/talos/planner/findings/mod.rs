@@ -7,7 +7,7 @@ mod image_source;
 mod local;
 mod tag;
 
-use formats::problem::{Place, Problem};
+use model::{Path, Problem};
 use planning::fact::Fact;
 
 use super::{
@@ -85,7 +85,7 @@ impl Finding {
 /// An unreachable service that blocks the apply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wait {
-    pub place: Place,
+    pub place: Path,
     /// A lowercase sentence fragment.
     pub reason: String,
 }
@@ -93,7 +93,7 @@ pub struct Wait {
 impl Wait {
     fn new(place: &[&str], reason: String) -> Self {
         Self {
-            place: place.iter().map(|part| (*part).to_owned()).collect(),
+            place: place.into(),
             reason,
         }
     }
@@ -119,12 +119,12 @@ fn other_build(place: &str, has: &Bytes, expected: Option<&Bytes>) -> String {
 }
 
 fn problem(is_error: bool, place: &[&str], summary: &str, detail: String) -> Problem {
-    Problem {
-        is_error,
-        place: place.iter().map(|part| (*part).to_owned()).collect(),
-        summary: summary.to_owned(),
-        detail,
-    }
+    let new = if is_error {
+        Problem::error
+    } else {
+        Problem::warning
+    };
+    new(summary, detail).at(place)
 }
 
 /// All findings, in the order in which they are fixed.

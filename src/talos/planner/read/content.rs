@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use formats::problem::Problems;
+use model::Problems;
 
 use super::one_of;
 use crate::{
@@ -224,11 +224,13 @@ pub(super) fn meta(config: &Config, problems: &mut Problems) -> Option<Vec<(u8, 
             Ok(number) if number.to_string() == *key => {
                 found.insert(number, value.clone());
             }
-            _ => problems.error(
-                &["meta", key],
-                "Invalid META key",
-                format!("\"{key}\" is not a number from 0 to 255, such as \"10\"."),
-            ),
+            _ => {
+                problems.error(
+                    &["meta", key],
+                    "Invalid META key",
+                    format!("\"{key}\" is not a number from 0 to 255, such as \"10\"."),
+                );
+            }
         }
     }
     (found.len() == config.meta.len()).then(|| found.into_iter().collect())

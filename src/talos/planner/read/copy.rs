@@ -1,6 +1,6 @@
 //! Validates the configuration of `talos_artifact_copy`.
 
-use formats::problem::Problems;
+use model::Problems;
 
 use super::{
     destinations::{check_destinations, file_name, targets},

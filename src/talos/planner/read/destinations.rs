@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use formats::problem::Problems;
+use model::Problems;
 use planning::config::suggestion::nearest;
 
 use crate::{
@@ -140,7 +140,7 @@ pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Opti
             transfer,
         });
     }
-    let is_new = |problem: &formats::problem::Problem| problem.is_error;
+    let is_new = |problem: &model::Problem| problem.is_error();
     (!problems.0[before..].iter().any(is_new)).then_some(targets)
 }
 

@@ -1,6 +1,6 @@
 //! Validates the attributes of mode `imager`.
 
-use formats::problem::Problems;
+use model::Problems;
 
 use super::content::{kernel_args, meta};
 use crate::{
@@ -117,7 +117,7 @@ fn check_images(config: &Config, builder: &BuilderConfig, problems: &mut Problem
         };
         if let Some(fault) = fault {
             problems.error(
-                &[attribute, member],
+                &[attribute.as_str(), member.as_str()],
                 "Invalid image",
                 format!("\"{image}\": {fault}"),
             );
@@ -148,14 +148,16 @@ fn imager_overlay(overlay: &OverlayConfig, problems: &mut Problems) -> ImagerOve
         let text = text.filter(|text| !text.starts_with('@') && !name.starts_with('@'));
         match text {
             Some(text) => options.push((name.clone(), text)),
-            None => problems.error(
+            None => {
+                problems.error(
                 &["overlay", "options"],
                 "Invalid overlay option",
                 format!(
                     "Option {name} must be a single string, and neither its name nor its value may \
                  start with \"@\"."
                 ),
-            ),
+            );
+            }
         }
     }
     ImagerOverlay {

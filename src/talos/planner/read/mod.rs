@@ -16,8 +16,8 @@ use crate::{
 
 use content::{factory, variant};
 use destinations::{check_destinations, file_name, installer, targets};
-use formats::problem::Problems;
 use imager::imager;
+use model::Problems;
 use planning::config::suggestion::nearest;
 
 impl Desired {

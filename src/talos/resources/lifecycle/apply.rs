@@ -2,23 +2,20 @@
 
 use std::sync::Arc;
 
-use formats::problem::Problems;
+use model::{Path, Problem, Problems, Value};
 use runtime::{
     config::{
         change_plan::{self, CHANGE_PLAN},
         settings::with_settings,
         timeouts::limits,
     },
-    diagnostics::{self, ToDiagnostic},
+    diagnostics::{self, ToProblem},
     executor, session,
     setup::ready,
     values::text,
 };
 use talos_planner::{self as planner_artifact, Desired, Observed, Source, Step};
-use tf_plugin::{
-    Diagnostic, Diagnostics, Value,
-    provider::{Change, Outcome},
-};
+use tf_plugin::provider::{Change, Outcome};
 
 use super::{
     Kind, Target, assigns_own_ids, at_attribute, cluster_error, display_name, outcome,
@@ -48,7 +45,7 @@ async fn factory_assigned_id(
     context: &Context,
     values: &Value,
     prior: &Value,
-) -> Result<Option<String>, Diagnostics> {
+) -> Result<Option<String>, Problems> {
     let services = Some(&context.services);
     if let Some(known) = server_id(kind, values, prior, services) {
         return Ok(Some(known));
@@ -66,12 +63,12 @@ async fn factory_assigned_id(
     };
     request.await.map(Some).map_err(|error| {
         ArtifactError::from(error)
-            .diagnostic("The factory did not return the schematic ID")
+            .problem("The factory did not return the schematic ID")
             .into()
     })
 }
 
-async fn try_create(kind: Kind, setup: &Setup, change: &Change) -> Result<Outcome, Diagnostics> {
+async fn try_create(kind: Kind, setup: &Setup, change: &Change) -> Result<Outcome, Problems> {
     let context = ready(setup)?;
     let id = session::new_id();
     let (observed, mut diagnostics, desired, failed) =
@@ -86,7 +83,7 @@ async fn try_create(kind: Kind, setup: &Setup, change: &Change) -> Result<Outcom
         }
         // An error would taint the resource, and the next apply would delete what was already
         // written.
-        diagnostic.severity = tf_plugin::Severity::Warning;
+        diagnostic.severity = model::Severity::Warning;
         diagnostics.push(diagnostic);
     }
     state::set_observed(&mut values, kind, &desired, &observed);
@@ -105,7 +102,7 @@ fn set_applied(values: &mut Value, desired: &Desired, prior: &Value) {
 
 /// The result of a run: the last observation, warnings, the desired state, and the error that
 /// stopped it.
-type RunResult = (Observed, Diagnostics, Desired, Option<Diagnostic>);
+type RunResult = (Observed, Problems, Desired, Option<Problem>);
 
 async fn run(
     kind: Kind,
@@ -113,7 +110,7 @@ async fn run(
     change: &Change,
     (id, before): (&str, Observed),
     operation: &str,
-) -> Result<RunResult, Diagnostics> {
+) -> Result<RunResult, Problems> {
     let server_id = factory_assigned_id(kind, context, &change.planned, &change.prior).await?;
     let Target { desired, host } = target(kind, context, &change.planned, server_id)?;
     let builder = host.map(|host| Builder::new(context, host)).transpose()?;
@@ -126,7 +123,7 @@ async fn run(
     }
     let refusals = planner_artifact::plan(&desired, &actual).refusals;
     if !refusals.is_empty() {
-        return Err(diagnostics::problems(Problems(refusals)));
+        return Err(Problems(refusals));
     }
     let owner = if change.prior.is_null() {
         creation_owner(&desired)
@@ -168,7 +165,7 @@ pub(crate) async fn update(kind: Kind, setup: &Setup, change: Change) -> Outcome
             state: change.planned,
             private: change.private,
             identity: Value::Null,
-            diagnostics: Diagnostics::new(),
+            diagnostics: Problems::new(),
         };
     }
     let ended = async {
@@ -184,6 +181,7 @@ pub(crate) async fn update(kind: Kind, setup: &Setup, change: Change) -> Outcome
     if change.planned.get("forget_unreachable").as_bool() == Some(true) {
         for place in planner_artifact::forget_unreachable(&desired, &mut observed) {
             diagnostics.warning(
+                Path::NONE,
                 format!("{place} is no longer tracked"),
                 "The file is no longer configured and its storage is unreachable, so it was \
                  removed from the state. It remains on the storage.",
@@ -201,16 +199,19 @@ pub(crate) async fn update(kind: Kind, setup: &Setup, change: Change) -> Outcome
     set_applied(&mut values, &desired, &change.prior);
     if let Some(name) = state::changed_output(&change.planned, &values) {
         // Core would report the difference as a bug in the provider.
-        diagnostics.error(
-            format!(
-                "{}: the infrastructure changed since the plan",
-                display_name(&desired)
-            ),
-            format!(
-                "{name} differs from its planned value. Completed steps are saved in the \
-                 state.\nHint: Run plan again, review the new plan, and apply it."
-            ),
-        );
+        diagnostics
+            .error(
+                Path::NONE,
+                format!(
+                    "{}: the infrastructure changed since the plan",
+                    display_name(&desired)
+                ),
+                format!(
+                    "{name} differs from its planned value. Completed steps are saved in the \
+                 state."
+                ),
+            )
+            .hint("Run plan again, review the new plan, and apply it.");
         return unchanged(observed.store(), diagnostics);
     }
     outcome(values, &observed, diagnostics)

@@ -1,5 +1,6 @@
 //! Destroy, which removes only the files that the resource wrote.
 
+use model::{Path, Problem, Problems, Value};
 use planning::fact::Fact;
 use runtime::{
     config::timeouts::limits,
@@ -9,10 +10,7 @@ use runtime::{
     values::text,
 };
 use talos_planner::{self as planner_artifact, Observed, Recorded};
-use tf_plugin::{
-    Diagnostic, Diagnostics, Value,
-    provider::{Current, Outcome},
-};
+use tf_plugin::provider::{Current, Outcome};
 
 use super::{
     Kind, Target, at_attribute, cluster_error, display_name, import::is_unapplied, server_id,
@@ -41,9 +39,9 @@ fn release_adopted(context: &Context, id: &str, recorded: &Recorded) {
 /// Hands over files that other resources of this run use, and warns about the files that will be
 /// removed. This happens at plan time, because the delete runs in a process that may never see
 /// those resources.
-pub(crate) fn plan_delete(setup: &Setup, current: Current) -> (Vec<u8>, Diagnostics) {
+pub(crate) fn plan_delete(setup: &Setup, current: Current) -> (Vec<u8>, Problems) {
     if is_unapplied(&current.state) {
-        let warning = Diagnostic::warning(
+        let warning = Problem::warning(
             "The imported files are kept",
             "No apply has compared them with the configured image, so the resource is only \
              removed from the state.",
@@ -51,7 +49,7 @@ pub(crate) fn plan_delete(setup: &Setup, current: Current) -> (Vec<u8>, Diagnost
         return (current.private, warning.into());
     }
     let Ok(context) = ready(setup) else {
-        return (current.private, Diagnostics::new());
+        return (current.private, Problems::new());
     };
     let mut observed = match stored(&current.private) {
         Ok(observed) => observed,
@@ -60,7 +58,7 @@ pub(crate) fn plan_delete(setup: &Setup, current: Current) -> (Vec<u8>, Diagnost
     let id = text(&current.state, "id").unwrap_or_default();
     context.claims.register(&id, &mut observed.recorded);
     release_adopted(&context, &id, &observed.recorded);
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     let (mut kept, mut removed) = (Vec::new(), Vec::new());
     for file in &mut observed.recorded.files {
         if !file.is_owned {
@@ -89,6 +87,7 @@ pub(crate) fn plan_delete(setup: &Setup, current: Current) -> (Vec<u8>, Diagnost
     }
     if !kept.is_empty() {
         diagnostics.warning(
+            Path::NONE,
             "Files kept for another resource",
             format!(
                 "Another resource in this configuration uses these files: {}. If it adopts them \
@@ -100,6 +99,7 @@ pub(crate) fn plan_delete(setup: &Setup, current: Current) -> (Vec<u8>, Diagnost
     }
     if !removed.is_empty() {
         diagnostics.warning(
+            Path::NONE,
             "Files to be removed may still be in use",
             format!(
                 "The provider cannot see other states. These files will be removed even if a \
@@ -134,12 +134,12 @@ async fn try_delete(
     kind: Kind,
     setup: &Setup,
     current: &Current,
-) -> Result<(Observed, Diagnostics), Diagnostics> {
+) -> Result<(Observed, Problems), Problems> {
     let context = ready(setup)?;
     let before = stored(&current.private)?;
     let state = &current.state;
     if is_unapplied(state) {
-        return Ok((before, Diagnostics::new()));
+        return Ok((before, Problems::new()));
     }
     let server_id = server_id(kind, state, state, Some(&context.services));
     let Target { desired, .. } = target(kind, &context, state, server_id)?;
@@ -153,24 +153,28 @@ async fn try_delete(
         return Err(error.into());
     }
     let forgets = state.get("forget_unreachable").as_bool() == Some(true);
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     for file in actual.recorded.files.iter().filter(|file| file.is_owned) {
         let Some(Fact::Unknown(reason)) = actual.storage(&file.storage, &file.node) else {
             continue;
         };
         let place = format!("{}:{} on {}", file.storage, file.volume, file.node);
         if forgets {
-            diagnostics.warning(format!("{place} is no longer tracked"), sentence(reason));
+            diagnostics.warning(
+                Path::NONE,
+                format!("{place} is no longer tracked"),
+                sentence(reason),
+            );
         } else {
             diagnostics.push(
-                Diagnostic::error(
+                Problem::error(
                     format!("Cannot remove {place}"),
-                    format!(
-                        "{}\nNothing was removed.\nHint: Run destroy again when the storage is \
+                    format!("{}\nNothing was removed.", sentence(reason)),
+                )
+                .with_hint(
+                    "Run destroy again when the storage is \
                          reachable. If it is permanently lost, set forget_unreachable = true, \
                          apply, and destroy again.",
-                        sentence(reason)
-                    ),
                 )
                 .at(error::storage()),
             );
@@ -180,7 +184,7 @@ async fn try_delete(
         return Err(diagnostics);
     }
     for sentence in planner_artifact::kept_modified_files(&actual) {
-        diagnostics.warning(planner_artifact::MODIFIED_FILE, sentence);
+        diagnostics.warning(Path::NONE, planner_artifact::MODIFIED_FILE, sentence);
     }
     let steps = planner_artifact::plan_removal(&actual);
     let what = display_name(&desired);

@@ -1,12 +1,10 @@
 //! Import of image files on Proxmox storages. The state has no arguments until the first apply.
 
+use model::{Problem, Problems, Schema, Value, json};
 use planning::fact::Fact;
 use runtime::{diagnostics::sentence, session, setup::ready};
 use talos_planner::{ImportedFile, Observed, Recorded};
-use tf_plugin::{
-    Diagnostic, Diagnostics, Schema, Value, json,
-    provider::{Import, Outcome},
-};
+use tf_plugin::provider::{Import, Outcome};
 
 use super::outcome;
 use crate::{context::Setup, observe};
@@ -22,21 +20,21 @@ pub(crate) async fn import(setup: &Setup, schema: &Schema, target: &Import) -> O
             let known = serde_json::json!({ "id": session::new_id(), "proxmox": [] });
             let state = json::from_json(&known, &schema.block.ty())
                 .expect("both schemas have these attributes");
-            outcome(state, &observed, Diagnostics::new())
+            outcome(state, &observed, Problems::new())
         }
         Err(diagnostics) => Outcome::failed(diagnostics),
     }
 }
 
 /// Observes the files of an import ID, and fails unless all of them exist.
-async fn find(setup: &Setup, target: &Import) -> Result<Observed, Diagnostics> {
+async fn find(setup: &Setup, target: &Import) -> Result<Observed, Problems> {
     let context = ready(setup)?;
     let files = match target {
         Import::Id(id) => ImportedFile::parse_id(id),
         Import::Identity(_) => None,
     };
     let imported = files.ok_or_else(|| {
-        Diagnostic::error(
+        Problem::error(
             "Invalid import ID",
             "The ID has the form NODE/VOLUME_ID[,NODE/VOLUME_ID…], such as \
              pve01/local:iso/talos.iso,pve02/local:iso/talos.iso. For a shared storage, one node \
@@ -61,7 +59,7 @@ async fn find(setup: &Setup, target: &Import) -> Result<Observed, Diagnostics> {
                 file.storage, file.node
             ),
         };
-        return Err(Diagnostic::error(format!("Cannot import {file}"), detail).into());
+        return Err(Problem::error(format!("Cannot import {file}"), detail).into());
     }
     Ok(observed)
 }

@@ -6,16 +6,13 @@ mod import;
 mod plan;
 mod read;
 
-use runtime::{
-    diagnostics::{self, errors, sentence},
-    executor,
-    values::text,
-};
+use model::{Problem, Problems, Value};
+use runtime::{diagnostics::sentence, executor, values::text};
 use talos_planner::{self as planner_artifact, Desired, Observed, Refused, Source, Step};
-use tf_plugin::{Diagnostic, Diagnostics, Value, provider::Outcome};
+use tf_plugin::provider::Outcome;
 
 use super::{
-    config::{self, BuildHost, Kind},
+    config::{BuildHost, Kind},
     error::{self, ArtifactError},
 };
 use crate::{
@@ -45,7 +42,7 @@ fn server_id(
     services: Option<&Services>,
 ) -> Option<String> {
     let local = |values: &Value| {
-        let read = kind.config(values, services, None, &mut Diagnostics::new());
+        let read = kind.config(values, services, None, &mut Problems::new());
         match read.desired?.source {
             Source::Factory { url, id, .. } => Some((url, id.to_string())),
             _ => None,
@@ -98,21 +95,21 @@ fn target(
     context: &Context,
     values: &Value,
     server_id: Option<String>,
-) -> Result<Target, Diagnostics> {
-    let mut diagnostics = Diagnostics::new();
+) -> Result<Target, Problems> {
+    let mut diagnostics = Problems::new();
     let read = kind.config(values, Some(&context.services), server_id, &mut diagnostics);
-    let desired = read.desired.ok_or_else(|| errors(&diagnostics))?;
+    let desired = read.desired.ok_or_else(|| diagnostics.errors())?;
     Ok(Target {
         desired,
         host: read.builder,
     })
 }
 
-fn stored(private: &[u8]) -> Result<Observed, Diagnostics> {
+fn stored(private: &[u8]) -> Result<Observed, Problems> {
     Observed::load(private)
         .map(Option::unwrap_or_default)
         .map_err(|too_new| {
-            Diagnostic::error(
+            Problem::error(
                 "The state is from a newer provider",
                 sentence(&too_new.to_string()),
             )
@@ -120,7 +117,7 @@ fn stored(private: &[u8]) -> Result<Observed, Diagnostics> {
         })
 }
 
-fn outcome(state: Value, observed: &Observed, diagnostics: Diagnostics) -> Outcome {
+fn outcome(state: Value, observed: &Observed, diagnostics: Problems) -> Outcome {
     Outcome {
         state,
         private: observed.store(),
@@ -131,7 +128,7 @@ fn outcome(state: Value, observed: &Observed, diagnostics: Diagnostics) -> Outco
 
 /// The error for a Proxmox cluster that rejects the connection or is not the recorded cluster.
 /// Neither case may be treated as a lost storage.
-fn cluster_error(observed: &Observed) -> Option<Diagnostic> {
+fn cluster_error(observed: &Observed) -> Option<Problem> {
     if let Some(refused) = &observed.refused {
         return Some(connection_error(refused));
     }
@@ -140,12 +137,15 @@ fn cluster_error(observed: &Observed) -> Option<Diagnostic> {
         .then(different_cluster_error)
 }
 
-fn different_cluster_error() -> Diagnostic {
-    Diagnostic::error(
+fn different_cluster_error() -> Problem {
+    Problem::error(
         "The endpoint belongs to a different Proxmox cluster",
         "The cluster at the provider's endpoint has a different CA than the cluster that holds \
          this resource's files, so the same names refer to different files. Nothing was \
-         changed.\nHint: Restore the previous endpoint in the provider's proxmox block, or \
+         changed.",
+    )
+    .with_hint(
+        "Restore the previous endpoint in the provider's proxmox block, or \
          configure one provider per cluster with `alias`. To abandon the old files, remove the \
          resource from the state (`tofu state rm ADDRESS`) and apply. It is then recreated on this \
          cluster and adopts any existing files.",
@@ -153,7 +153,7 @@ fn different_cluster_error() -> Diagnostic {
     .at(error::storage())
 }
 
-fn connection_error(refused: &Refused) -> Diagnostic {
+fn connection_error(refused: &Refused) -> Problem {
     let (summary, reason, hint) = match refused {
         Refused::Login(reason) => (
             "Proxmox authentication failed",
@@ -166,30 +166,34 @@ fn connection_error(refused: &Refused) -> Diagnostic {
             "Set ca_file or fingerprint in the provider's proxmox block.",
         ),
     };
-    Diagnostic::error(
+    Problem::error(
         summary,
         format!(
-            "{}\nThe storages could not be checked, and nothing was changed.\nHint: {hint}",
+            "{}\nThe storages could not be checked, and nothing was changed.",
             sentence(reason)
         ),
     )
+    .with_hint(hint)
     .at(error::storage())
 }
 
 /// Attaches the diagnostic of a failed run to the responsible attribute, if there is one.
 fn at_attribute(
-    diagnostic: Diagnostic,
+    diagnostic: Problem,
     desired: &Desired,
     observed: &Observed,
     error: &executor::Error<Step, ArtifactError>,
-) -> Diagnostic {
+) -> Problem {
     let place = match error {
         executor::Error::Step { step, source, .. } => source.place_in(desired, step),
         executor::Error::Blocked(_) => {
             let plan = planner_artifact::plan(desired, observed);
-            plan.blocked_at().cloned().and_then(diagnostics::path)
+            plan.blocked_at().cloned()
         }
         _ => None,
     };
-    diagnostics::at(diagnostic, place)
+    match place {
+        Some(place) => diagnostic.at(place),
+        None => diagnostic,
+    }
 }

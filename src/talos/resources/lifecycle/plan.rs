@@ -2,11 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use formats::problem::Problems;
+use model::{Path, Problem, Problems, Value};
 use runtime::{
     computed,
     config::change_plan,
-    diagnostics::{self, ToDiagnostic, errors, sentence},
+    diagnostics::{ToProblem, sentence},
     setup::ready,
     values::{self, text},
 };
@@ -14,10 +14,7 @@ use talos_planner::{
     self as planner_artifact, Desired, FactoryCatalog, Observed, Source, Step, check_catalog,
     check_imported, check_overlay,
 };
-use tf_plugin::{
-    Diagnostic, Diagnostics, Path, Value,
-    provider::{Change, Plan},
-};
+use tf_plugin::provider::{Change, Plan};
 
 use super::{
     Kind, assigns_own_ids, cluster_error, display_name, import::is_unapplied, server_id, services,
@@ -40,13 +37,13 @@ use crate::{
 const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(crate) async fn plan(kind: Kind, setup: &Setup, change: Change) -> Plan {
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     let mut planned = change.planned;
     let services = services(setup);
     let server_id = server_id(kind, &planned, &change.prior, services);
     let has_server_id = server_id.is_some();
     let read = kind.config(&planned, services, server_id, &mut diagnostics);
-    let mut diagnostics = errors(&diagnostics);
+    let mut diagnostics = diagnostics.errors();
     let is_id_unknown = read
         .desired
         .as_ref()
@@ -98,7 +95,7 @@ async fn plan_creation(
     planned: &mut Value,
     read: &config::Read,
     is_id_unknown: bool,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) {
     mark_unknown(kind, planned);
     computed::unknown(planned, &["id"]);
@@ -133,7 +130,7 @@ async fn plan_update(
     planned: &mut Value,
     read: &config::Read,
     is_id_unknown: bool,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) {
     planned.set("drift", Value::List(Vec::new()));
     let (Some(desired), false) = (&read.desired, is_id_unknown) else {
@@ -147,7 +144,7 @@ async fn plan_update(
     if is_unapplied(prior) {
         let mut problems = Problems::default();
         check_imported(desired, &observed, &mut problems);
-        diagnostics.extend(diagnostics::problems(problems));
+        diagnostics.extend(problems);
     }
     if let Ok(context) = ready(setup) {
         let id = text(prior, "id").unwrap_or_default();
@@ -208,18 +205,18 @@ async fn plan_update(
 
 /// Warns if a build is planned and the build host is not ready. This is not an error, because the
 /// host may be created or repaired before the apply.
-async fn build_host(context: &Arc<Context>, read: &config::Read, steps: &[Step]) -> Diagnostics {
+async fn build_host(context: &Arc<Context>, read: &config::Read, steps: &[Step]) -> Problems {
     let builds = |step: &Step| matches!(step, Step::Build { .. });
     let (Some(desired), Some(host), true) =
         (&read.desired, &read.builder, steps.iter().any(builds))
     else {
-        return Diagnostics::new();
+        return Problems::new();
     };
     let builder = match Builder::new(context, host.clone()) {
         Ok(builder) => builder,
         Err(diagnostics) => return diagnostics,
     };
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     let summary = format!(
         "{}: build host {} is not ready",
         display_name(desired),
@@ -228,8 +225,8 @@ async fn build_host(context: &Arc<Context>, read: &config::Read, steps: &[Step])
     match tokio::time::timeout(PROBE_TIMEOUT, builder.probe()).await {
         Ok(Ok(())) => {}
         Ok(Err(fault)) => {
-            let mut warning = fault.diagnostic(summary);
-            warning.severity = tf_plugin::Severity::Warning;
+            let mut warning = fault.problem(summary);
+            warning.severity = model::Severity::Warning;
             diagnostics.push(warning);
         }
         Err(_) => {
@@ -238,7 +235,7 @@ async fn build_host(context: &Arc<Context>, read: &config::Read, steps: &[Step])
                 PROBE_TIMEOUT.as_secs()
             );
             let place = Path::attribute("builder").member("host");
-            diagnostics.push(Diagnostic::warning(summary, detail).at(place));
+            diagnostics.push(Problem::warning(summary, detail).at(place));
         }
     }
     diagnostics
@@ -257,24 +254,25 @@ pub(super) async fn claim_files(
     owner: &str,
     desired: &Desired,
     actual: &Observed,
-) -> Diagnostics {
+) -> Problems {
     let expected = locations(desired, actual);
     let conflict = context
         .claims
         .claim(owner, &desired.content(), expected)
         .await;
     let (attribute, file) = match conflict {
-        None => return Diagnostics::new(),
+        None => return Problems::new(),
         Some(Place::Volume(file)) => ("file_name", format!("{}:{}", file.storage, file.volume)),
         Some(Place::Local(path)) => ("local_file", path),
     };
-    Diagnostic::error(
+    Problem::error(
         "Two resources write the same file",
         format!(
             "Another talos_artifact or talos_artifact_copy in this configuration writes \
-             different content to {file}.\nHint: Change {attribute} in one of them."
+             different content to {file}."
         ),
     )
+    .with_hint(format!("Change {attribute} in one of them."))
     .at(Path::attribute(attribute))
     .into()
 }
@@ -290,7 +288,7 @@ fn report_blockers(
     desired: &Desired,
     actual: &Observed,
     is_id_unknown: bool,
-    diagnostics: &mut Diagnostics,
+    diagnostics: &mut Problems,
 ) {
     if let Some(error) = cluster_error(actual) {
         diagnostics.push(error);
@@ -298,25 +296,27 @@ fn report_blockers(
     }
     let plan = planner_artifact::plan(desired, actual);
     if !is_id_unknown {
-        diagnostics.extend(diagnostics::problems(Problems(plan.refusals)));
-        diagnostics.extend(diagnostics::problems(Problems(plan.warnings)));
+        diagnostics.extend(Problems(plan.refusals));
+        diagnostics.extend(Problems(plan.warnings));
     }
     for wait in plan.waits {
-        diagnostics.push(diagnostics::warned(
-            format!(
-                "{}: a required service is unreachable",
-                display_name(desired)
-            ),
-            sentence(&wait.reason),
-            wait.place,
-        ));
+        diagnostics.push(
+            Problem::warning(
+                format!(
+                    "{}: a required service is unreachable",
+                    display_name(desired)
+                ),
+                sentence(&wait.reason),
+            )
+            .at(wait.place),
+        );
     }
 }
 
-fn overlay_errors(desired: &Desired) -> Diagnostics {
+fn overlay_errors(desired: &Desired) -> Problems {
     let mut problems = Problems::default();
     check_overlay(desired, &mut problems);
-    diagnostics::problems(problems)
+    problems
 }
 
 /// Checks the version, extensions and overlay against what the factory offers.
@@ -324,9 +324,9 @@ async fn check_factory(
     services: &Services,
     config: &talos_planner::Config,
     desired: &Desired,
-) -> Diagnostics {
+) -> Problems {
     let Source::Factory { url, schematic, .. } = &desired.source else {
-        return Diagnostics::new();
+        return Problems::new();
     };
     let version = desired.variant.version.to_string();
     let factory = || Factory::new(&services.factory_at(Some(url)));
@@ -353,5 +353,5 @@ async fn check_factory(
     };
     let mut problems = Problems::default();
     check_catalog(config, desired, &catalog, &mut problems);
-    diagnostics::problems(problems)
+    problems
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use model::{Path, Problems};
 use planning::fact::Fact;
 use runtime::{
     config::{change_plan, timeouts},
@@ -10,10 +11,7 @@ use runtime::{
     values::text,
 };
 use talos_planner::{Desired, Observed, listed};
-use tf_plugin::{
-    Diagnostics,
-    provider::{Current, Outcome},
-};
+use tf_plugin::provider::{Current, Outcome};
 
 use super::{
     Kind, Target, cluster_error, display_name, import::is_unapplied, outcome, server_id, stored,
@@ -35,7 +33,7 @@ pub(crate) async fn read(kind: Kind, setup: &Setup, current: Current) -> Outcome
     };
     if is_unapplied(&current.state) {
         let observed = observe::imported(&context.services, before.recorded).await;
-        return outcome(current.state, &observed, Diagnostics::new());
+        return outcome(current.state, &observed, Problems::new());
     }
     // Register the files before anything slow, so that a concurrent delete knows about them.
     let id = text(&current.state, "id").unwrap_or_default();
@@ -53,8 +51,9 @@ pub(crate) async fn read(kind: Kind, setup: &Setup, current: Current) -> Outcome
     let limit = timeouts::limit(&current.state, "read");
     let observation = observe::all(&context, &desired, &before, Depth::Plan);
     let Ok(mut observed) = tokio::time::timeout(limit, observation).await else {
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         diagnostics.warning(
+            Path::NONE,
             format!("{}: refresh timed out", display_name(&desired)),
             format!(
                 "The refresh took longer than {} s. The last known state is used.",
@@ -81,7 +80,7 @@ pub(crate) async fn read(kind: Kind, setup: &Setup, current: Current) -> Outcome
 
 /// Warns about unreachable services, once per reason. A rejected login and a different cluster are
 /// errors, because plans would otherwise report no changes forever.
-fn outage_warnings(desired: &Desired, observed: &Observed) -> Diagnostics {
+fn outage_warnings(desired: &Desired, observed: &Observed) -> Problems {
     if let Some(error) = cluster_error(observed) {
         return error.into();
     }
@@ -108,9 +107,10 @@ fn outage_warnings(desired: &Desired, observed: &Observed) -> Diagnostics {
             note(reason, format!("tag {tag}"));
         }
     }
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     for (reason, what) in unreachable {
         diagnostics.warning(
+            Path::NONE,
             format!(
                 "{}: {} could not be checked",
                 display_name(desired),

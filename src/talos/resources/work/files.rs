@@ -5,10 +5,10 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use model::Problem;
 use proxmox::{Distribution, Target, Transfer, Watch};
 use runtime::mutex::held;
 use talos_planner::{Bytes, ContentKind, FilePlace, RecordedFile, Source, StepOutcome};
-use tf_plugin::Diagnostic;
 
 use super::{ArtifactWork, fetch::is_zstd};
 use crate::{
@@ -211,7 +211,7 @@ impl ArtifactWork<'_> {
             if !matches!(error.kind(), proxmox::Kind::Forbidden(_)) {
                 return Err(error.into());
             }
-            self.warn(Diagnostic::warning(
+            self.warn(Problem::warning(
                 format!("{storage}:{volume} was not removed from {node}"),
                 format!(
                     "The Proxmox user is not allowed to delete it: {}. Delete the file manually \

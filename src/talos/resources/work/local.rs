@@ -2,8 +2,8 @@
 
 use std::io::ErrorKind;
 
+use model::Problem;
 use talos_planner::{MODIFIED_FILE, StepOutcome};
-use tf_plugin::Diagnostic;
 
 use super::ArtifactWork;
 use crate::{cache, claims::Place, error::ArtifactError, local_file};
@@ -41,7 +41,7 @@ impl ArtifactWork<'_> {
             return Ok(StepOutcome::default());
         };
         if written.is_none_or(|written| written.bytes.sha256 != found) {
-            self.warn(Diagnostic::warning(
+            self.warn(Problem::warning(
                 MODIFIED_FILE,
                 format!(
                     "{path} is no longer the file that this resource wrote, so it was not removed."

@@ -17,6 +17,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use model::{Problem, Problems};
 use runtime::{
     executor::{Ensure, Next, Retry, Work},
     mutex::held,
@@ -25,7 +26,6 @@ use talos_planner::{
     self as planner_artifact, Bytes, Desired, Observed, Recorded, RecordedFile, Step, StepOutcome,
     VolumeKey,
 };
-use tf_plugin::{Diagnostic, Diagnostics};
 use tokio::{sync::Mutex as AsyncMutex, time::Instant};
 
 use super::{
@@ -48,7 +48,7 @@ pub(super) struct ArtifactWork<'a> {
     last: Mutex<Observed>,
     /// Files that were written before this run.
     before: BTreeSet<VolumeKey>,
-    warnings: Mutex<Diagnostics>,
+    warnings: Mutex<Problems>,
     /// The locked cache entry of the image.
     slot: AsyncMutex<Option<LockedImage>>,
     /// The locked cache entry of the installer that the imager built.
@@ -113,7 +113,7 @@ impl<'a> ArtifactWork<'a> {
         held(&self.last)
     }
 
-    fn warn(&self, diagnostic: Diagnostic) {
+    fn warn(&self, diagnostic: Problem) {
         let mut warnings = held(&self.warnings);
         if !warnings.iter().any(|known| *known == diagnostic) {
             warnings.push(diagnostic);
@@ -122,7 +122,7 @@ impl<'a> ArtifactWork<'a> {
 
     /// Returns the last observation and the warnings. Clears the cache entries if the apply is
     /// complete.
-    pub(super) async fn end(self, is_complete: bool) -> (Observed, Diagnostics) {
+    pub(super) async fn end(self, is_complete: bool) -> (Observed, Problems) {
         if is_complete {
             let finished = self.finished_uploads();
             let content = self.desired.content();
@@ -203,7 +203,7 @@ impl<'a> ArtifactWork<'a> {
 
     /// Warns that an owned file was handed over to another resource of this run.
     fn warn_handed_over(&self, what: &str) {
-        self.warn(Diagnostic::warning(
+        self.warn(Problem::warning(
             format!("{what} was not removed"),
             "Another resource in this configuration uses the file. If that resource adopted it \
              as an existing file, it will not remove it either. Delete the file manually when \
@@ -279,7 +279,7 @@ impl Work for ArtifactWork<'_> {
         }
         *self.last() = observed;
         for problem in &plan.warnings {
-            self.warn(Diagnostic::warning(&*problem.summary, &*problem.detail));
+            self.warn(Problem::warning(&*problem.summary, &*problem.detail()));
         }
         Ok(Next {
             wave: planner_artifact::wave(&plan.steps),

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use model::Problem;
 use registry::{Artifact, Image, Outcome, Pushed, Reference};
 use runtime::diagnostics::sentence;
 use talos_planner::{Source, StepOutcome, Tagged};
-use tf_plugin::Diagnostic;
 use tokio::time::sleep;
 
 use super::{ArtifactWork, listener};
@@ -39,7 +39,7 @@ impl ArtifactWork<'_> {
             Ok(None) => format!("{from} does not exist"),
             Err(fault) => fault.line(),
         };
-        self.warn(Diagnostic::warning(
+        self.warn(Problem::warning(
             "Cannot resolve the installer digest",
             format!(
                 "{} installer_image still refers to the installer by tag. \

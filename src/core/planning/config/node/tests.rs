@@ -20,7 +20,7 @@ fn check(change: impl Fn(&mut NodeConfig)) -> Vec<String> {
     problems
         .0
         .iter()
-        .map(|problem| format!("{}: {}", problem.place.join("."), problem.summary))
+        .map(|problem| format!("{}: {}", problem.path.dotted(), problem.summary))
         .collect()
 }
 
@@ -133,5 +133,5 @@ fn rejects_node_keys_with_hyphens() {
     let nodes = [("a-1".to_owned(), config("10.0.1.11"))].into();
     assert!(resolve(&nodes, &mut problems).is_empty());
     assert_eq!(problems.0[0].summary, "Invalid node key");
-    assert!(problems.0[0].detail.contains("1 to 16 lowercase letters"));
+    assert!(problems.0[0].detail().contains("1 to 16 lowercase letters"));
 }

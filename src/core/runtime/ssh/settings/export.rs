@@ -3,15 +3,14 @@
 use std::path::Path;
 
 use host::{Identity, KnownHosts, Target};
+use model::{Problem, Value};
 use planning::config::node::NodeConfig;
-use tf_plugin::Value;
 
 use super::{DEFAULT_KEY_FILES, Settings, at_home};
-use crate::ssh::BadTarget;
 
 impl Settings {
     /// The attributes of the block, without secrets. `node` is the host that the user named.
-    pub fn export(&self, node: &NodeConfig) -> Result<Value, BadTarget> {
+    pub fn export(&self, node: &NodeConfig) -> Result<Value, Problem> {
         let target = self.target(node)?;
         // Resources name hosts by address, so the options of an alias have to be spelled out.
         let by_address = NodeConfig {

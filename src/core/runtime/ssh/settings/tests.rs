@@ -10,7 +10,7 @@ fn node(host: &str) -> NodeConfig {
 }
 
 fn read(block: &Value) -> (Settings, Vec<String>) {
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     let settings = Settings::read(block, &Path::attribute("ssh"), &mut diagnostics);
     (
         settings,
@@ -21,7 +21,7 @@ fn read(block: &Value) -> (Settings, Vec<String>) {
     )
 }
 
-fn target(config: &[u8], block: &[(&str, &str)], node: &NodeConfig) -> Result<Target, BadTarget> {
+fn target(config: &[u8], block: &[(&str, &str)], node: &NodeConfig) -> Result<Target, Problem> {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     std::fs::write(file.path(), config).expect("a writable file");
     let mut block = Value::object(
@@ -110,7 +110,11 @@ fn follows_proxy_jump_chains_to_the_proxy_command_of_the_first_hop() {
 
 #[test]
 fn reports_a_bad_openssh_config() {
-    let error = |config: &[u8], host| target(config, &[], &node(host)).expect_err("an error").why;
+    let error = |config: &[u8], host| {
+        target(config, &[], &node(host))
+            .expect_err("an error")
+            .cause
+    };
     let unknown = error(b"Host db\n Prot 22\n", "db");
     assert!(
         unknown.contains("line 2") && unknown.contains("prot"),

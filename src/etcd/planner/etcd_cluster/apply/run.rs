@@ -1,5 +1,7 @@
 //! Plans the next wave of an apply, and checks that it may run.
 
+use model::Problem;
+
 use crate::{
     consent::{Consent, Disruption},
     etcd_cluster::{
@@ -9,7 +11,6 @@ use crate::{
         phases::plan::{plan, plan_without_ca},
         plan::Plan,
         preflight::lost_ledger::forgotten,
-        refusal::Refusal,
         state::{machines::wrong_machine, status::status},
         step::Step,
     },
@@ -49,7 +50,7 @@ impl Run {
         desired: &Desired,
         observed: &Observed,
         is_ca_unavailable: bool,
-    ) -> Result<Plan, Refusal> {
+    ) -> Result<Plan, Problem> {
         self.check_hosts(desired, observed)?;
         let observed = &self.without_ungranted_history(observed);
         let rest = is_ca_unavailable.then(|| plan_without_ca(desired, observed));
@@ -91,10 +92,10 @@ impl Run {
     }
 
     /// Checks that the hosts are those that the change started on, and that they still hold this cluster.
-    fn check_hosts(&self, desired: &Desired, observed: &Observed) -> Result<(), Refusal> {
+    fn check_hosts(&self, desired: &Desired, observed: &Observed) -> Result<(), Problem> {
         let refuse = |why: String, hint: &str| {
             let hint = hint.to_owned();
-            Err(Refusal { why, hint })
+            Err(Problem::refusal(why, hint))
         };
         let forgotten = forgotten(desired, observed);
         if let (Some(key), true) = (forgotten.first(), self.announced.is_some()) {
@@ -133,7 +134,7 @@ impl Run {
         desired: &Desired,
         observed: &Observed,
         plan: Plan,
-    ) -> Result<Plan, Refusal> {
+    ) -> Result<Plan, Problem> {
         let Some(announced) = &self.announced else {
             return Ok(plan);
         };
@@ -142,12 +143,12 @@ impl Run {
                 .grant()
                 .and_then(|needed| announced.grant(&needed.disruption));
             let Some(promised) = grant.map(|grant| grant.tolerance) else {
-                return Err(Refusal {
-                    why: format!(
+                return Err(Problem::refusal(
+                    format!(
                         "the cluster changed since the plan, which did not announce \"{step}\""
                     ),
-                    hint: "run `tofu plan` again, review the new steps, and apply.".to_owned(),
-                });
+                    "run `tofu plan` again, review the new steps, and apply.",
+                ));
             };
             // Stopping a member that does not serve costs no fault tolerance.
             if let Some((node, tolerance)) = step.outage()
@@ -233,7 +234,7 @@ mod tests {
         let step = &plan.steps[0];
         let refused = run(Some(&[])).next(&desired, &facts, false);
         let refused = refused.expect_err("the step was not announced");
-        assert!(refused.why.contains(&step.to_string()), "{refused:?}");
+        assert!(refused.cause.contains(&step.to_string()), "{refused:?}");
         assert!(run(Some(&[step])).next(&desired, &facts, false).is_ok());
     }
 
@@ -286,7 +287,7 @@ mod tests {
         let refusal =
             roll_back_join(&desired, &facts, &joining).expect_err("no host knows the cluster");
         assert!(
-            refusal.why.contains("violates a safety rule"),
+            refusal.cause.contains("violates a safety rule"),
             "{refusal:?}"
         );
     }
@@ -301,7 +302,10 @@ mod tests {
         }
         let refused = run(Some(&[])).next(&desired, &facts, false);
         let refused = refused.expect_err("it may be another disk");
-        assert!(refused.why.starts_with("no reachable host"), "{refused:?}");
+        assert!(
+            refused.cause.starts_with("no reachable host"),
+            "{refused:?}"
+        );
         assert!(run(None).needs_every_host(&facts));
         assert!(!run(None).needs_every_host(&observed(&desired)));
     }

@@ -11,6 +11,7 @@ use std::{
     ops::{Deref, DerefMut},
 };
 
+use model::Problems;
 use semver::Version;
 
 use crate::{
@@ -28,7 +29,6 @@ use crate::{
     },
     name::NodeKey,
     pki::issuer::Issuer,
-    problem::Problems,
 };
 
 /// The target of the next plan: a [`Spec`], and the [`Change`] that leads to it.

@@ -2,6 +2,8 @@
 
 pub(crate) mod projection;
 
+use model::Problem;
+
 use crate::{
     etcd_cluster::{
         blocker::Blocker,
@@ -17,7 +19,6 @@ use crate::{
                 stage::{Halt, Next, Progress, Task},
             },
         },
-        refusal::Refusal,
         state::membership::{Standing, standing},
         step::{Step, summary},
     },
@@ -36,7 +37,7 @@ pub(crate) struct Forecast {
     /// What blocks the first stage that is blocked.
     pub(crate) blocked: Vec<Blocker>,
     /// Why the desired version cannot be reached.
-    pub(crate) no_version_path: Option<Refusal>,
+    pub(crate) no_version_path: Option<Problem>,
     /// The summary of a scale-up and its new nodes, until the first of them joins.
     scale_up: Option<(String, Vec<NodeKey>)>,
 }

@@ -110,8 +110,8 @@ mod tests {
             spec::disks::Disks,
         },
         observation::observed::Observed,
-        problem::Problems,
     };
+    use model::Problems;
 
     fn moved(members: usize) -> Desired {
         let disks = Disks {
@@ -200,7 +200,7 @@ mod tests {
         let places: Vec<_> = problems
             .0
             .iter()
-            .map(|problem| problem.place.join("."))
+            .map(|problem| problem.path.dotted())
             .collect();
         assert_eq!(places, ["wal_dir", "data_dir"]);
     }

@@ -193,8 +193,8 @@ mod tests {
             on_hosts::{OnHosts as _, View},
         },
         observation::facts::{Fact, HostFacts},
-        problem::Problems,
     };
+    use model::Problems;
 
     fn changed(change: impl Fn(&mut Desired)) -> (Desired, Observed) {
         changed_of(3, change)

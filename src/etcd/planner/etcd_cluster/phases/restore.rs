@@ -469,7 +469,8 @@ mod tests {
                 ..View::of(desired.succeeding(&before), observed(&before))
             };
             let mut problems = Desired::check(Stage::PlanChange, &view).0.into_iter();
-            problems.any(|problem| problem.is_error && problem.detail.contains("--bump-revision"))
+            problems
+                .any(|problem| problem.is_error() && problem.detail().contains("--bump-revision"))
         };
         assert!(is_refused(9, "./snapshot.db", Some("now")));
         assert!(!is_refused(10, "./snapshot.db", Some("now")));
@@ -512,7 +513,7 @@ mod tests {
             ..backup.clone()
         };
         assert!(
-            check_backup(&desired, &newer).is_some_and(|refusal| refusal.why.contains("3.6.16"))
+            check_backup(&desired, &newer).is_some_and(|refusal| refusal.cause.contains("3.6.16"))
         );
         let large = backup::Manifest {
             size: 1 << 40,

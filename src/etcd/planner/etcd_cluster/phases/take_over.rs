@@ -1,5 +1,7 @@
 //! Takes members over from the previous tool.
 
+use model::Problem;
+
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
@@ -10,7 +12,6 @@ use crate::{
             move_leader::move_leader_first,
         },
         plan::Plan,
-        refusal::Refusal,
         spec::trust::Trust,
         state::{
             cluster::ClusterState, origin::Origin, safety::may_disrupt,
@@ -73,7 +74,7 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
                 Ok(Origin { unit, .. }) => plan
                     .steps
                     .push(Step::KeepCertificates { node: node(), unit }),
-                Err(Refusal { why, .. }) => {
+                Err(Problem { cause: why, .. }) => {
                     plan.blocked.push(Blocker::CannotAdopt {
                         node: Location::of(state.desired, key),
                         why,

@@ -1,11 +1,10 @@
 //! Announces who gains or loses access, by comparing the policies before and after a change.
 
-use crate::{
-    etcd_cluster::{
-        change::Desired,
-        spec::access::{Access, AccessPolicy, Admission, Caller},
-    },
-    problem::Problems,
+use model::Problems;
+
+use crate::etcd_cluster::{
+    change::Desired,
+    spec::access::{Access, AccessPolicy, Admission, Caller},
 };
 
 pub(super) fn announce(before: Option<&Desired>, desired: &Desired, problems: &mut Problems) {
@@ -156,7 +155,7 @@ mod tests {
         let texts: Vec<_> = problems
             .0
             .iter()
-            .map(|problem| format!("{}\n{}\n", problem.summary, problem.detail))
+            .map(|problem| format!("{}\n{}\n", problem.summary, problem.detail()))
             .collect();
         texts.concat()
     }

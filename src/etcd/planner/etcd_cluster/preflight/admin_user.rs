@@ -1,6 +1,8 @@
 //! Checks of a change to `admin_user`, the etcd user that the provider, backups and timers authenticate as.
 
-use crate::{etcd_cluster::change::Desired, observation::observed::Observed, problem::Problems};
+use model::Problems;
+
+use crate::{etcd_cluster::change::Desired, observation::observed::Observed};
 
 pub(super) fn check(
     before: &Desired,
@@ -13,16 +15,9 @@ pub(super) fn check(
         && desired.admin_user.is_none()
         && !members.any(|etcd| etcd.is_authentication_off)
     {
-        problems.error(
-            &["admin_user"],
-            "admin_user cannot be removed while authentication may be enabled",
-            format!(
-                "No member of cluster {} reports that authentication is disabled, so the provider, backups and timers could \
-                 lose their access. Nothing was changed.\nHint: Keep admin_user, or first apply enabled = false in the \
-                 cluster's etcd_rbac.",
-                desired.name
-            ),
-        );
+        problems.error(&["admin_user"], "admin_user cannot be removed while authentication may be enabled", format!("No member of cluster {} reports that authentication is disabled, so the provider, backups and timers could \
+                 lose their access. Nothing was changed.", desired.name)).hint("Keep admin_user, or first apply enabled = false in the \
+                 cluster's etcd_rbac.");
     }
 }
 

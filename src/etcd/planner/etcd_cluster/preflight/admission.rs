@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use model::Problems;
+
 use crate::{
     config::node::Node,
     etcd_cluster::{
@@ -22,7 +24,6 @@ use crate::{
         facts::{Fact, FileFact, FileKind, HostFacts},
         observed::Observed,
     },
-    problem::Problems,
 };
 
 /// Reports what prevents creating the cluster. A host that could not be observed is a warning.
@@ -59,15 +60,17 @@ pub(crate) fn admit(
             {
                 clone(desired, observed, (other, key), problems);
             } else {
-                problems.error(
-                    &place,
-                    "Two nodes on one machine",
-                    format!(
-                        "Nodes \"{other}\" and \"{key}\" point to the same machine (machine ID \
-                         {}).\nHint: Give each node its own host.",
-                        host.machine_id
-                    ),
-                );
+                problems
+                    .error(
+                        &place,
+                        "Two nodes on one machine",
+                        format!(
+                            "Nodes \"{other}\" and \"{key}\" point to the same machine (machine ID \
+                         {}).",
+                            host.machine_id
+                        ),
+                    )
+                    .hint("Give each node its own host.");
             }
         }
         check_host(&node.host, host, &place, problems);
@@ -155,34 +158,40 @@ pub(crate) fn check_name(
     if id == Some(registered.id.as_str()) || owners.any(|owner| owner.id == registered.id) {
         return;
     }
-    problems.error(
-        &["name"],
-        format!(
-            "The CA {} serves another cluster named {}",
-            desired.issuer.name, desired.name
-        ),
-        format!(
+    problems
+        .error(
+            &["name"],
+            format!(
+                "The CA {} serves another cluster named {}",
+                desired.issuer.name, desired.name
+            ),
             "Cluster names must be unique within a CA, because certificates and etcd users are \
-             named after them. Nothing was changed.\nHint: Choose another name or another CA. If \
+             named after them. Nothing was changed.",
+        )
+        .hint(format!(
+            "Choose another name or another CA. If \
              that cluster is permanently lost, remove {} from {}/consumers.json on {}, or restore \
              a backup of it with gone_nodes = {:?}.",
             desired.name, desired.issuer.directory, registered.host, registered.nodes
-        ),
-    );
+        ));
 }
 
 fn check_address(node: &Node, host: &HostFacts, key: &NodeKey, problems: &mut Problems) {
     if host.lacks_address(node.address) {
-        problems.error(
-            &["nodes", key.as_str(), "address"],
-            format!("Host {} has no address {}", node.host, node.address),
-            format!(
-                "etcd cannot listen on an address that the host does not have. The host has \
-                 {}.\nHint: Set address in node \"{key}\" to one of these. If other hosts connect \
-                 to a different address, set advertise to it.",
-                host.addresses.join(", ")
-            ),
-        );
+        problems
+            .error(
+                &["nodes", key.as_str(), "address"],
+                format!("Host {} has no address {}", node.host, node.address),
+                format!(
+                    "etcd cannot listen on an address that the host does not have. The host has \
+                 {}.",
+                    host.addresses.join(", ")
+                ),
+            )
+            .hint(format!(
+                "Set address in node \"{key}\" to one of these. If other hosts connect \
+                 to a different address, set advertise to it."
+            ));
     }
 }
 
@@ -210,37 +219,43 @@ fn check_ports(
             continue;
         };
         if !fact.claimed_by.is_empty() && fact.claimed_by != owner {
-            problems.error(
-                &[attribute],
-                format!(
-                    "Port {port} on {} belongs to {}",
-                    node.host, fact.claimed_by
-                ),
-                format!(
-                    "The port is reserved on that host. Nothing was changed.\nHint: Choose \
+            problems
+                .error(
+                    &[attribute],
+                    format!(
+                        "Port {port} on {} belongs to {}",
+                        node.host, fact.claimed_by
+                    ),
+                    "The port is reserved on that host. Nothing was changed.",
+                )
+                .hint(format!(
+                    "Choose \
                      another {attribute} for this cluster.{}",
                     removal_hint(&fact.claimed_by, &node.host)
-                ),
-            );
+                ));
         } else if fact.listening && fact.claimed_by != owner && fact.unit != unit {
             let process = if fact.process.is_empty() {
                 "Another process"
             } else {
                 &fact.process
             };
-            problems.error(
-                &[attribute],
-                format!("Port {port} on {} is already in use", node.host),
-                format!(
-                    "{process} is listening on it{}. Nothing was changed.\nHint: Stop that process, \
-                     or choose another {attribute} for this cluster.",
-                    if fact.unit.is_empty() {
-                        String::new()
-                    } else {
-                        format!(" (unit {})", fact.unit)
-                    }
-                ),
-            );
+            problems
+                .error(
+                    &[attribute],
+                    format!("Port {port} on {} is already in use", node.host),
+                    format!(
+                        "{process} is listening on it{}. Nothing was changed.",
+                        if fact.unit.is_empty() {
+                            String::new()
+                        } else {
+                            format!(" (unit {})", fact.unit)
+                        }
+                    ),
+                )
+                .hint(format!(
+                    "Stop that process, \
+                     or choose another {attribute} for this cluster."
+                ));
         }
     }
 }
@@ -266,19 +281,21 @@ fn check_exists(desired: &Desired, observed: &Observed, id: Option<&str>, proble
     for key in desired.nodes.keys() {
         if let Some(owner) = owner(key).filter(|_| is_leftover_member(desired, observed, key)) {
             let host = &desired.nodes[key].host;
-            problems.error(
-                &["nodes", key.as_str(), "host"],
-                format!(
-                    "Leftovers of a deleted cluster {} are on {host}",
-                    desired.name
-                ),
-                format!(
+            problems
+                .error(
+                    &["nodes", key.as_str(), "host"],
+                    format!(
+                        "Leftovers of a deleted cluster {} are on {host}",
+                        desired.name
+                    ),
                     "Most hosts of that cluster no longer have it, which happens when a destroy \
-                     could not reach this host. Nothing was changed.\nHint: Run this on {host}, \
+                     could not reach this host. Nothing was changed.",
+                )
+                .hint(format!(
+                    "Run this on {host}, \
                      then apply. It removes the member and moves its data aside:\n  {}",
                     names::leave_command(&names::owner(&desired.name), &owner.id)
-                ),
-            );
+                ));
         }
     }
     let exists = hosts(&|key| {
@@ -288,23 +305,25 @@ fn check_exists(desired: &Desired, observed: &Observed, id: Option<&str>, proble
     if exists.is_empty() {
         return;
     }
-    problems.error(
-        &["name"],
-        format!(
-            "Cluster {} already exists on {}",
-            desired.name,
-            exists.join(", ")
-        ),
-        format!(
+    problems
+        .error(
+            &["name"],
+            format!(
+                "Cluster {} already exists on {}",
+                desired.name,
+                exists.join(", ")
+            ),
             "This provider created the cluster, but it is not in this state. Nothing was \
-             changed.\nHint: Import it with `tofu import ADDRESS {}@{}`, or choose another name. \
+             changed.",
+        )
+        .hint(format!(
+            "Import it with `tofu import ADDRESS {}@{}`, or choose another name. \
              If you have only renamed the resource, add a `moved` block instead. \
              A replacement with create_before_destroy also causes this error. In that case, \
              remove the setting and run `tofu state rm ADDRESS` before the import.",
             desired.name,
             hosts(&|_| true).join(",")
-        ),
-    );
+        ));
 }
 
 fn check_unmanaged_files(
@@ -323,13 +342,17 @@ fn check_unmanaged_files(
             .get(path)
             .is_some_and(|file| file.kind != FileKind::Directory)
         {
-            problems.error(
-                &["nodes", key.as_str(), "host"],
-                format!("{path} on {} is not a directory", node.host),
-                "The provider does not follow a symbolic link here, because its target can \
-                 change. Nothing was changed.\nHint: Mount the disk at this path, or bind-mount \
+            problems
+                .error(
+                    &["nodes", key.as_str(), "host"],
+                    format!("{path} on {} is not a directory", node.host),
+                    "The provider does not follow a symbolic link here, because its target can \
+                 change. Nothing was changed.",
+                )
+                .hint(
+                    "Mount the disk at this path, or bind-mount \
                  its directory (an /etc/fstab entry with the `bind` option).",
-            );
+                );
         }
     }
     // An empty directory may be a disk that was mounted for this cluster.

@@ -1,6 +1,7 @@
 //! Checks before a CA rotation.
 
 use formats::quorum::Quorum;
+use model::Problems;
 
 use crate::{
     etcd_cluster::{
@@ -11,7 +12,6 @@ use crate::{
     },
     name::NodeKey,
     observation::observed::Observed,
-    problem::Problems,
 };
 
 /// Whether an interrupted rotation left some member trusting only a CA other than the configured
@@ -42,12 +42,14 @@ pub(crate) fn is_ahead(desired: &Desired, observed: &Observed) -> bool {
 pub(crate) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let path = desired.trusted_roots.path(&desired.name);
     if path.is_some() && (desired.trust != Trust::Issuer || desired.change.was_kept) {
-        problems.error(
-            &["trusted_roots"],
-            "trusted_roots cannot be set during a takeover",
-            "The members still use the certificates of the previous tool. Nothing was \
-             changed.\nHint: Remove take_over and apply, then set trusted_roots.",
-        );
+        problems
+            .error(
+                &["trusted_roots"],
+                "trusted_roots cannot be set during a takeover",
+                "The members still use the certificates of the previous tool. Nothing was \
+             changed.",
+            )
+            .hint("Remove take_over and apply, then set trusted_roots.");
     }
     let Some(former) = &desired.change.former_issuer else {
         return;
@@ -63,16 +65,21 @@ pub(crate) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut
         .filter(|key| observed.host(key).is_some());
     // Without trusted_roots the rotation runs in a single apply, which does not need the old CA.
     if path.is_some() && (desired.change.has_new_roots || observed_nodes.any(is_behind)) {
-        problems.error(
-            &["trusted_roots"],
-            "trusted_roots and the CA cannot change in one apply",
-            format!(
-                "Some members of {} have not loaded these trusted_roots yet. Nothing was \
-                 changed.\nHint: Apply with {} as the issuer first, then change the issuer. If \
+        problems
+            .error(
+                &["trusted_roots"],
+                "trusted_roots and the CA cannot change in one apply",
+                format!(
+                    "Some members of {} have not loaded these trusted_roots yet. Nothing was \
+                 changed.",
+                    desired.name
+                ),
+            )
+            .hint(format!(
+                "Apply with {} as the issuer first, then change the issuer. If \
                  that CA is lost, remove trusted_roots.",
-                desired.name, former.name
-            ),
-        );
+                former.name
+            ));
     }
 }
 
@@ -99,32 +106,17 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
     } else {
         "bring the unavailable members back, or move their nodes to other hosts,"
     };
-    problems.warning(
-        &["issuer"],
-        format!(
+    problems.warning(&["issuer"], format!(
             "Cluster {} will be unavailable for a few seconds at each restart",
             desired.name
-        ),
-        format!(
-            "{} of {members} members are available, and quorum requires {}. Each restarts up to \
-             twice, one at a time. No acknowledged write is lost.\nHint: If {former} can still \
-             issue certificates, {hint} before this change to avoid the downtime.",
-            members - exceptions.without.len(),
-            Quorum::of(members).size()
-        ),
-    );
+        ), format!("{} of {members} members are available, and quorum requires {}. Each restarts up to \
+             twice, one at a time. No acknowledged write is lost.", members - exceptions.without.len(), Quorum::of(members).size())).hint(format!("If {former} can still \
+             issue certificates, {hint} before this change to avoid the downtime."));
 }
 
 fn warn_of_full_restart(desired: &Desired, former: &str, problems: &mut Problems) {
-    problems.warning(
-        &["issuer"],
-        format!("Cluster {} will be unavailable while all members restart", desired.name),
-        format!(
-            "Too few members have usable certificates to form a quorum after a restart, so they cannot restart one at a time. \
+    problems.warning(&["issuer"], format!("Cluster {} will be unavailable while all members restart", desired.name), format!("Too few members have usable certificates to form a quorum after a restart, so they cannot restart one at a time. \
              The apply gives all of them certificates from {}, and restarts them together. No acknowledged write is \
-             lost.\nHint: If {former} can still issue certificates, apply with it as the issuer first. That repairs the \
-             certificates and avoids the outage.",
-            desired.issuer.name
-        ),
-    );
+             lost.", desired.issuer.name)).hint(format!("If {former} can still issue certificates, apply with it as the issuer first. That repairs the \
+             certificates and avoids the outage."));
 }

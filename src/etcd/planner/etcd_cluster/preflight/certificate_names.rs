@@ -1,11 +1,11 @@
 //! Checks the names of the members against the name constraints of their CA.
 
 use formats::role::Role;
+use model::Problems;
 
 use crate::{
     etcd_cluster::{change::Desired, render::certificate::subject},
     pki::certificate::Certificate,
-    problem::Problems,
 };
 
 pub(super) fn check(desired: &Desired, authorities: &[Certificate], problems: &mut Problems) {
@@ -41,6 +41,10 @@ mod tests {
         );
         assert_eq!(problems.0, []);
         check(&desired(3), &company, &mut problems);
-        assert!(problems.0[0].detail.contains("127.0.0.1, ::1, etcd-k8s-1,"));
+        assert!(
+            problems.0[0]
+                .detail()
+                .contains("127.0.0.1, ::1, etcd-k8s-1,")
+        );
     }
 }

@@ -1,34 +1,45 @@
 //! Changes to an existing cluster, and combinations of changes, that are refused at plan time.
 
-use crate::{
-    etcd_cluster::{
-        change::Desired,
-        preflight::{membership, readdress},
-        takeover,
-    },
-    problem::Problems,
+use model::Problems;
+
+use crate::etcd_cluster::{
+    change::Desired,
+    preflight::{membership, readdress},
+    takeover,
 };
 
 /// Compares the prior configuration with the new one and reports unsupported changes.
 pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems) {
     if prior.name != desired.name {
-        problems.error(
-            &["name"],
-            "The name cannot change",
-            format!(
-                "The name is part of every unit, path and certificate of cluster {}.\nHint: Set \
+        problems
+            .error(
+                &["name"],
+                "The name cannot change",
+                format!(
+                    "The name is part of every unit, path and certificate of cluster {}.",
+                    prior.name
+                ),
+            )
+            .hint(format!(
+                "Set \
                  name = \"{}\" again, or create a second cluster and migrate the data.",
-                prior.name, prior.name
-            ),
-        );
+                prior.name
+            ));
     }
     if prior.certificate_domain != desired.certificate_domain {
-        problems.error(&["certificate_domain"], "certificate_domain cannot change",
-"It is part of the name that members require of each other and of every client. Nothing was changed.\nHint: Restore \
+        problems.error(&["certificate_domain"], "certificate_domain cannot change", "It is part of the name that members require of each other and of every client. Nothing was changed.").hint("Restore \
              the previous value, or create a second cluster and migrate the data.");
     }
     for (attribute, path) in prior.directories.other_than(&desired.directories) {
-        problems.error(&[attribute], format!("{attribute} cannot change"), format!("Units, timers and clients refer to the files in {path}. Nothing was changed.\nHint: Restore that value."));
+        problems
+            .error(
+                &[attribute],
+                format!("{attribute} cannot change"),
+                format!(
+                    "Units, timers and clients refer to the files in {path}. Nothing was changed."
+                ),
+            )
+            .hint("Restore that value.");
     }
     membership::check(prior, desired, problems);
     readdress::check(prior, desired, problems);
@@ -58,21 +69,25 @@ fn check_ca_rotation(prior: &Desired, desired: &Desired, problems: &mut Problems
     if desired.trusted_roots.is_set() {
         return;
     }
-    problems.warning(
-        &["issuer"],
-        format!(
-            "Cluster {} will rotate its CA from {old} to {new}",
-            prior.name
-        ),
-        format!(
-            "Clients on other hosts are rejected until they have the root certificate of {new} \
+    problems
+        .warning(
+            &["issuer"],
+            format!(
+                "Cluster {} will rotate its CA from {old} to {new}",
+                prior.name
+            ),
+            format!(
+                "Clients on other hosts are rejected until they have the root certificate of {new} \
              and client certificates from it. An etcd_client_certificate receives both at the end \
              of this apply. To avoid the interruption, first apply trusted_roots with the roots \
-             of both CAs.\nHint: If {new} is only a placeholder, such as a value from \
+             of both CAs."
+            ),
+        )
+        .hint(format!(
+            "If {new} is only a placeholder, such as a value from \
              Terragrunt's mock_outputs, apply the unit of the CA {old} first. A refused destroy \
              removes that unit's outputs, and an apply restores them."
-        ),
-    );
+        ));
 }
 
 #[cfg(test)]

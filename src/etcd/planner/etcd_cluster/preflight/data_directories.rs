@@ -1,10 +1,11 @@
 //! Checks of `data_dir` and `wal_dir`.
 
+use model::Problems;
+
 use crate::{
     etcd_cluster::{change::Desired, phases::move_data::MIN_MEMBERS_TO_MOVE},
     host::disk_space,
     observation::{facts::FileKind, observed::Observed},
-    problem::Problems,
 };
 
 /// Refuses a change of directories that is impossible or is combined with another change.
@@ -23,13 +24,17 @@ pub(crate) fn refuse(
         } else {
             "data_dir"
         };
-        problems.error(
-            &[attribute],
-            format!("Moving data requires at least {MIN_MEMBERS_TO_MOVE} members"),
-            "Each member replicates its data from the others after the move. Nothing was \
-             changed.\nHint: Add nodes first, or restore a snapshot into a new cluster that uses \
+        problems
+            .error(
+                &[attribute],
+                format!("Moving data requires at least {MIN_MEMBERS_TO_MOVE} members"),
+                "Each member replicates its data from the others after the move. Nothing was \
+             changed.",
+            )
+            .hint(
+                "Add nodes first, or restore a snapshot into a new cluster that uses \
              these directories.",
-        );
+            );
     }
     let others = [
         ("version", before.version != desired.version),
@@ -72,16 +77,18 @@ pub(crate) fn admit(desired: &Desired, observed: &Observed, problems: &mut Probl
                 || found.user != "root"
                 || found.mode & 0o023 != 0o001
             {
-                problems.error(
-                    &[attribute],
-                    format!("{path} on {} cannot hold the data of a member", node.host),
-                    format!(
+                problems
+                    .error(
+                        &[attribute],
+                        format!("{path} on {} cannot hold the data of a member", node.host),
                         "The path must be a directory (not a symbolic link) that only root can \
                          write to and all users can traverse. Otherwise, another user could \
-                         replace the data. Nothing was changed.\nHint: Choose another directory, \
+                         replace the data. Nothing was changed.",
+                    )
+                    .hint(format!(
+                        "Choose another directory, \
                          or run `chown root {path} && chmod 755 {path}` on the host."
-                    ),
-                );
+                    ));
             }
         }
     }

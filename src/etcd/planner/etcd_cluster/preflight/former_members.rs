@@ -1,6 +1,7 @@
 //! States what access a member keeps after its removal (ADR 37).
 
 use formats::role::Role;
+use model::Problems;
 
 use crate::{
     etcd_cluster::{
@@ -8,7 +9,6 @@ use crate::{
         spec::access::{Access, Caller},
     },
     observation::observed::Observed,
-    problem::Problems,
     timestamp::rfc3339,
 };
 
@@ -46,10 +46,9 @@ pub(super) fn warn(before: &Desired, desired: &Desired, known: &Observed, proble
         Access::Root => ("root", ""),
         Access::User | Access::Rejected => ("a client", ""),
     };
-    problems.warning(&["nodes"], format!("Cluster {}: the certificates of a removed member stay valid", desired.name),
-        format!("{} The apply deletes the keys and renewal timers on a reachable host. Any other copy has access as {rights}, \
-             cannot be revoked, and can be renewed until the CA is rotated.\nHint: Erase the disks of an unreachable host. If \
-             the keys may be in other hands, rotate the CA{also}.", removed.join(" ")));
+    problems.warning(&["nodes"], format!("Cluster {}: the certificates of a removed member stay valid", desired.name), format!("{} The apply deletes the keys and renewal timers on a reachable host. Any other copy has access as {rights}, \
+             cannot be revoked, and can be renewed until the CA is rotated.", removed.join(" "))).hint(format!("Erase the disks of an unreachable host. If \
+             the keys may be in other hands, rotate the CA{also}."));
 }
 
 #[cfg(test)]
@@ -74,7 +73,7 @@ mod tests {
             problems
                 .0
                 .into_iter()
-                .map(|problem| problem.detail)
+                .map(|problem| problem.detail())
                 .collect::<String>()
         };
         assert_eq!(warned(5, &observed(&before)), "");

@@ -6,6 +6,7 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use formats::{quorum::Quorum, role::Role};
+use model::Problems;
 
 use crate::{
     config::address,
@@ -16,7 +17,6 @@ use crate::{
         observed::Observed,
     },
     pki::issuer::root_path,
-    problem::Problems,
 };
 
 /// The leftovers on one host.
@@ -103,15 +103,16 @@ pub(crate) fn check_leftovers(
             Some((why, manual_removal(desired, left, probes)))
         });
     if let Some((why, remedy)) = risk {
-        problems.error(
-            &["name"],
-            format!("An earlier creation of cluster {name} may hold data"),
-            format!(
-                "{context}. They cannot be removed safely: {why}. Nothing was changed.\nHint: \
-                 Configure those nodes and ports again and apply to finish creating that cluster, \
+        problems
+            .error(
+                &["name"],
+                format!("An earlier creation of cluster {name} may hold data"),
+                format!("{context}. They cannot be removed safely: {why}. Nothing was changed."),
+            )
+            .hint(format!(
+                "Configure those nodes and ports again and apply to finish creating that cluster, \
                  which you can then destroy. Alternatively, choose another name.{remedy}"
-            ),
-        );
+            ));
         return;
     }
     problems.warning(

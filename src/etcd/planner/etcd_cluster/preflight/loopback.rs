@@ -1,10 +1,9 @@
 //! Detects hosts that resolve their advertised name to a loopback address. Debian's installer maps
 //! the hostname to 127.0.1.1, where no member listens.
 
-use crate::{
-    config::address, etcd_cluster::change::Desired, observation::observed::Observed,
-    problem::Problems,
-};
+use model::Problems;
+
+use crate::{config::address, etcd_cluster::change::Desired, observation::observed::Observed};
 
 /// Warns if clients on a member's host cannot reach it by its advertised name.
 pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
@@ -17,18 +16,21 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         else {
             continue;
         };
-        problems.warning(
-            &["nodes", key.as_str(), "advertise"],
-            format!("{name} resolves to {mapped} on {}", node.host),
-            format!(
-                "The host's /etc/hosts maps the name to an address that the member does not \
-                 listen on, so local clients cannot connect to {}.\nHint: In /etc/hosts on {}, \
+        problems
+            .warning(
+                &["nodes", key.as_str(), "advertise"],
+                format!("{name} resolves to {mapped} on {}", node.host),
+                format!(
+                    "The host's /etc/hosts maps the name to an address that the member does not \
+                 listen on, so local clients cannot connect to {}.",
+                    desired.client_url(node)
+                ),
+            )
+            .hint(format!(
+                "In /etc/hosts on {}, \
                  map {name} to {}.",
-                desired.client_url(node),
-                node.host,
-                node.address
-            ),
-        );
+                node.host, node.address
+            ));
     }
 }
 

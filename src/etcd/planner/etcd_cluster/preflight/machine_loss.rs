@@ -1,11 +1,9 @@
 //! Runs that may destroy more machines than the cluster can lose.
 
 use formats::quorum::Quorum;
+use model::Problems;
 
-use crate::{
-    etcd_cluster::change::Desired, name::NodeKey, observation::observed::Observed,
-    problem::Problems,
-};
+use crate::{etcd_cluster::change::Desired, name::NodeKey, observation::observed::Observed};
 
 impl Desired {
     /// The number of hosts that it can lose, if it would not survive the additional loss of these hosts.
@@ -35,18 +33,20 @@ pub(crate) fn check(before: &Desired, nodes: &[String], known: &Observed) -> Pro
     let count = before.nodes.len();
     let detail = format!(
         "This run may replace or destroy the machines of nodes {}. That would happen before the provider can \
-         protect the cluster, which has {count} members and can lose {spare}. Nothing was changed.\nHint: \
-         Change the image or settings of one machine at a time, and apply without -target, which skips this \
+         protect the cluster, which has {count} members and can lose {spare}. Nothing was changed.",
+        nodes.join(", ")
+    );
+    let hint = "Change the image or settings of one machine at a time, and apply without -target, which skips this \
          check. If you are only adding machines, apply with -target=MACHINES first, unless that plan destroys \
          one. If the machines keep their disks, or to shrink or move the cluster, \
          first unset machine on those nodes and apply. Then change the \
-         nodes, with the IDs of the new machines, and apply. Destroy the old machines last.",
-        nodes.join(", "),
-    );
-    problems.error(
-        &["nodes"],
-        format!("Cluster {} could lose its data in this run", before.name),
-        detail,
-    );
+         nodes, with the IDs of the new machines, and apply. Destroy the old machines last.";
+    problems
+        .error(
+            &["nodes"],
+            format!("Cluster {} could lose its data in this run", before.name),
+            detail,
+        )
+        .hint(hint);
     problems
 }

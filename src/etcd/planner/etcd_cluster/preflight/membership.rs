@@ -1,6 +1,7 @@
 //! Changes of `nodes` that are refused.
 
 use formats::quorum::Quorum;
+use model::Problems;
 
 use crate::{
     etcd_cluster::change::{
@@ -10,7 +11,6 @@ use crate::{
     },
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
-    problem::Problems,
 };
 
 /// Refuses membership changes that would endanger the cluster or cannot be performed.
@@ -19,59 +19,39 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
     let moves = moves(before, desired);
     let stays = before.nodes.len() - former.len();
     if stays == 0 && moves.len() < 2 {
-        problems.error(
-            &["nodes"],
-            "No existing member would remain",
-            "A new member replicates its data from an existing one. Nothing was changed.\nHint: \
-             Add the new host as an additional node and apply. Then remove the old node.",
-        );
+        problems
+            .error(
+                &["nodes"],
+                "No existing member would remain",
+                "A new member replicates its data from an existing one. Nothing was changed.",
+            )
+            .hint("Add the new host as an additional node and apply. Then remove the old node.");
         return;
     }
     let is_restored = desired.restore_trigger().is_some()
         && desired.restore_trigger() != before.restore_trigger()
         && !forces_new_cluster(before, desired);
     if let Some(removed) = former.first().filter(|_| is_restored) {
-        problems.error(
-            &["restore"],
-            "Members cannot be removed during a restore",
-            format!(
-                "Node \"{}\" would be removed and keep its old data while the others are restored \
-                 from the backup. Nothing was changed.\nHint: Restore first with nodes unchanged, \
-                 and list the nodes whose hosts are lost in gone_nodes.",
-                removed.key
-            ),
-        );
+        problems.error(&["restore"], "Members cannot be removed during a restore", format!("Node \"{}\" would be removed and keep its old data while the others are restored \
+                 from the backup. Nothing was changed.", removed.key)).hint("Restore first with nodes unchanged, \
+                 and list the nodes whose hosts are lost in gone_nodes.");
     }
     let replaced = former.len().min(joining.nodes.len());
     let tolerance = Quorum::of(before.nodes.len()).fault_tolerance();
     let is_named = |key: &NodeKey| desired.nodes[key].machine.is_some();
     let are_there = moves.len() == replaced && moves.iter().all(is_named);
     if replaced > tolerance.max(1) && !are_there && !forces_new_cluster(before, desired) {
-        problems.error(
-            &["nodes"],
-            format!("{replaced} members would be replaced at once"),
-            format!(
-                "A cluster of {} members tolerates the loss of {tolerance}, and this apply might \
-                 destroy the old machines. Nothing was changed.\nHint: Replace one member per \
+        problems.error(&["nodes"], format!("{replaced} members would be replaced at once"), format!("A cluster of {} members tolerates the loss of {tolerance}, and this apply might \
+                 destroy the old machines. Nothing was changed.", before.nodes.len())).hint("Replace one member per \
                  apply. Alternatively, if the old machines keep running until a later apply, set \
                  machine in these nodes to the IDs of the new machines. The members then move one \
-                 at a time.",
-                before.nodes.len()
-            ),
-        );
+                 at a time.");
     }
     let only_moved = moved(before, desired, &moves);
     if moves.len() > 1 && only_moved.is_other(desired) && !forces_new_cluster(before, desired) {
-        problems.error(
-            &["nodes"],
-            "Moving several members requires a separate apply",
-            format!(
-                "{} members would move to other machines, and the configuration has other changes \
-                 too. Nothing was changed.\nHint: Apply the moves and the other changes \
-                 separately.",
-                moves.len()
-            ),
-        );
+        problems.error(&["nodes"], "Moving several members requires a separate apply", format!("{} members would move to other machines, and the configuration has other changes \
+                 too. Nothing was changed.", moves.len())).hint("Apply the moves and the other changes \
+                 separately.");
     }
     for (key, node) in &joining.nodes {
         let on_its_host = |former: &&Former| {
@@ -79,15 +59,8 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
             was.address == node.address || was.host == node.host
         };
         if let Some(former) = former.iter().find(on_its_host) {
-            problems.error(
-                &["nodes", key.as_str()],
-                format!("Node \"{}\" cannot be renamed", former.key),
-                format!(
-                    "The node key is a permanent part of unit names and paths on {}. Nothing was \
-                     changed.\nHint: Change the key back to \"{}\".",
-                    node.host, former.key
-                ),
-            );
+            problems.error(&["nodes", key.as_str()], format!("Node \"{}\" cannot be renamed", former.key), format!("The node key is a permanent part of unit names and paths on {}. Nothing was \
+                     changed.", node.host)).hint(format!("Change the key back to \"{}\".", former.key));
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Checks and warnings for a migration by joining.
 
+use model::Problems;
+
 use crate::{
     etcd_cluster::{
         change::Desired,
@@ -9,7 +11,6 @@ use crate::{
         },
     },
     observation::observed::Observed,
-    problem::Problems,
 };
 
 /// Paths that show that an old member keeps its data in the default `data_dir`: those of kubeadm and of the packages.
@@ -24,22 +25,22 @@ pub(crate) fn check_creation(desired: &Desired, observed: &Observed, problems: &
         return;
     }
     if desired.migration.are_clients_moved {
-        problems.error(
-            &["clients_moved"],
-            "clients_moved cannot be set before the members have joined",
-            "Clients cannot use the new members yet. Nothing was changed.\nHint: Apply without \
+        problems.error(&["clients_moved"], "clients_moved cannot be set before the members have joined", "Clients cannot use the new members yet. Nothing was changed.").hint("Apply without \
              clients_moved, move the clients, and then set it. If the old cluster no longer exists, \
-             also remove join_endpoints.",
-        );
+             also remove join_endpoints.");
     }
     check_directories(desired, observed, problems);
     if desired.migration.is_plaintext() && !desired.has_gateway {
-        problems.warning(
-            &["http_gateway"],
-            "The new members will not serve the HTTP gateway",
-            "etcd serves it by default, and clients such as Patroni and APISIX need it.\nHint: Set \
+        problems
+            .warning(
+                &["http_gateway"],
+                "The new members will not serve the HTTP gateway",
+                "etcd serves it by default, and clients such as Patroni and APISIX need it.",
+            )
+            .hint(
+                "Set \
              http_gateway = true if any client does.",
-        );
+            );
     }
     // With TLS, the hosts can query the old members only once they have certificates.
     if observed.old_responses().next().is_some()
@@ -52,30 +53,28 @@ pub(crate) fn check_creation(desired: &Desired, observed: &Observed, problems: &
             format!("Nothing was changed: {why}."),
         );
     }
-    problems.warning(
-        &["join_endpoints"],
-        format!("Cluster {} will join a running cluster", desired.name),
-        format!(
+    problems
+        .warning(
+            &["join_endpoints"],
+            format!("Cluster {} will join a running cluster", desired.name),
             "The new members count toward its quorum, so keep all old members running until an \
              apply has removed them. Once a new member is the leader, this configuration's \
-             auto_compaction_retention applies to the whole cluster.\nHint: Once `status` is ready, give \
+             auto_compaction_retention applies to the whole cluster.",
+        )
+        .hint(format!(
+            "Once `status` is ready, give \
              all clients these endpoints, then set clients_moved = true:\n  {}",
             desired.endpoints_for_old_clients().join(",")
-        ),
-    );
+        ));
     warn_of_mixed_versions(desired, observed, problems);
 }
 
 /// The helper withholds these requests, but cannot stop other clients from sending them.
 fn warn_of_mixed_versions(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     if may_mix_versions(desired, observed) {
-        problems.warning(
-            &["join_endpoints"],
-            format!("Cluster {}: some requests harm old members that run etcd 3.4", desired.name),
-            "Sent to a new member, `etcdctl auth status` crashes every member older than 3.4.31, and the cluster loses \
-             quorum. A password that is set through a new member is empty on all 3.4 members.\nHint: While an old member \
-             runs 3.4, do not use `etcdctl auth` or `etcdctl user`, or clients that send those requests.",
-        );
+        problems.warning(&["join_endpoints"], format!("Cluster {}: some requests harm old members that run etcd 3.4", desired.name), "Sent to a new member, `etcdctl auth status` crashes every member older than 3.4.31, and the cluster loses \
+             quorum. A password that is set through a new member is empty on all 3.4 members.").hint("While an old member \
+             runs 3.4, do not use `etcdctl auth` or `etcdctl user`, or clients that send those requests.");
     }
 }
 
@@ -90,15 +89,9 @@ fn check_directories(desired: &Desired, observed: &Observed, problems: &mut Prob
             continue;
         };
         if let Some(attribute) = attribute_in_home(desired) {
-            problems.error(
-                &[attribute],
-                format!("{} on {} holds another member's data", names::HOME, node.host),
-                format!(
-                    "{path} exists. Cleaning up that member, for example with `kubeadm reset`, would \
-                     also delete the data of the new one. Nothing was changed.\nHint: Set {attribute} \
-                     to a directory outside it, such as \"/var/lib/etcd-members\"."
-                ),
-            );
+            problems.error(&[attribute], format!("{} on {} holds another member's data", names::HOME, node.host), format!("{path} exists. Cleaning up that member, for example with `kubeadm reset`, would \
+                     also delete the data of the new one. Nothing was changed.")).hint(format!("Set {attribute} \
+                     to a directory outside it, such as \"/var/lib/etcd-members\"."));
         }
     }
 }
@@ -108,8 +101,9 @@ pub(crate) fn check_change(before: &Desired, desired: &Desired, problems: &mut P
     check_plaintext_port(Some(before), desired, problems);
     let (was, now) = (&before.migration, &desired.migration);
     let mut refuse = |attribute: &str, summary: &str, hint: &str| {
-        let detail = format!("Nothing was changed.\nHint: {hint}");
-        problems.error(&[attribute], summary, detail);
+        let detail = "Nothing was changed.";
+        let hint = hint;
+        problems.error(&[attribute], summary, detail).hint(hint);
     };
     match (was.joins(), now.joins()) {
         (false, true) => refuse(
@@ -143,12 +137,16 @@ pub(crate) fn check_change(before: &Desired, desired: &Desired, problems: &mut P
 pub(crate) fn check_confirmation(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     // Without the member list, the plan announces neither a join nor a removal.
     if desired.change.is_cutover && observed.members().is_some() && !has_joined(desired, observed) {
-        problems.error(
-            &["clients_moved"],
-            "clients_moved cannot be set before the members have joined",
-            "Not all nodes are voters in the member list. Nothing was changed.\nHint: Apply without \
+        problems
+            .error(
+                &["clients_moved"],
+                "clients_moved cannot be set before the members have joined",
+                "Not all nodes are voters in the member list. Nothing was changed.",
+            )
+            .hint(
+                "Apply without \
              clients_moved until `status` is ready, move the clients, and then set it.",
-        );
+            );
     }
 }
 
@@ -169,12 +167,16 @@ fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Pro
         ("restore", before.restore != desired.restore),
     ];
     for (attribute, _) in changed.into_iter().filter(|(_, is_changed)| *is_changed) {
-        problems.error(
-            &[attribute],
-            format!("{attribute} cannot change while the old members remain"),
-            "Nothing was changed.\nHint: Finish the migration with clients_moved = true first, or \
+        problems
+            .error(
+                &[attribute],
+                format!("{attribute} cannot change while the old members remain"),
+                "Nothing was changed.",
+            )
+            .hint(
+                "Finish the migration with clients_moved = true first, or \
              roll it back by destroying this resource.",
-        );
+            );
     }
     let has_other_endpoints = before.migration.endpoints != desired.migration.endpoints;
     problems.reject_combined_changes(
@@ -183,15 +185,8 @@ fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Pro
         [("join_endpoints", change.is_cutover && has_other_endpoints)],
     );
     if change.is_cutover {
-        problems.warning(
-            &["clients_moved"],
-            format!("The old members of cluster {} will be removed", desired.name),
-            format!(
-                "They stop serving clients, and the migration cannot be rolled back after the first \
-                 removal.\nHint: Before you apply, make sure that all clients use these endpoints:\n  {}",
-                desired.endpoints_for_old_clients().join(",")
-            ),
-        );
+        problems.warning(&["clients_moved"], format!("The old members of cluster {} will be removed", desired.name), "They stop serving clients, and the migration cannot be rolled back after the first \
+                 removal.").hint(format!("Before you apply, make sure that all clients use these endpoints:\n  {}", desired.endpoints_for_old_clients().join(",")));
     }
 }
 
@@ -200,20 +195,20 @@ fn check_plaintext_port(before: Option<&Desired>, desired: &Desired, problems: &
     let was = before.and_then(|before| before.migration.plaintext_client_port);
     let now = desired.migration.plaintext_client_port;
     if now.is_some() && now != was && !desired.migration.is_plaintext() {
-        problems.error(
-            &["plaintext_client_port"],
-            "plaintext_client_port needs join_endpoints without TLS",
-            "It can be opened or changed only while a cluster without TLS is migrated. Nothing was \
-             changed.\nHint: Remove the attribute, or restore its previous value.",
-        );
+        problems.error(&["plaintext_client_port"], "plaintext_client_port needs join_endpoints without TLS", "It can be opened or changed only while a cluster without TLS is migrated. Nothing was \
+             changed.").hint("Remove the attribute, or restore its previous value.");
     }
     if let Some(port) = was.filter(|_| now != was) {
-        problems.warning(
-            &["plaintext_client_port"],
-            format!("Port {port} of cluster {} will close", desired.name),
-            "Each member stops serving it when it restarts.\nHint: Before you apply, move all clients to \
+        problems
+            .warning(
+                &["plaintext_client_port"],
+                format!("Port {port} of cluster {} will close", desired.name),
+                "Each member stops serving it when it restarts.",
+            )
+            .hint(
+                "Before you apply, move all clients to \
              `endpoints`.",
-        );
+            );
     }
 }
 
@@ -254,13 +249,8 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         );
     }
     if let Some(port) = migration.plaintext_client_port {
-        problems.warning(
-            &["plaintext_client_port"],
-            format!("{what} serves clients without TLS on port {port}"),
-            "That port requires no certificate. While it is open, the HTTP gateway of a restarting \
-             member can return errors for several seconds, so pause Patroni during restarts.\nHint: \
-             An apply without plaintext_client_port closes the port. Before that apply, all clients must use \
-             `endpoints`.",
-        );
+        problems.warning(&["plaintext_client_port"], format!("{what} serves clients without TLS on port {port}"), "That port requires no certificate. While it is open, the HTTP gateway of a restarting \
+             member can return errors for several seconds, so pause Patroni during restarts.").hint("An apply without plaintext_client_port closes the port. Before that apply, all clients must use \
+             `endpoints`.");
     }
 }

@@ -27,6 +27,8 @@ pub(crate) mod unsupported;
 pub(crate) mod user;
 pub(crate) mod warnings;
 
+use model::{Problem, Problems};
+
 use crate::{
     etcd_cluster::{
         change::{
@@ -46,7 +48,6 @@ use crate::{
             unsupported::{check_settings, check_token_files},
             user::check_user,
         },
-        refusal::Refusal,
         state::{machines::check_machines, quota::check_quota, root_certificate::reissued},
         takeover,
     },
@@ -59,7 +60,6 @@ use crate::{
         facts::{Fact, HostFacts},
         observed::Observed,
     },
-    problem::Problems,
 };
 
 /// The input of every decision about a cluster.
@@ -135,14 +135,16 @@ const CHECKS: &[Check<View>] = &[
             }
             let refusal = too_old(&view.desired).or_else(|| check_backup(&view.desired, backup?));
             if let Some(refusal) = refusal {
-                let Refusal { why, hint } = refusal;
-                problems.error(
-                    &["restore", "from"],
-                    "The backup cannot be restored",
-                    format!(
-                        "The restore is refused because {why}. Nothing was changed.\nHint: {hint}"
-                    ),
-                );
+                let Problem {
+                    cause: why, hint, ..
+                } = refusal;
+                problems
+                    .error(
+                        &["restore", "from"],
+                        "The backup cannot be restored",
+                        format!("The restore is refused because {why}. Nothing was changed."),
+                    )
+                    .hint(hint);
             }
         },
     ),
@@ -279,14 +281,10 @@ const CHECKS: &[Check<View>] = &[
     }),
     row(&[Stage::Change], |view, problems| {
         if is_ahead(&view.desired, &view.observed) {
-            problems.error(
-                &["issuer"],
-                "The cluster has an unfinished CA rotation",
-                "Some members already trust only the new CA, and would reject certificates from \
-                 the configured one. Nothing was changed.\nHint: Set issuer to the new CA again \
+            problems.error(&["issuer"], "The cluster has an unfinished CA rotation", "Some members already trust only the new CA, and would reject certificates from \
+                 the configured one. Nothing was changed.").hint("Set issuer to the new CA again \
                  and apply to finish the rotation. Then change it back. If a finished rotation has \
-                 skipped those members instead, recover the unreachable hosts and apply again.",
-            );
+                 skipped those members instead, recover the unreachable hosts and apply again.");
         }
     }),
     row(
@@ -385,19 +383,13 @@ fn report_lost_ledger(desired: &Desired, key: &NodeKey, problems: &mut Problems)
 fn report_unmanaged_data(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
     let (host, paths) = (&desired.nodes[key].host, desired.paths(key));
     let (data, command) = (&paths.data, paths.move_aside_command());
-    problems.error(
-        &[],
-        format!(
+    problems.error(&[], format!(
             "Cluster {}: unmanaged data in {data} on {host}",
             desired.name
-        ),
-        format!(
-            "{host} has no other files of the cluster, which happens when a host is reinstalled \
+        ), format!("{host} has no other files of the cluster, which happens when a host is reinstalled \
              and keeps its data disk. The provider does not reuse data that it cannot verify. \
-             Nothing was changed.\nHint: If the other members are healthy, move the data \
-             aside as root and apply. The member rejoins and replicates its data from them:\n  {command}"
-        ),
-    );
+             Nothing was changed.")).hint(format!("If the other members are healthy, move the data \
+             aside as root and apply. The member rejoins and replicates its data from them:\n  {command}"));
 }
 
 /// Reports a host that runs a different cluster with the same name.
@@ -418,15 +410,17 @@ fn check_other_cluster(desired: &Desired, observed: &Observed, problems: &mut Pr
         "Remove this resource from the state and import the cluster that is on the hosts."
             .to_owned()
     };
-    problems.error(
-        &[],
-        format!("Another cluster {} is on {host}", desired.name),
-        format!(
-            "The cluster on the host has the ID {}, but the one in this state has the ID {}. \
-             Nothing was changed.\nHint: {hint}",
-            owner.id, desired.id
-        ),
-    );
+    problems
+        .error(
+            &[],
+            format!("Another cluster {} is on {host}", desired.name),
+            format!(
+                "The cluster on the host has the ID {}, but the one in this state has the ID {}. \
+             Nothing was changed.",
+                owner.id, desired.id
+            ),
+        )
+        .hint(hint);
 }
 
 #[cfg(test)]

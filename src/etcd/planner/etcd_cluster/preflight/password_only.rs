@@ -1,12 +1,12 @@
 //! Keeps members from admitting clients without a certificate while authentication is disabled (ADR 25).
 
 use formats::member::is_password_only;
+use model::{Problem, Problems};
 
 use crate::{
-    etcd_cluster::{change::Desired, names, refusal::Refusal, spec::password_only::ATTRIBUTE},
+    etcd_cluster::{change::Desired, names, spec::password_only::ATTRIBUTE},
     name::NodeKey,
     observation::observed::Observed,
-    problem::Problems,
 };
 
 /// Refuses a creation or a change that could open the client port of a cluster without authentication.
@@ -30,26 +30,23 @@ pub(super) fn check(
     if !desired.is_password_only {
         return;
     }
-    if let Some(Refusal { why, hint }) = refusal(before, desired, observed) {
-        problems.error(
-            &[ATTRIBUTE],
-            format!("{ATTRIBUTE} requires authentication"),
-            format!(
-                "Anyone who can reach the client port might be able to read and write all keys, because {why}. Nothing was \
-                 changed.\nHint: {hint}"
-            ),
-        );
+    if let Some(Problem {
+        cause: why, hint, ..
+    }) = refusal(before, desired, observed)
+    {
+        problems.error(&[ATTRIBUTE], format!("{ATTRIBUTE} requires authentication"), format!("Anyone who can reach the client port might be able to read and write all keys, because {why}. Nothing was \
+                 changed.")).hint(hint);
     }
 }
 
-fn refusal(before: Option<&Desired>, desired: &Desired, observed: &Observed) -> Option<Refusal> {
+fn refusal(before: Option<&Desired>, desired: &Desired, observed: &Observed) -> Option<Problem> {
     let (name, keys) = (&desired.name, || desired.nodes.keys());
     let enable_first = |why: String| {
         let hint = format!(
             "Apply the cluster without {ATTRIBUTE}, together with an etcd_rbac that enables authentication. Then set \
              {ATTRIBUTE} and apply again."
         );
-        Some(Refusal { why, hint })
+        Some(Problem::refusal(why, hint))
     };
     let is_unfinished =
         keys().any(|key| observed.manifest(key).is_some()) && !observed.bootstrapped();
@@ -82,13 +79,13 @@ fn refusal(before: Option<&Desired>, desired: &Desired, observed: &Observed) -> 
     let lost = keys()
         .filter(existed)
         .find(|key| observed.host(key).is_none())?;
-    Some(Refusal {
-        why: format!(
+    Some(Problem::refusal(
+        format!(
             "{} is unreachable and cannot be checked",
             desired.label(lost)
         ),
-        hint: format!("Bring the host back or replace it. Then set {ATTRIBUTE}."),
-    })
+        format!("Bring the host back or replace it. Then set {ATTRIBUTE}."),
+    ))
 }
 
 /// Whether the cluster or one of its members is configured to admit clients without a certificate, and a member reports that authentication is
@@ -106,49 +103,30 @@ pub(crate) fn is_open(desired: &Desired, observed: &Observed) -> bool {
 
 /// Refuses a snapshot that would open the client port. A snapshot that has authentication also has the user root, for
 /// which the helper signs its tokens.
-pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Refusal> {
-    (desired.is_password_only && !has_authentication).then(|| Refusal {
-        why: format!(
+pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Problem> {
+    (desired.is_password_only && !has_authentication).then(|| Problem::refusal(format!(
             "authentication is disabled in the backup, so with {ATTRIBUTE} anyone who can reach the client port could read \
              and write all keys"
-        ),
-        hint: format!(
+        ), format!(
             "No data was replaced. Choose a backup with authentication, or remove {ATTRIBUTE} for this restore and set it \
              again after etcd_rbac has enabled authentication."
-        ),
-    })
+        )))
 }
 
 /// Warns at each refresh. An error would block the apply that repairs the cluster.
 pub(super) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let name = &desired.name;
     if is_open(desired, observed) {
-        problems.warning(
-            &[ATTRIBUTE],
-            format!("Cluster {name} is unprotected: authentication is disabled"),
-            format!(
-                "Members do not ask for client certificates, so anyone who can reach port {} can read and write all keys, \
-                 and change users and roles.\nHint: Apply the cluster's etcd_rbac now, which enables authentication again. \
+        problems.warning(&[ATTRIBUTE], format!("Cluster {name} is unprotected: authentication is disabled"), format!("Members do not ask for client certificates, so anyone who can reach port {} can read and write all keys, \
+                 and change users and roles.", desired.client_port)).hint(format!("Apply the cluster's etcd_rbac now, which enables authentication again. \
                  If there is none, remove {ATTRIBUTE} and apply. Afterwards, change every password_version, and check the \
-                 data and the member list.",
-                desired.client_port
-            ),
-        );
+                 data and the member list."));
     }
     for key in desired.nodes.keys().filter(|_| desired.is_password_only) {
         let etcd = observed.host(key).and_then(|host| host.etcd.as_ref());
         if let Some(etcd) = etcd.filter(|etcd| !etcd.denied.is_empty()) {
-            problems.warning(
-                &[ATTRIBUTE],
-                format!("Cluster {name}: {} denies the provider access", desired.label(key)),
-                format!(
-                    "The member does not run with the key in {} ({}).\nHint: If the plan reports that file as drift, apply \
-                     it. If this warning remains, run `systemctl restart {}` on the host, for one member at a time.",
-                    desired.token_key_path(key),
-                    etcd.denied,
-                    names::unit(name, key)
-                ),
-            );
+            problems.warning(&[ATTRIBUTE], format!("Cluster {name}: {} denies the provider access", desired.label(key)), format!("The member does not run with the key in {} ({}).", desired.token_key_path(key), etcd.denied)).hint(format!("If the plan reports that file as drift, apply \
+                     it. If this warning remains, run `systemctl restart {}` on the host, for one member at a time.", names::unit(name, key)));
         }
     }
 }

@@ -5,6 +5,8 @@
 //! new names, update the peer URL in the member list, and restart. Until its restart, a member
 //! serves and is probed at its old address.
 
+use model::Problems;
+
 use crate::{
     etcd_cluster::{
         change::{
@@ -20,7 +22,6 @@ use crate::{
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
     observation::observed::Observed,
-    problem::Problems,
 };
 
 const ONE_AT_A_TIME: &str = "Members are reached at their old addresses until each one has been updated. Apply the new \
@@ -67,13 +68,17 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
         let url = desired.peer_url(now);
         let mut others = before.nodes.iter().filter(|(other, _)| *other != key);
         if let Some((other, _)) = others.find(|(_, other)| before.peer_url(other) == url) {
-            problems.error(
-                &["nodes", key.as_str()],
-                format!("{url} is the current peer URL of node \"{other}\""),
-                "Members are updated one at a time, and two members cannot share a peer URL. \
-                 Nothing was changed.\nHint: Also change peer_port, or give the nodes names in \
+            problems
+                .error(
+                    &["nodes", key.as_str()],
+                    format!("{url} is the current peer URL of node \"{other}\""),
+                    "Members are updated one at a time, and two members cannot share a peer URL. \
+                 Nothing was changed.",
+                )
+                .hint(
+                    "Also change peer_port, or give the nodes names in \
                  advertise. A later apply can revert that.",
-            );
+                );
         }
     }
     let urls = staying(before, desired)
@@ -81,18 +86,20 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
     let (old, new): (Vec<String>, Vec<String>) = urls.unzip();
     if old != new {
         let (old, new) = (old.join(","), new.join(","));
-        problems.warning(
-            &["client_port"],
-            format!(
-                "The client endpoints of cluster {} will change",
-                desired.name
-            ),
-            format!(
-                "Each member stops serving its old endpoint when it restarts.\nHint: Before you \
+        problems
+            .warning(
+                &["client_port"],
+                format!(
+                    "The client endpoints of cluster {} will change",
+                    desired.name
+                ),
+                "Each member stops serving its old endpoint when it restarts.",
+            )
+            .hint(format!(
+                "Before you \
                  apply, give both the old and the new endpoints to all clients outside this \
                  configuration, such as Kubernetes API servers:\n  {old},{new}"
-            ),
-        );
+            ));
     }
 }
 
@@ -105,15 +112,8 @@ pub(crate) fn refuse_duplicates(desired: &Desired, observed: &Observed, problems
             && former_peer_ports(desired).contains(&port)
             && hosts.any(|host| host.accepted.contains(&port))
         {
-            problems.error(
-                &["nodes", key.as_str(), "host"],
-                format!("The member of node \"{key}\" may still run at its previous address"),
-                format!(
-                    "{port} accepts connections, so {} may be a clone of its machine. Nothing was changed.\nHint: Stop what \
-                     listens there, or replace the member by giving the node an empty machine.",
-                    desired.nodes[key].host
-                ),
-            );
+            problems.error(&["nodes", key.as_str(), "host"], format!("The member of node \"{key}\" may still run at its previous address"), format!("{port} accepts connections, so {} may be a clone of its machine. Nothing was changed.", desired.nodes[key].host)).hint("Stop what \
+                     listens there, or replace the member by giving the node an empty machine.");
         }
     }
 }

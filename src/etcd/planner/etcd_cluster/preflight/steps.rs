@@ -2,6 +2,7 @@
 
 use crate::observation::facts::EtcdFact;
 use formats::quorum::Quorum;
+use model::{Problems, Severity};
 use semver::Version;
 
 use crate::{
@@ -28,7 +29,6 @@ use crate::{
     },
     lifecycle::on_hosts::{OnHosts as _, View},
     observation::observed::Observed,
-    problem::Problems,
     release::version,
 };
 
@@ -57,10 +57,9 @@ pub(crate) fn check(view: &View<Desired>, problems: &mut Problems) {
         .is_some_and(|before| !before.is_other(desired));
     for mut refusal in refusals.0 {
         if is_unchanged && view.stores_settings_only {
-            refusal.is_error = false;
+            refusal.severity = Severity::Warning;
         } else if is_unchanged {
-            refusal.detail.push_str(
-                "\nTo destroy the cluster instead, set forget_unreachable = true, which turns this error into a warning.",
+            refusal.add_line("To destroy the cluster instead, set forget_unreachable = true, which turns this error into a warning.",
             );
         }
         problems.0.push(refusal);
@@ -78,15 +77,8 @@ fn warn_force_new_cluster(desired: &Desired, plan: &Plan, problems: &mut Problem
         && is_affected
         && plan.steps.iter().any(forces)
     {
-        problems.warning(
-            &["version"],
-            format!("Recovery from quorum loss can fail with etcd {runs}"),
-            format!(
-                "In this release, force-new-cluster can leave old members or learners in the member list, which prevents \
-                 quorum or keeps the other nodes from joining.\nHint: Set version = \"{}\" in the same apply.",
-                line.newest_version()
-            ),
-        );
+        problems.warning(&["version"], format!("Recovery from quorum loss can fail with etcd {runs}"), "In this release, force-new-cluster can leave old members or learners in the member list, which prevents \
+                 quorum or keeps the other nodes from joining.").hint(format!("Set version = \"{}\" in the same apply.", line.newest_version()));
     }
 }
 
@@ -96,17 +88,19 @@ fn check_root_role(preview: &Preview, plan: &Plan, problems: &mut Problems) {
         return;
     };
     if let Some(action) = needs_root_role(preview, plan) {
-        problems.error(
-            &[],
-            format!(
-                "Cluster {}: this change needs the etcd role root",
-                preview.desired.name
-            ),
-            format!(
-                "The apply cannot {action}: {why}. Nothing was changed.\nHint: As an etcd user with the role root, {hint}. \
+        problems
+            .error(
+                &[],
+                format!(
+                    "Cluster {}: this change needs the etcd role root",
+                    preview.desired.name
+                ),
+                format!("The apply cannot {action}: {why}. Nothing was changed."),
+            )
+            .hint(format!(
+                "As an etcd user with the role root, {hint}. \
                  {GRANT_CAVEAT}"
-            ),
-        );
+            ));
     }
 }
 
@@ -212,20 +206,14 @@ fn check_joins(preview: &Preview, plan: &Plan, problems: &mut Problems) {
             .unhealthy()
             .map(|key| why_not_healthy(desired, observed, key));
         let facts: Vec<String> = std::iter::once(rule).chain(reasons).collect();
-        return problems.error(
-            &["nodes", node.as_str()],
-            format!(
+        problems.error(&["nodes", node.as_str()], format!(
                 "Cluster {}: too many members are down to add {}",
                 desired.name,
                 desired.label(node)
-            ),
-            format!(
-                "{healthy} of {total} voting members are known to be healthy, and {}. Nothing was \
-                 changed.\nHint: Bring the unhealthy members back first. If a host is permanently \
-                 lost, remove its node or give it another host.",
-                facts.join("; ")
-            ),
-        );
+            ), format!("{healthy} of {total} voting members are known to be healthy, and {}. Nothing was \
+                 changed.", facts.join("; "))).hint("Bring the unhealthy members back first. If a host is permanently \
+                 lost, remove its node or give it another host.");
+        return;
     }
 }
 
@@ -241,19 +229,12 @@ fn warn_no_tolerance(view: &View<Desired>, steps: &[Step], problems: &mut Proble
     let is_exposed = outages.any(|(node, left)| left == Some(0) && observed.is_healthy(node));
     if is_exposed && tolerance(desired) > Some(0) {
         let current = view.before.as_ref().unwrap_or(desired);
-        problems.warning(
-            &["nodes"],
-            format!(
+        problems.warning(&["nodes"], format!(
                 "Cluster {} is degraded and tolerates no further failure during this change",
                 desired.name
-            ),
-            format!(
-                "{}. The apply stops one healthy member at a time. If another member fails meanwhile, the cluster loses \
-                 quorum until one of them is back.\nHint: Repair or replace the unhealthy members first, unless this \
-                 change is urgent.",
-                status(current, &view.known)
-            ),
-        );
+            ), format!("{}. The apply stops one healthy member at a time. If another member fails meanwhile, the cluster loses \
+                 quorum until one of them is back.", status(current, &view.known))).hint("Repair or replace the unhealthy members first, unless this \
+                 change is urgent.");
     }
 }
 

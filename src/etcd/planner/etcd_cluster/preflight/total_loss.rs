@@ -1,10 +1,11 @@
 //! Recognizes a change that restores a cluster on new machines after the loss of all previous ones (ADR 36).
 
+use model::Problems;
+
 use crate::{
     etcd_cluster::change::Desired,
     lifecycle::on_hosts::{OnHosts as _, refuse_survivors, survivors},
     observation::observed::Observed,
-    problem::Problems,
 };
 
 /// Whether the backup of `of` is to replace all nodes of `before`.
@@ -37,7 +38,7 @@ pub(crate) fn check(
     problems: &mut Problems,
 ) {
     if is_declared(before, desired, known) && !lists_all(before, before) {
-        problems.0.extend(refuse_survivors(before, known).0);
+        problems.extend(refuse_survivors(before, known));
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reports changes that are pending on hosts that could not be observed.
 
 use formats::role::Role;
+use model::Problems;
 
 use crate::{
     etcd_cluster::{
@@ -14,7 +15,6 @@ use crate::{
     },
     name::NodeKey,
     observation::{facts::Fact, observed::Observed},
-    problem::Problems,
 };
 
 /// One sentence for each unobserved host that has pending changes. Without them, an apply would
@@ -53,19 +53,12 @@ pub(crate) fn check_any_host_observed(
     if hosts.is_empty() || hosts.values().any(|fact| matches!(fact, Fact::Known(_))) {
         return;
     }
-    problems.error(
-        &["nodes"],
-        format!("No host of cluster {} could be observed", desired.name),
-        format!(
-            "{}. The provider cannot determine whether changes are needed. Nothing was \
-             changed.\nHint: Check that the hosts are running and reachable from this machine, \
+    problems.error(&["nodes"], format!("No host of cluster {} could be observed", desired.name), format!("{}. The provider cannot determine whether changes are needed. Nothing was \
+             changed.", sentences(&unobserved_hosts(desired, observed)).join(". "))).hint("Check that the hosts are running and reachable from this machine, \
              and plan again. If this configuration creates or starts them, apply those resources \
              first with -target. If the hosts are permanently lost, see \"All hosts are lost\" in the \
              guide \"Disaster recovery\". To delete the cluster instead, set \
-             forget_unreachable = true and deletion_protection = false, apply, and then destroy.",
-            sentences(&unobserved_hosts(desired, observed)).join(". ")
-        ),
-    );
+             forget_unreachable = true and deletion_protection = false, apply, and then destroy.");
 }
 
 /// Whether the change affects the host of a node.
@@ -99,7 +92,7 @@ mod tests {
             let mut problems = Problems::default();
             check_any_host_observed(&desired, facts, &mut problems);
             let mut problems = problems.0.into_iter();
-            problems.next().map(|problem| problem.detail)
+            problems.next().map(|problem| problem.detail())
         };
         lose(&mut facts, "1");
         lose(&mut facts, "2");

@@ -1,8 +1,9 @@
 //! Resuming an unfinished creation, possibly with a different configuration.
 
 use formats::role::is_scope;
+use model::Problems;
 
-use crate::{etcd_cluster::change::Desired, observation::observed::Observed, problem::Problems};
+use crate::{etcd_cluster::change::Desired, observation::observed::Observed};
 
 /// Refuses to resume creation `id` with a different version or issuer, or with a new restore, once a member has started.
 /// Only an update may change a member that has data, because only updates validate the transition.
@@ -28,15 +29,9 @@ pub(crate) fn check_unfinished_create(
     );
     let lacks_backup = manifest.origin.is_none() && observed.restore_marks(desired).is_empty();
     if desired.restore.is_some() && lacks_backup {
-        problems.error(
-            &["restore"],
-            &summary,
-            format!(
-                "The member on {label} was started without a backup, but the configuration has \
-                 restore. Nothing was changed.\nHint: To finish creating the cluster, remove restore \
-                 and apply. Then add restore with a trigger, which replaces the data of all members."
-            ),
-        );
+        problems.error(&["restore"], &summary, format!("The member on {label} was started without a backup, but the configuration has \
+                 restore. Nothing was changed.")).hint("To finish creating the cluster, remove restore \
+                 and apply. Then add restore with a trigger, which replaces the data of all members.");
     }
     let version = desired.version.to_string();
     for (attribute, actual, configured, hint) in [
@@ -54,15 +49,19 @@ pub(crate) fn check_unfinished_create(
         ),
     ] {
         if actual != configured {
-            problems.error(
-                &[attribute],
-                &summary,
-                format!(
-                    "The member on {label} was started with {attribute} {actual}, but the \
-                     configuration has {configured}. Nothing was changed.\nHint: To finish creating \
+            problems
+                .error(
+                    &[attribute],
+                    &summary,
+                    format!(
+                        "The member on {label} was started with {attribute} {actual}, but the \
+                     configuration has {configured}. Nothing was changed."
+                    ),
+                )
+                .hint(format!(
+                    "To finish creating \
                      the cluster, {hint} and apply. Make the change afterwards."
-                ),
-            );
+                ));
         }
     }
 }
@@ -109,7 +108,7 @@ mod tests {
         problems
             .0
             .iter()
-            .map(|problem| problem.place.join("."))
+            .map(|problem| problem.path.dotted())
             .collect()
     }
 

@@ -1,9 +1,10 @@
 //! Checks of the system user that members run as.
 
+use model::Problems;
+
 use crate::{
     etcd_cluster::{change::Desired, names},
     observation::{facts::Fact, observed::Observed},
-    problem::Problems,
     system_user,
 };
 
@@ -30,15 +31,17 @@ pub(crate) fn check_user(desired: &Desired, observed: &Observed, problems: &mut 
         }
         let other = account.owners.iter().find(|owner| **owner != own);
         if let Some(other) = other.filter(|_| user != names::GROUP) {
-            problems.error(
-                &["user"],
-                format!("{other} on {} runs as {user}", node.host),
-                format!(
+            problems
+                .error(
+                    &["user"],
+                    format!("{other} on {} runs as {user}", node.host),
                     "The two services could read each other's keys and data. Nothing was \
-                     changed.\nHint: Omit `user`, or set it to a dedicated user such as {}.",
+                     changed.",
+                )
+                .hint(format!(
+                    "Omit `user`, or set it to a dedicated user such as {}.",
                     names::user(&desired.name)
-                ),
-            );
+                ));
             return;
         }
     }

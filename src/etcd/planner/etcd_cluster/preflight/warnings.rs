@@ -1,6 +1,7 @@
 //! Warnings about conditions that need an operator's attention.
 
 use formats::{quorum::Quorum, role::Role};
+use model::Problems;
 
 use crate::{
     etcd_cluster::{
@@ -21,7 +22,6 @@ use crate::{
     name::NodeKey,
     observation::{facts::UnitFact, observed::Observed},
     pki::renewal::check_interval_minutes,
-    problem::Problems,
 };
 
 /// Collects all of these warnings.
@@ -44,18 +44,22 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
         if let Some(etcd) = &host.etcd
             && is_nearly_full(desired, etcd.database_size_bytes)
         {
-            problems.warning(
-                &["quota_backend_bytes"],
-                format!(
-                    "{what}: the database on {} uses {} of its {} quota",
-                    node.host,
-                    mebibytes(etcd.database_size_bytes),
-                    mebibytes(desired.quota_bytes())
-                ),
-                "When the database reaches the quota, etcd rejects writes and raises a NOSPACE \
-                 alarm.\nHint: Compact and defragment the database, or increase \
+            problems
+                .warning(
+                    &["quota_backend_bytes"],
+                    format!(
+                        "{what}: the database on {} uses {} of its {} quota",
+                        node.host,
+                        mebibytes(etcd.database_size_bytes),
+                        mebibytes(desired.quota_bytes())
+                    ),
+                    "When the database reaches the quota, etcd rejects writes and raises a NOSPACE \
+                 alarm.",
+                )
+                .hint(
+                    "Compact and defragment the database, or increase \
                  quota_backend_bytes.",
-            );
+                );
         }
         let renewals = Role::ALL.map(|role| names::renewal(&desired.name, role.as_str()));
         let services = renewals.iter().map(|stem| format!("{stem}.service"));
@@ -71,19 +75,23 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
         for (role, stem) in Role::ALL.iter().zip(&renewals) {
             let unit = host.units.get(&format!("{stem}.service"));
             if unit.is_some_and(|unit| unit.active_state == "failed") {
-                problems.warning(
-                    &[],
-                    format!(
-                        "{what}: the last renewal of the {role} certificate on {} failed",
-                        node.host
-                    ),
-                    format!(
-                        "The timer retries every {} minutes.\nHint: If the failure persists, run \
+                problems
+                    .warning(
+                        &[],
+                        format!(
+                            "{what}: the last renewal of the {role} certificate on {} failed",
+                            node.host
+                        ),
+                        format!(
+                            "The timer retries every {} minutes.",
+                            check_interval_minutes(desired.certificate_lifetime_s)
+                        ),
+                    )
+                    .hint(format!(
+                        "If the failure persists, run \
                          `journalctl -u {stem}` on {}.",
-                        check_interval_minutes(desired.certificate_lifetime_s),
                         node.host
-                    ),
-                );
+                    ));
             }
         }
     }
@@ -94,33 +102,38 @@ fn unmanaged_members(desired: &Desired, observed: &Observed, what: &str, problem
     for member in unknown_members(desired, observed) {
         if let Some(added) = as_added(desired, observed, member) {
             let summary = format!("{what}: an unfinished apply added {}", label(member));
-            let detail = format!(
-                "The next apply keeps the member if it is in nodes, and otherwise removes it from \
-                 the member list.\nHint: If it is removed, clean up {} by running this there:\n  \
+            let detail = "The next apply keeps the member if it is in nodes, and otherwise removes it from \
+                 the member list.";
+            let hint = format!(
+                "If it is removed, clean up {} by running this there:\n  \
                  {}",
                 added.host,
                 names::leave_command(&names::owner(&desired.name), &desired.id)
             );
-            problems.warning(&[], summary, detail);
+            problems.warning(&[], summary, detail).hint(hint);
             continue;
         }
-        problems.warning(
-            &[],
-            format!(
-                "{what}: {} is in the member list but not in nodes",
-                label(member)
-            ),
-            format!(
-                "{}. The provider does not remove members that it did not add.\nHint: If you do \
+        problems
+            .warning(
+                &[],
+                format!(
+                    "{what}: {} is in the member list but not in nodes",
+                    label(member)
+                ),
+                format!(
+                    "{}. The provider does not remove members that it did not add.",
+                    if member.is_learner {
+                        "It is a learner, and etcd allows only one learner at a time"
+                    } else {
+                        "It counts toward quorum"
+                    }
+                ),
+            )
+            .hint(format!(
+                "If you do \
                  not need it, run `etcdctl member remove {:x}`.",
-                if member.is_learner {
-                    "It is a learner, and etcd allows only one learner at a time"
-                } else {
-                    "It counts toward quorum"
-                },
                 member.id
-            ),
-        );
+            ));
     }
 }
 
@@ -136,16 +149,9 @@ fn hung(desired: &Desired, observed: &Observed, what: &str, problems: &mut Probl
             continue;
         }
         let unit = names::unit(&desired.name, key);
-        problems.warning(
-            &[],
-            format!("{what}: requests to the member on {} time out", node.host),
-            format!(
-                "The member is still starting, is hung, or its host is overloaded. It does not count as healthy, and \
-                 an apply waits for it.\nHint: Check the load and `journalctl -u {unit}` on {}. If the member is \
-                 hung, run `systemctl restart {unit}` there.",
-                node.host
-            ),
-        );
+        problems.warning(&[], format!("{what}: requests to the member on {} time out", node.host), "The member is still starting, is hung, or its host is overloaded. It does not count as healthy, and \
+                 an apply waits for it.").hint(format!("Check the load and `journalctl -u {unit}` on {}. If the member is \
+                 hung, run `systemctl restart {unit}` there.", node.host));
     }
 }
 
@@ -174,25 +180,30 @@ fn lost_quorum(desired: &Desired, observed: &Observed, what: &str, problems: &mu
     let reasons = reasons.join("; ");
     let unreachable = keys().filter(|key| observed.host(key).is_none()).count();
     if Quorum::of(desired.nodes.len()).is_met_by(unreachable) {
-        return problems.warning(
-            &[],
-            format!("{what} may have lost quorum"),
-            format!(
-                "No reachable member is healthy: {reasons}.\nHint: The unreachable members may \
+        problems
+            .warning(
+                &[],
+                format!("{what} may have lost quorum"),
+                format!("No reachable member is healthy: {reasons}."),
+            )
+            .hint(
+                "The unreachable members may \
                  still be serving behind a network partition. Confirm that they are down before \
-                 you follow \"Quorum is lost\" in the guide \"Disaster recovery\"."
-            ),
-        );
+                 you follow \"Quorum is lost\" in the guide \"Disaster recovery\".",
+            );
+        return;
     }
-    problems.warning(
-        &[],
-        format!("{what} has lost quorum"),
-        format!(
-            "At the time of the refresh, it rejected writes: {reasons}.\nHint: An apply starts \
+    problems
+        .warning(
+            &[],
+            format!("{what} has lost quorum"),
+            format!("At the time of the refresh, it rejected writes: {reasons}."),
+        )
+        .hint(
+            "An apply starts \
              stopped members on the hosts that it can reach. If most members are permanently \
-             lost, see \"Quorum is lost\" in the guide \"Disaster recovery\"."
-        ),
-    );
+             lost, see \"Quorum is lost\" in the guide \"Disaster recovery\".",
+        );
 }
 
 /// Warns about hosts that cannot reach the CA. This is not drift: an apply cannot open a port, and
@@ -208,18 +219,20 @@ fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mu
         .collect();
     let advice = ca_firewall_advice(desired, observed, first);
     let advice = advice.map_or_else(String::new, |advice| format!(" {advice}"));
-    problems.warning(
-        &["issuer"],
-        format!(
-            "{what}: {} cannot reach the CA {}",
-            nodes.join(", "),
-            desired.issuer.name
-        ),
-        format!(
-            "Certificates on these hosts cannot be renewed automatically: {why}.\nHint: Check \
+    problems
+        .warning(
+            &["issuer"],
+            format!(
+                "{what}: {} cannot reach the CA {}",
+                nodes.join(", "),
+                desired.issuer.name
+            ),
+            format!("Certificates on these hosts cannot be renewed automatically: {why}."),
+        )
+        .hint(format!(
+            "Check \
              that step-ca is running and that its port is open to these hosts.{advice}"
-        ),
-    );
+        ));
 }
 
 /// Warns about active alarms. etcd keeps an alarm until it is disarmed, even after its cause is

@@ -1,6 +1,8 @@
 //! Settings for taking over a cluster that another tool created.
 
-use crate::{name::NodeKey, problem::Problems};
+use model::Problems;
+
+use crate::name::NodeKey;
 
 /// How much of a cluster is taken over from the previous tool.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

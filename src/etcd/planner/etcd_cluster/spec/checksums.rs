@@ -2,14 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use model::Problems;
 use semver::Version;
 
-use crate::{
-    problem::Problems,
-    release::{
-        archive::{Architecture, Project, Release},
-        checksums::{Archives, is_sha256},
-    },
+use crate::release::{
+    archive::{Architecture, Project, Release},
+    checksums::{Archives, is_sha256},
 };
 
 /// The attribute that holds the pins.
@@ -54,17 +52,20 @@ pub fn check_pins(
             && !known.sha256.eq_ignore_ascii_case(pin)
         {
             let file = release.file_name();
-            problems.error(
-                &place,
-                "Checksum differs from the known SHA-256",
-                format!(
-                    "{} lists {} for {file}. All clusters on a host share the binaries of a \
-                     version, so a custom build must be configured for the whole provider.\nHint: \
-                     Add a line with its SHA-256 and {file} to a checksum file, and set download \
-                     {{ sha256sums = … }} in the provider block to that file.",
-                    known.origin, known.sha256
-                ),
-            );
+            problems
+                .error(
+                    &place,
+                    "Checksum differs from the known SHA-256",
+                    format!(
+                        "{} lists {} for {file}. All clusters on a host share the binaries of a \
+                     version, so a custom build must be configured for the whole provider.",
+                        known.origin, known.sha256
+                    ),
+                )
+                .hint(format!(
+                    "Add a line with its SHA-256 and {file} to a checksum file, and set download \
+                     {{ sha256sums = … }} in the provider block to that file."
+                ));
         }
     }
 }

@@ -6,6 +6,7 @@ use formats::{
     quorum::Quorum,
     role::{is_scope, may_have},
 };
+use model::Problems;
 use semver::Version;
 
 use crate::{
@@ -27,7 +28,6 @@ use crate::{
     name::Name,
     options::{Options, found::GATEWAY},
     pki::{issuer::Issuer, name_constraints::check_domain, renewal, trusted_roots::Roots},
-    problem::Problems,
     release::{checksums::Archives, version},
     system_user,
 };
@@ -230,15 +230,9 @@ fn read_name(name: &str, problems: &mut Problems) -> Option<Name> {
 
 fn check_admin_user(name: Option<&str>, problems: &mut Problems) {
     if let Some(name) = name.filter(|name| *name != formats::role::ROOT_USER) {
-        problems.error(
-            &["admin_user"],
-            "Invalid admin_user",
-            format!(
-                "The provider cannot authenticate as {name:?}, because a client certificate could have that name, and the \
-                 user could be deleted or be missing from a restored backup.\nHint: Set admin_user = \"root\". Every cluster \
-                 with authentication has this user, and its password is not needed."
-            ),
-        );
+        problems.error(&["admin_user"], "Invalid admin_user", format!("The provider cannot authenticate as {name:?}, because a client certificate could have that name, and the \
+                 user could be deleted or be missing from a restored backup.")).hint("Set admin_user = \"root\". Every cluster \
+                 with authentication has this user, and its password is not needed.");
     }
 }
 
@@ -252,7 +246,7 @@ fn check_roles(cluster: &Name, config: &Config, problems: &mut Problems) {
     for (place, sans) in all {
         for san in sans.iter().filter(|san| !may_have(cluster.as_str(), san)) {
             problems.error(
-                &place,
+                place.as_slice(),
                 "Reserved name in server_sans",
                 format!(
                     "A certificate for \"{san}\" could authenticate to another cluster or \
@@ -386,7 +380,7 @@ fn check_distinct_ports(config: &Config, ports: [Option<u16>; 4], problems: &mut
         if let (Some(((other, _), _)), Some(port)) = (duplicate, port) {
             let place = if written.is_some() { name } else { other };
             problems.error(
-                &[place],
+                *place,
                 "Ports must differ",
                 format!("{other} and {name} are both {port}."),
             );

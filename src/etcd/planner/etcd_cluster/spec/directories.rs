@@ -2,8 +2,10 @@
 
 use std::path::Path;
 
+use model::Problems;
+
 use super::{Spec, disks::is_plain_path};
-use crate::{etcd_cluster::names, host::permissions::PUBLIC, name::NodeKey, problem::Problems};
+use crate::{etcd_cluster::names, host::permissions::PUBLIC, name::NodeKey};
 
 /// A member's sandbox hides these, they do not survive a reboot, or the provider keeps other things there.
 const UNUSABLE: [&str; 12] = [

@@ -2,13 +2,13 @@
 
 use std::{fmt, path::Path};
 
+use model::Problems;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     etcd_cluster::names,
     name::{Name, NodeKey},
     observation::facts::HostFacts,
-    problem::Problems,
 };
 
 /// Directories that a member's unit cannot write, or that do not survive a reboot.

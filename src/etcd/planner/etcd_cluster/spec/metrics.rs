@@ -1,9 +1,8 @@
 //! Where a member serves its metrics.
 
-use crate::{
-    config::{address, node::Node},
-    problem::Problems,
-};
+use model::Problems;
+
+use crate::config::{address, node::Node};
 
 /// The addresses that the metrics port listens on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

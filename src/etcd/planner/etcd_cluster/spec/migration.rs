@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::{config::address, problem::Problems};
+use model::Problems;
+
+use crate::config::address;
 
 /// The cluster that the members join, and how far its clients have come.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

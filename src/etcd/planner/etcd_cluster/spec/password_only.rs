@@ -1,8 +1,9 @@
 //! What `password_only_clients` requires of the rest of the configuration (ADR 25).
 
+use model::Problems;
 use semver::Version;
 
-use crate::{etcd_cluster::spec::Spec, problem::Problems, release::version};
+use crate::{etcd_cluster::spec::Spec, release::version};
 
 /// The attribute.
 pub(crate) const ATTRIBUTE: &str = "password_only_clients";

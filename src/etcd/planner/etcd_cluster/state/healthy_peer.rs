@@ -1,10 +1,8 @@
 //! Selects the member that receives membership requests.
 
-use crate::{
-    etcd_cluster::{change::Desired, refusal::Refusal},
-    name::NodeKey,
-    observation::observed::Observed,
-};
+use model::Problem;
+
+use crate::{etcd_cluster::change::Desired, name::NodeKey, observation::observed::Observed};
 
 /// A healthy node other than `key`, preferably the leader, which is the only member that can promote a learner if clients
 /// authenticate with certificates.
@@ -12,13 +10,15 @@ pub fn healthy_peer<'a>(
     desired: &'a Desired,
     observed: &Observed,
     key: &NodeKey,
-) -> Result<&'a NodeKey, Refusal> {
+) -> Result<&'a NodeKey, Problem> {
     let others = desired.nodes.keys();
     let healthy = others.filter(|other| *other != key && observed.is_healthy(other));
     let other = healthy.min_by_key(|other| !observed.leads(other));
-    other.ok_or_else(|| Refusal {
-        why: "no healthy member is available to change the member list".to_owned(),
-        hint: "bring a majority of the members back online first.".to_owned(),
+    other.ok_or_else(|| {
+        Problem::refusal(
+            "no healthy member is available to change the member list",
+            "bring a majority of the members back online first.",
+        )
     })
 }
 
@@ -27,7 +27,7 @@ pub fn healthy_peer_or_self<'a>(
     desired: &'a Desired,
     observed: &Observed,
     key: &'a NodeKey,
-) -> Result<&'a NodeKey, Refusal> {
+) -> Result<&'a NodeKey, Problem> {
     let other = healthy_peer(desired, observed, key);
     other.or_else(|refusal| {
         let is_healthy = observed.is_healthy(key);

@@ -3,6 +3,8 @@
 
 use std::{collections::BTreeMap, fmt};
 
+use model::Problems;
+
 use crate::{
     config::node::Node,
     etcd_cluster::{
@@ -14,7 +16,6 @@ use crate::{
     lifecycle::identity::NodeIdentity,
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
-    problem::Problems,
 };
 
 /// Reports an error for each node whose host is the wrong machine. `before` has the last known machine IDs. A node
@@ -182,22 +183,14 @@ pub(crate) fn clone(
     problems: &mut Problems,
 ) {
     let host = |key: &NodeKey| desired.nodes[key].host.clone();
-    problems.error(
-        &["nodes", other.as_str(), "host"],
-        format!(
+    problems.error(&["nodes", other.as_str(), "host"], format!(
             "Hosts {} and {} have the same machine id",
             host(one),
             host(other)
-        ),
-        format!(
-            "The hosts are clones of one disk: /etc/machine-id is {} on both. systemd, DHCP and this provider \
-             identify machines by this ID. Nothing was changed.\nHint: Run `rm -f /etc/machine-id \
+        ), format!("The hosts are clones of one disk: /etc/machine-id is {} on both. systemd, DHCP and this provider \
+             identify machines by this ID. Nothing was changed.", observed.machine(other).unwrap_or_default())).hint(format!("Run `rm -f /etc/machine-id \
              /var/lib/dbus/machine-id && systemd-machine-id-setup && reboot` as root on {}. Only one clone may keep \
-             the ID.",
-            observed.machine(other).unwrap_or_default(),
-            host(other)
-        ),
-    );
+             the ID.", host(other)));
 }
 
 /// A node must stay on its machine, unless it is being moved, which requires a different machine.

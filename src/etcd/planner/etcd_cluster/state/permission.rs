@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 
 use formats::role::{Role, common_name};
+use model::Problems;
 
 use crate::{
     config::shell,
     etcd_cluster::{change::Desired, spec::trust::Trust},
     observation::{facts::Fact, observed::Observed},
-    problem::Problems,
 };
 
 /// The consequence of the commands that [`denied`] gives, and the alternative.
@@ -96,18 +96,11 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         } else {
             String::new()
         };
-        problems.warning(
-            &[],
-            format!(
+        problems.warning(&[], format!(
                 "Cluster {}: the provider lacks permission to change members",
                 desired.name
-            ),
-            format!(
-                "{}. Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot \
-                 can be taken.\nHint: As an etcd user with the root role, {commands}.{later} {GRANT_CAVEAT}",
-                why.replacen('a', "A", 1)
-            ),
-        );
+            ), format!("{}. Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot \
+                 can be taken.", why.replacen('a', "A", 1))).hint(format!("As an etcd user with the root role, {commands}.{later} {GRANT_CAVEAT}"));
     }
 }
 
@@ -157,7 +150,7 @@ mod tests {
         let kept = desired(3).with(|next| next.trust = Trust::Kept);
         let mut problems = Problems::default();
         warn(&kept, &facts, &mut problems);
-        let detail = &problems.0[0].detail;
+        let detail = &problems.0[0].detail();
         for part in [
             "etcd has no user 'etcd server' or member-1, which",
             "`etcdctl user grant-role 'etcd server' root`; `etcdctl user add member-1 --no-password`",

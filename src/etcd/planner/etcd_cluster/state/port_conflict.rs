@@ -2,11 +2,12 @@
 //!
 //! No apply stops them: they are not ours, and one that is running may have acknowledged writes.
 
+use model::Problems;
+
 use crate::{
     etcd_cluster::{change::Desired, names},
     name::NodeKey,
     observation::{facts::PortConflict, observed::Observed},
-    problem::Problems,
 };
 
 /// Describes a conflict, without the node prefix.
@@ -74,15 +75,8 @@ pub(crate) fn refuse_enabled(
     for conflict in conflicts.filter(|conflict| conflict.held_address.is_none()) {
         let (service, host) = (&conflict.service, &desired.nodes[key].host);
         if except != Some(service.as_str()) {
-            problems.error(
-                &["nodes", key.as_str()],
-                format!("Another etcd on {host} is configured for the same ports"),
-                format!(
-                    "{}. At the next boot it could start first and serve clients another database. Nothing was \
-                     changed.\nHint: Run `systemctl disable --now {service}` on {host}, or choose other ports.",
-                    describe(desired, key, conflict)
-                ),
-            );
+            problems.error(&["nodes", key.as_str()], format!("Another etcd on {host} is configured for the same ports"), format!("{}. At the next boot it could start first and serve clients another database. Nothing was \
+                     changed.", describe(desired, key, conflict))).hint(format!("Run `systemctl disable --now {service}` on {host}, or choose other ports."));
         }
     }
 }

@@ -1,6 +1,8 @@
 //! The database size and its quota.
 
-use crate::{etcd_cluster::change::Desired, observation::observed::Observed, problem::Problems};
+use model::Problems;
+
+use crate::{etcd_cluster::change::Desired, observation::observed::Observed};
 
 /// The warning threshold. At the quota, etcd raises a persistent alarm and refuses writes.
 const FULL_PERCENT: u64 = 80;
@@ -21,17 +23,8 @@ pub(crate) fn check_quota(
         (size >= quota).then_some((key, size))
     });
     if let Some((key, size)) = sizes.max_by_key(|(_, size)| *size) {
-        problems.error(
-            &["quota_backend_bytes"],
-            "Database exceeds the new quota",
-            format!(
-                "The database of {} is {}, and the quota would be {}, so etcd would refuse all writes. Nothing was \
-                 changed.\nHint: Compact and defragment the database first, or set a larger quota.",
-                after.label(key),
-                mebibytes(size),
-                mebibytes(quota)
-            ),
-        );
+        problems.error(&["quota_backend_bytes"], "Database exceeds the new quota", format!("The database of {} is {}, and the quota would be {}, so etcd would refuse all writes. Nothing was \
+                 changed.", after.label(key), mebibytes(size), mebibytes(quota))).hint("Compact and defragment the database first, or set a larger quota.");
     }
 }
 
@@ -59,7 +52,11 @@ mod tests {
             after.options.set("quota-backend-bytes", quota.to_string());
             let mut problems = Problems::default();
             check_quota(&before, &after, &facts, &mut problems);
-            problems.0.into_iter().map(|problem| problem.detail).next()
+            problems
+                .0
+                .into_iter()
+                .map(|problem| problem.detail())
+                .next()
         };
         assert_eq!(error(64 << 20), None);
         let error = error(4 << 20).expect("refused");

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use model::Problems;
+
 use crate::{
     config::{address::host_port, node::Node},
     etcd_cluster::change::Desired,
     host::firewall,
     name::NodeKey,
     observation::observed::Observed,
-    problem::Problems,
 };
 
 /// The peer addresses that the host of `key` probes. The node's own
@@ -149,15 +150,16 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
     let all: Vec<&NodeKey> = desired.nodes.keys().collect();
     let sentences = cut_off(desired, observed, &all);
     if !sentences.is_empty() {
-        problems.warning(
-            &["peer_port"],
-            "Members will not reach each other",
-            format!(
-                "{}. No member will be started until this is fixed.\nHint: {}",
-                sentences.join("; "),
-                firewall_hint(desired, observed).replacen('o', "O", 1)
-            ),
-        );
+        problems
+            .warning(
+                &["peer_port"],
+                "Members will not reach each other",
+                format!(
+                    "{}. No member will be started until this is fixed.",
+                    sentences.join("; ")
+                ),
+            )
+            .hint(firewall_hint(desired, observed).replacen('o', "O", 1));
     }
 }
 
@@ -194,10 +196,10 @@ mod tests {
         let mut problems = Problems::default();
         admit(&desired, &facts, None, &mut problems);
         let reported = problems.0.pop().expect("a warning");
-        assert!(problems.0.is_empty() && !reported.is_error);
+        assert!(problems.0.is_empty() && !reported.is_error());
         expect![[r#"
             10.0.1.12:2380 cannot be reached from 10.0.1.13 (no answer); 10.0.1.13:2380 cannot be reached from 10.0.1.11, 10.0.1.12 (no answer). No member will be started until this is fixed.
-            Hint: Open TCP port 2380 between all hosts of the cluster. No host firewall was detected on 10.0.1.12, so check the security group or network firewall. On 10.0.1.13, ufw is active: run `ufw allow 2380/tcp` as root."#]].assert_eq(&reported.detail);
+            Hint: Open TCP port 2380 between all hosts of the cluster. No host firewall was detected on 10.0.1.12, so check the security group or network firewall. On 10.0.1.13, ufw is active: run `ufw allow 2380/tcp` as root."#]].assert_eq(&reported.detail());
         let about = |node: &str| cut_off(&desired, &facts, &[&key(node)]);
         assert_eq!(
             about("1"),

@@ -4,12 +4,9 @@
 
 use std::net::IpAddr;
 
-use crate::{
-    etcd_cluster::{change::Desired, refusal::Refusal},
-    name::NodeKey,
-    observation::observed::Observed,
-    problem::Problems,
-};
+use model::{Problem, Problems};
+
+use crate::{etcd_cluster::change::Desired, name::NodeKey, observation::observed::Observed};
 
 const HINT: &str = "add the name to DNS, or to /etc/hosts on those hosts";
 
@@ -57,12 +54,9 @@ impl Desired {
     }
 
     /// Why the member of a node could not join or catch up.
-    pub fn unresolved_refusal(&self, observed: &Observed, key: &NodeKey) -> Option<Refusal> {
+    pub fn unresolved_refusal(&self, observed: &Observed, key: &NodeKey) -> Option<Problem> {
         let sentences = self.unresolved_names(observed, Some(key));
-        (!sentences.is_empty()).then(|| Refusal {
-            why: sentences.join("; "),
-            hint: format!("{HINT}."),
-        })
+        (!sentences.is_empty()).then(|| Problem::refusal(sentences.join("; "), format!("{HINT}.")))
     }
 }
 

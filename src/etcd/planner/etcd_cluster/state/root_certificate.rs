@@ -1,12 +1,13 @@
 //! The root certificate on a host. Its file is named after the CA, and two CAs can have the same name.
 
+use model::Problems;
+
 use crate::{
     config::node::Node,
     etcd_cluster::{change::Desired, names},
     host::firewall,
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
-    problem::Problems,
 };
 
 /// The number of fingerprint digits shown in messages.
@@ -56,14 +57,8 @@ pub(crate) fn check_root(
             "{path} already exists on that host, but the issuer of this cluster has not been created yet"
         ),
     };
-    problems.error(
-        &["issuer"],
-        format!("{owner} on {} trusts another CA named {name}", node.host),
-        format!(
-            "{roots}. Two CAs with the same name cannot serve clusters on one host (node \"{key}\"). Nothing was \
-             changed.\nHint: Rename this CA, or use the same issuer as {owner}."
-        ),
-    );
+    problems.error(&["issuer"], format!("{owner} on {} trusts another CA named {name}", node.host), format!("{roots}. Two CAs with the same name cannot serve clusters on one host (node \"{key}\"). Nothing was \
+             changed.")).hint(format!("Rename this CA, or use the same issuer as {owner}."));
 }
 
 /// Nodes whose hosts cannot reach the CA to renew certificates, with the reason.

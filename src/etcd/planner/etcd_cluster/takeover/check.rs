@@ -1,13 +1,13 @@
 //! Preflight checks and warnings for a takeover.
 
 use formats::role::Role;
+use model::{Problem, Problems};
 use semver::Version;
 
 use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        refusal::Refusal,
         spec::{
             ClientNames,
             trust::{self, Trust},
@@ -34,7 +34,6 @@ use crate::{
         facts::{EtcdFact, HostFacts},
         observed::Observed,
     },
-    problem::Problems,
     release::version,
 };
 
@@ -83,7 +82,9 @@ pub(crate) fn check(desired: &Desired, observed: &Observed, problems: &mut Probl
                 .or_else(|| unit_conflict(desired, key, host, &origin))
                 .or_else(|| obstacle(desired, host, &origin))
                 .or_else(|| other_file_system(desired, key, host, &origin)),
-            Err(Refusal { why, hint }) => Some((why, hint)),
+            Err(Problem {
+                cause: why, hint, ..
+            }) => Some((why, hint)),
         };
         if let Some((why, hint)) = refusal {
             report_refusal(desired, key, &why, &hint, problems);
@@ -131,12 +132,16 @@ pub(crate) fn check_change(
         ("restore", desired.has_new_restore()),
     ];
     for (attribute, _) in changes.into_iter().filter(|(_, changes)| *changes) {
-        problems.error(
-            &[attribute],
-            format!("{attribute} cannot change while another tool manages members"),
-            "Some members have not converged yet. Nothing was changed.\nHint: First apply \
+        problems
+            .error(
+                &[attribute],
+                format!("{attribute} cannot change while another tool manages members"),
+                "Some members have not converged yet. Nothing was changed.",
+            )
+            .hint(
+                "First apply \
              converge = \"now\" on its own, then make this change.",
-        );
+            );
     }
     if problems.has_errors() || !desired.converges() || !observed.is_adopted() {
         return;
@@ -150,7 +155,11 @@ pub(crate) fn check_change(
         let refusal = Origin::find(desired, key, host)
             .err()
             .filter(|_| !host.processes.is_empty());
-        let refusal = refusal.map(|Refusal { why, hint }| (why, hint));
+        let refusal = refusal.map(
+            |Problem {
+                 cause: why, hint, ..
+             }| (why, hint),
+        );
         // The helper queries the member with the copies. The apply renews them, and stops no member before it has an answer.
         let awaits_copies =
             observed.member(key).is_none() && !stale_copies(desired, observed, key).is_empty();
@@ -223,11 +232,13 @@ fn report_refusal(
     problems: &mut Problems,
 ) {
     let host = &desired.nodes[key].host;
-    problems.error(
-        &["nodes", key.as_str()],
-        format!("The etcd member on {host} cannot be taken over"),
-        format!("For node \"{key}\", {why}. Nothing was changed.\nHint: {hint}"),
-    );
+    problems
+        .error(
+            &["nodes", key.as_str()],
+            format!("The etcd member on {host} cannot be taken over"),
+            format!("For node \"{key}\", {why}. Nothing was changed."),
+        )
+        .hint(hint);
 }
 
 /// Detects a drop-in or a used port that conflicts with the new unit of a member.
@@ -353,25 +364,20 @@ fn check_all_members_listed(desired: &Desired, observed: &Observed, problems: &m
         .map(label)
         .collect();
     if !others.is_empty() {
-        problems.error(
-            &["nodes"],
-            "The cluster has members that are not in nodes",
-            format!(
-                "A takeover must include every member, but there is no node for {}. Nothing was \
-                 changed.\nHint: Add a node for each member, or remove those that you do not need \
-                 with `etcdctl member remove`.",
-                others.join(", ")
-            ),
-        );
+        problems.error(&["nodes"], "The cluster has members that are not in nodes", format!("A takeover must include every member, but there is no node for {}. Nothing was \
+                 changed.", others.join(", "))).hint("Add a node for each member, or remove those that you do not need \
+                 with `etcdctl member remove`.");
     } else if desired.nodes.len() == 2 {
-        problems.error(
-            &["nodes"],
-            "A cluster of two members cannot be taken over",
-            format!(
-                "The cluster would lose quorum while either member restarts. Nothing was changed.\nHint: {BY_JOINING} \
+        problems
+            .error(
+                &["nodes"],
+                "A cluster of two members cannot be taken over",
+                "The cluster would lose quorum while either member restarts. Nothing was changed.",
+            )
+            .hint(format!(
+                "{BY_JOINING} \
                  Alternatively, add a third member with the previous tool."
-            ),
-        );
+            ));
     }
     for (key, node) in &desired.nodes {
         let (why, hint) = match standing(desired, observed, key) {
@@ -385,14 +391,16 @@ fn check_all_members_listed(desired: &Desired, observed: &Observed, problems: &m
                 "Remove its node, and declare that cluster separately.",
             ),
         };
-        problems.error(
-            &["nodes", key.as_str()],
-            format!(
-                "The etcd member on {} cannot be taken over with the others",
-                node.host
-            ),
-            format!("It {why}. Nothing was changed.\nHint: {hint}"),
-        );
+        problems
+            .error(
+                &["nodes", key.as_str()],
+                format!(
+                    "The etcd member on {} cannot be taken over with the others",
+                    node.host
+                ),
+                format!("It {why}. Nothing was changed."),
+            )
+            .hint(hint);
     }
 }
 
@@ -416,20 +424,24 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
     };
     let first = desired.nodes.keys().filter_map(of_node).min();
     if let Some((days, key)) = first.filter(|(days, _)| *days <= EXPIRY_WARNING_DAYS) {
-        problems.warning(
-            &["take_over"],
-            format!(
-                "Cluster {}: certificates of the previous tool expire in {days} days",
-                desired.name
-            ),
-            format!(
-                "The first to expire is on {}, and this provider does not renew it.\nHint: Before \
+        problems
+            .warning(
+                &["take_over"],
+                format!(
+                    "Cluster {}: certificates of the previous tool expire in {days} days",
+                    desired.name
+                ),
+                format!(
+                    "The first to expire is on {}, and this provider does not renew it.",
+                    desired.label(key)
+                ),
+            )
+            .hint(format!(
+                "Before \
                  then, converge the cluster if you have not yet, configure all clients to also \
                  trust the CA {}, remove take_over, and apply.",
-                desired.label(key),
                 desired.issuer.name
-            ),
-        );
+            ));
     }
 }
 
@@ -438,12 +450,14 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
     let place = ["take_over"];
     if prior.trust != Trust::Kept {
         if desired.trust == Trust::Kept {
-            problems.error(
-                &place,
-                "This provider already manages the cluster",
-                "take_over applies only to members that another tool manages. Nothing was \
-                 changed.\nHint: Remove take_over.",
-            );
+            problems
+                .error(
+                    &place,
+                    "This provider already manages the cluster",
+                    "take_over applies only to members that another tool manages. Nothing was \
+                 changed.",
+                )
+                .hint("Remove take_over.");
         }
         return;
     }
@@ -486,14 +500,16 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
 fn refuse_while_adopted(prior: &Desired, desired: &Desired, problems: &mut Problems) {
     let name = &prior.name;
     if prior.issuer.name != desired.issuer.name {
-        problems.error(
-            &["issuer"],
-            "The CA cannot change while take_over is set",
-            format!(
-                "The members of {name} still present certificates of the previous tool. \
-                     Nothing was changed.\nHint: Remove take_over and apply, then change the CA."
-            ),
-        );
+        problems
+            .error(
+                &["issuer"],
+                "The CA cannot change while take_over is set",
+                format!(
+                    "The members of {name} still present certificates of the previous tool. \
+                     Nothing was changed."
+                ),
+            )
+            .hint("Remove take_over and apply, then change the CA.");
     }
     let is_readdressed = desired.nodes.iter().any(|(key, node)| {
         prior.nodes.get(key).is_some_and(|was| {
@@ -508,28 +524,36 @@ fn refuse_while_adopted(prior: &Desired, desired: &Desired, problems: &mut Probl
     .into_iter()
     .filter(|(_, changes)| *changes)
     {
-        problems.error(
-            &[attribute],
-            "The user and addresses cannot change while take_over is set",
-            "The certificates of the previous tool are tied to the current user and \
-                 addresses. Nothing was changed.\nHint: Remove take_over and apply, then make \
+        problems
+            .error(
+                &[attribute],
+                "The user and addresses cannot change while take_over is set",
+                "The certificates of the previous tool are tied to the current user and \
+                 addresses. Nothing was changed.",
+            )
+            .hint(
+                "Remove take_over and apply, then make \
                  this change.",
-        );
+            );
     }
     let joins = desired.nodes.iter().find(|(key, node)| {
         let before = prior.nodes.get(key);
         before.is_none_or(|before| before.host != node.host && before.address != node.address)
     });
     if let Some((key, _)) = joins {
-        problems.error(
-            &["nodes", key.as_str()],
-            "A member cannot be added while take_over is set",
-            format!(
-                "The members of {name} still present certificates of the previous tool, and a \
-                     new member would have none. Nothing was changed.\nHint: Configure clients to \
+        problems
+            .error(
+                &["nodes", key.as_str()],
+                "A member cannot be added while take_over is set",
+                format!(
+                    "The members of {name} still present certificates of the previous tool, and a \
+                     new member would have none. Nothing was changed."
+                ),
+            )
+            .hint(format!(
+                "Configure clients to \
                      also trust the CA {}, remove take_over, and apply. Then add this node.",
                 desired.issuer.name
-            ),
-        );
+            ));
     }
 }

@@ -1,5 +1,7 @@
 //! The client certificate with which the provider queries a member of the previous tool.
 
+use model::Problems;
+
 use crate::{
     etcd_cluster::{
         change::Desired,
@@ -14,7 +16,6 @@ use crate::{
         facts::{EtcdFact, HostFacts, TlsFault},
         observed::Observed,
     },
-    problem::Problems,
 };
 
 const ATTRIBUTE: &str = "take_over_credentials";
@@ -175,24 +176,29 @@ pub(crate) fn check_new_credentials(
         return;
     };
     if !observed.is_adopted() {
-        return problems.warning(
+        problems.warning(
             &[ATTRIBUTE],
             format!("{ATTRIBUTE} has no effect after converging"),
             "The provider keeps using the certificate that it copied when it adopted the members.",
         );
+        return;
     }
     for key in desired.nodes.keys() {
         let etcd = observed.host(key).and_then(|host| host.etcd.as_ref());
         if let Some(etcd) = etcd.filter(|etcd| !Credentials::were_accepted(etcd)) {
-            problems.error(
-                &[ATTRIBUTE],
-                format!("{} cannot be queried with {certificate}", desired.label(key)),
-                format!(
-                    "The query failed: {}. Nothing was changed.\nHint: Check that the member is healthy, that both files exist \
+            problems
+                .error(
+                    &[ATTRIBUTE],
+                    format!(
+                        "{} cannot be queried with {certificate}",
+                        desired.label(key)
+                    ),
+                    format!("The query failed: {}. Nothing was changed.", etcd.error),
+                )
+                .hint(
+                    "Check that the member is healthy, that both files exist \
                      on its host, and that it trusts the certificate's CA.",
-                    etcd.error
-                ),
-            );
+                );
         }
     }
 }

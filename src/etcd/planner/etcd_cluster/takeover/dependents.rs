@@ -1,12 +1,12 @@
 //! Services that systemd would stop together with the unit of the previous tool.
 
 use formats::role::Role;
+use model::Problems;
 
 use crate::{
     etcd_cluster::{change::Desired, names},
     name::NodeKey,
     observation::facts::Process,
-    problem::Problems,
 };
 
 /// One clause for each unit that depends on a member and outlasts the takeover.
@@ -32,15 +32,7 @@ pub(super) fn refuse(desired: &Desired, key: &NodeKey, process: &Process, proble
         return;
     }
     let (host, unit) = (&desired.nodes[key].host, names::unit(&desired.name, key));
-    problems.error(
-        &["nodes", key.as_str()],
-        format!("Converging would stop other services on {host}"),
-        format!(
-            "{}. systemd stops such units together with {}, and nothing would start them again. Nothing was changed.\nHint: On \
+    problems.error(&["nodes", key.as_str()], format!("Converging would stop other services on {host}"), format!("{}. systemd stops such units together with {}, and nothing would start them again. Nothing was changed.", dependents.join("; "), process.unit)).hint(format!("On \
              {host}, replace that dependency with `After={unit}` (`systemctl edit --full`; a drop-in cannot remove a \
-             dependency), and plan again. The services need no restart.",
-            dependents.join("; "),
-            process.unit
-        ),
-    );
+             dependency), and plan again. The services need no restart."));
 }

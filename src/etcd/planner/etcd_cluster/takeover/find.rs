@@ -2,11 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use model::Problem;
+
 use crate::{
     config::node::Node,
     etcd_cluster::{
         change::Desired,
-        refusal::{BY_SNAPSHOT, Refusal},
+        refusal::BY_SNAPSHOT,
         state::origin::{Origin, Pair},
         takeover::options::{Values, is_enabled, options_of, read_options, urls},
     },
@@ -44,11 +46,8 @@ const PEER_URLS: &str = "initial-advertise-peer-urls";
 /// etcd's default, which the Debian and RPM packages keep.
 const DEFAULT_PEER_URL: &str = "http://localhost:2380";
 
-fn refuse<T>(why: impl Into<String>, hint: impl Into<String>) -> Result<T, Refusal> {
-    Err(Refusal {
-        why: why.into(),
-        hint: hint.into(),
-    })
+fn refuse<T>(why: impl Into<String>, hint: impl Into<String>) -> Result<T, Problem> {
+    Err(Problem::refusal(why.into(), hint.into()))
 }
 
 impl Origin {
@@ -56,7 +55,7 @@ impl Origin {
     ///
     /// # Errors
     /// The member is not running there, or runs in a way that cannot be taken over.
-    pub fn find(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Result<Self, Refusal> {
+    pub fn find(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Result<Self, Problem> {
         let node = &desired.nodes[key];
         let url = desired.peer_url(node);
         let all = host.processes.iter();
@@ -78,7 +77,7 @@ impl Origin {
         node: &Node,
         process: &Process,
         options: &Values,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, Problem> {
         check_process(process, options)?;
         let url = desired.client_url(node);
         let advertises =
@@ -154,11 +153,8 @@ impl Origin {
 }
 
 /// Explains why no process on a host has a peer URL.
-fn not_found(url: &str, processes: &[Process]) -> Refusal {
-    let refusal = |why: String, hint: &str| Refusal {
-        why,
-        hint: hint.to_owned(),
-    };
+fn not_found(url: &str, processes: &[Process]) -> Problem {
+    let refusal = |why: String, hint: &str| Problem::refusal(why, hint.to_owned());
     let (mut others, mut unreadable) = (Vec::new(), None);
     for process in processes {
         match read_options(process) {
@@ -198,7 +194,7 @@ fn not_found(url: &str, processes: &[Process]) -> Refusal {
 }
 
 /// Refuses a member whose process the provider could not stop, or whose data it could not reuse.
-fn check_process(process: &Process, options: &Values) -> Result<(), Refusal> {
+fn check_process(process: &Process, options: &Values) -> Result<(), Problem> {
     if process.is_contained {
         let by = if options
             .values()

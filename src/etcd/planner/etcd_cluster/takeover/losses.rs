@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
+use model::Problems;
+
 use crate::{
     etcd_cluster::{
         change::Desired,
@@ -10,7 +12,6 @@ use crate::{
     },
     name::NodeKey,
     observation::facts::{HostFacts, Process},
-    problem::Problems,
 };
 
 /// Descriptions of losses, keyed by the `accept_losses` entry that acknowledges each.
@@ -126,16 +127,20 @@ pub(super) fn refuse(desired: &Desired, losses: &Losses, problems: &mut Problems
     if lines.is_empty() {
         return;
     }
-    problems.error(
-        &["accept_losses"],
-        format!("Converging cluster {} would break clients", desired.name),
-        format!(
-            "Clients would lose:\n{}\nNothing was changed.\nHint: When no client depends on these any more, set\n  \
+    problems
+        .error(
+            &["accept_losses"],
+            format!("Converging cluster {} would break clients", desired.name),
+            format!(
+                "Clients would lose:\n{}\nNothing was changed.",
+                lines.join("\n")
+            ),
+        )
+        .hint(format!(
+            "When no client depends on these any more, set\n  \
              accept_losses = {:?}",
-            lines.join("\n"),
             losses.keys().collect::<Vec<_>>()
-        ),
-    );
+        ));
 }
 
 #[cfg(test)]

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use model::Problems;
+
 use crate::{
     etcd_cluster::{
         change::Desired,
@@ -15,7 +17,6 @@ use crate::{
     name::NodeKey,
     observation::{facts::Process, observed::Observed},
     options::found::{canonical, is_switched_off, with_defaults},
-    problem::Problems,
 };
 
 /// Reports the differences as warnings, so that the plan stays empty.
@@ -67,13 +68,16 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
         if observed.bootstrapped() {
             let detail = format!(
                 "The certificates of the previous tool do not contain the cluster name. As a \
-                 result, {accepted}\nHint: Do not share that CA with untrusted clusters."
+                 result, {accepted}"
             );
-            problems.warning(
-                &["take_over"],
-                format!("Cluster {name} does not check names in certificates"),
-                detail,
-            );
+            let hint = "Do not share that CA with untrusted clusters.";
+            problems
+                .warning(
+                    &["take_over"],
+                    format!("Cluster {name} does not check names in certificates"),
+                    detail,
+                )
+                .hint(hint);
         }
         return;
     }
@@ -145,16 +149,19 @@ fn jobs(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     }
     if !lines.is_empty() {
         let detail = format!(
-            "These jobs keep running, and may also serve other clusters:\n{}\nHint: To disable a \
-             job, copy its line into retire = [...]. Keep a backup job until an \
-             etcd_backup_schedule replaces it.",
+            "These jobs keep running, and may also serve other clusters:\n{}",
             lines.join("\n")
         );
-        problems.warning(
-            &["take_over"],
-            format!("Other tools run jobs on the hosts of {}", desired.name),
-            detail,
-        );
+        let hint = "To disable a \
+             job, copy its line into retire = [...]. Keep a backup job until an \
+             etcd_backup_schedule replaces it.";
+        problems
+            .warning(
+                &["take_over"],
+                format!("Other tools run jobs on the hosts of {}", desired.name),
+                detail,
+            )
+            .hint(hint);
     }
 }
 

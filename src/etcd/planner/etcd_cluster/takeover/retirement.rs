@@ -1,9 +1,10 @@
 //! Warns before `retire` leaves a cluster or its CA without backups.
 
+use model::Problems;
+
 use crate::{
     etcd_cluster::{change::Desired, spec::trust::Trust},
     observation::observed::Observed,
-    problem::Problems,
 };
 
 /// Warns if the plan disables a backup job, and no schedule backs the cluster up. The jobs that remain prove nothing, because a
@@ -40,15 +41,22 @@ pub(crate) fn warn_of_last_backup(desired: &Desired, observed: &Observed, proble
             format!("These backup jobs remain, but may serve other clusters: {jobs}."),
         )
     };
-    problems.warning(
-        &["retire"],
-        format!("Cluster {}: retire disables {which} backup job", desired.name),
-        format!(
-            "The apply disables {}, and the cluster has no etcd_backup_schedule. {others}\nHint: Apply an \
+    problems
+        .warning(
+            &["retire"],
+            format!(
+                "Cluster {}: retire disables {which} backup job",
+                desired.name
+            ),
+            format!(
+                "The apply disables {}, and the cluster has no etcd_backup_schedule. {others}",
+                retired.join(", ")
+            ),
+        )
+        .hint(
+            "Apply an \
              etcd_backup_schedule first, and retire the job in a later apply.",
-            retired.join(", ")
-        ),
-    );
+        );
 }
 
 fn warn_of_ca_backup(desired: &Desired, observed: &Observed, problems: &mut Problems) {
@@ -68,9 +76,8 @@ fn warn_of_ca_backup(desired: &Desired, observed: &Observed, problems: &mut Prob
         && !retired.is_empty()
         && !hosts().any(|(_, host)| host.has_ca_schedule)
     {
-        problems.warning(&["retire"], format!("Cluster {}: retire disables the backups of a CA", desired.name),
-            format!("The apply disables {}, and no etcd_backup_schedule backs a CA up from these hosts.\nHint: Apply an \
-                 etcd_backup_schedule with the CA's issuer first, and retire the job in a later apply.", retired.join(", ")));
+        problems.warning(&["retire"], format!("Cluster {}: retire disables the backups of a CA", desired.name), format!("The apply disables {}, and no etcd_backup_schedule backs a CA up from these hosts.", retired.join(", "))).hint("Apply an \
+                 etcd_backup_schedule with the CA's issuer first, and retire the job in a later apply.");
     }
 }
 
@@ -99,7 +106,7 @@ mod tests {
             problems
                 .0
                 .pop()
-                .map(|problem| problem.detail)
+                .map(|problem| problem.detail())
                 .unwrap_or_default()
         };
         assert!(warns(&["1", "2"], false).contains("No other backup job"));

@@ -1,6 +1,7 @@
 //! Names that clients can no longer verify when the members switch to new server certificates.
 
 use formats::role::Role;
+use model::Problems;
 
 use crate::{
     etcd_cluster::{
@@ -9,7 +10,6 @@ use crate::{
         spec::trust::{self, Trust},
     },
     observation::observed::Observed,
-    problem::Problems,
 };
 
 /// Warns in the plan that removes `take_over`.
@@ -34,15 +34,22 @@ pub(super) fn warn(
     };
     let lines: Vec<String> = desired.nodes.keys().filter_map(of_node).collect();
     if !lines.is_empty() {
-        problems.warning(
-            &["server_sans"],
-            format!("The new server certificates of {} lack some of the current names", desired.name),
-            format!(
-                "Clients that connect to these names will reject the members:\n{}\nHint: Add the names that clients \
+        problems
+            .warning(
+                &["server_sans"],
+                format!(
+                    "The new server certificates of {} lack some of the current names",
+                    desired.name
+                ),
+                format!(
+                    "Clients that connect to these names will reject the members:\n{}",
+                    lines.join("\n")
+                ),
+            )
+            .hint(
+                "Add the names that clients \
                  use to server_sans of the cluster or of the node.",
-                lines.join("\n")
-            ),
-        );
+            );
     }
 }
 
@@ -72,7 +79,7 @@ mod tests {
         warn(&before, &before, &observed, &mut problems);
         assert!(problems.0.is_empty());
         warn(&before, &after, &observed, &mut problems);
-        let detail = &problems.0[0].detail;
+        let detail = &problems.0[0].detail();
         assert!(
             detail.contains("(10.0.1.11): lost, 10.9.9.9\nHint"),
             "{detail}"

@@ -2,6 +2,7 @@
 //! previous tool.
 
 use formats::role::Role;
+use model::Problems;
 
 use crate::{
     etcd_cluster::{
@@ -13,7 +14,6 @@ use crate::{
     },
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
-    problem::Problems,
 };
 
 /// The maintenance steps. None of them stops a member.
@@ -126,14 +126,19 @@ pub(crate) fn check_originals(desired: &Desired, observed: &Observed, problems: 
         } else {
             " Alternatively, remove take_over, which gives all members certificates from issuer."
         };
-        problems.error(
-            &["take_over"],
-            format!("A lost certificate cannot be restored on {}", desired.label(key)),
-            format!(
-                "{lost}, and so is the previous tool's {original}. Nothing was changed.\nHint: Restore that \
+        problems
+            .error(
+                &["take_over"],
+                format!(
+                    "A lost certificate cannot be restored on {}",
+                    desired.label(key)
+                ),
+                format!("{lost}, and so is the previous tool's {original}. Nothing was changed."),
+            )
+            .hint(format!(
+                "Restore that \
                  file on the host.{alternative}"
-            ),
-        );
+            ));
     }
 }
 

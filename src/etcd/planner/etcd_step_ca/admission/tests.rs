@@ -1,16 +1,21 @@
+use model::Problem;
+
 use super::*;
 use crate::{
     etcd_step_ca::fixture::{bare, config, host, key, lost, observation_of, read},
     observation::facts::{CertificateFact, FileFact, FileKind, HostFacts, PortFact},
-    problem::Problem,
 };
 
 fn admitted(observed: &Observed, id: Option<&str>) -> Vec<String> {
     let mut problems = Problems::default();
     admit(&read(&config()), observed, id, &mut problems);
     let line = |problem: Problem| {
-        let kind = if problem.is_error { "error" } else { "warning" };
-        format!("{kind} {}: {}", problem.place.join("."), problem.summary)
+        let kind = if problem.is_error() {
+            "error"
+        } else {
+            "warning"
+        };
+        format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
     };
     problems.0.into_iter().map(line).collect()
 }

@@ -8,8 +8,8 @@ fn check(change: impl Fn(&mut Config)) -> Vec<String> {
     problems(&config)
         .into_iter()
         .map(|problem| {
-            assert!(problem.is_error, "{problem:?}");
-            format!("{}: {}", problem.place.join("."), problem.summary)
+            assert!(problem.is_error(), "{problem:?}");
+            format!("{}: {}", problem.path.dotted(), problem.summary)
         })
         .collect()
 }

@@ -1,6 +1,7 @@
 //! The takeover of a step-ca that another tool runs (`docs/adr/0026-adopted-ca.md`).
 
 use formats::ca::Part;
+use model::Problems;
 
 use super::{desired::Desired, names};
 use crate::{
@@ -9,7 +10,6 @@ use crate::{
         facts::{Fact, HostFacts},
         previous_ca::PreviousCa,
     },
-    problem::Problems,
 };
 
 const PLACE: &[&str] = &["take_over_unit"];
@@ -69,11 +69,14 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
         None
     };
     if let Some((attribute, why, hint)) = refusal {
-        return problems.error(
-            &[attribute],
-            format!("The CA on {label} cannot be taken over"),
-            format!("For {unit}, {why}. Nothing was changed.\nHint: {hint}"),
-        );
+        problems
+            .error(
+                &[attribute],
+                format!("The CA on {label} cannot be taken over"),
+                format!("For {unit}, {why}. Nothing was changed."),
+            )
+            .hint(hint);
+        return;
     }
     check_standbys(view, &found.root_fingerprint, problems);
     problems.warning(
@@ -136,15 +139,9 @@ fn check_standbys(view: &View<Desired>, root: &str, problems: &mut Problems) {
         };
         let is_same = previous(host).is_some_and(|found| found.root_fingerprint == root);
         if !is_same && is_in_service(unit, host) {
-            problems.error(
-                &["nodes", key.as_str(), "host"],
-                format!("{unit} on {} runs a different CA", desired.label(key)),
-                format!(
-                    "Its root is not that of the active node, so the provider does not stop it. Nothing was \
-                     changed.\nHint: If it is a standby that never received the keys, run `systemctl disable --now \
-                     {unit}` on that host. Otherwise, choose another host."
-                ),
-            );
+            problems.error(&["nodes", key.as_str(), "host"], format!("{unit} on {} runs a different CA", desired.label(key)), "Its root is not that of the active node, so the provider does not stop it. Nothing was \
+                     changed.").hint(format!("If it is a standby that never received the keys, run `systemctl disable --now \
+                     {unit}` on that host. Otherwise, choose another host."));
         }
     }
 }
@@ -158,21 +155,11 @@ pub(super) fn check_change(view: &View<Desired>, problems: &mut Problems) {
     let mut cas = hosts.filter_map(|host| host.ca.as_ref());
     let was_adopted = cas.any(|ca| ca.parts.contains_key(Part::Previous.key()));
     match (&before.previous_unit, &view.desired.previous_unit) {
-        (None, Some(_)) if !was_adopted => problems.error(
-            PLACE,
-            "take_over_unit applies only to a new CA",
-            "It would replace the root that the members trust. Nothing was changed.\nHint: Create a second CA with \
-             this attribute, and rotate the clusters to it.",
-        ),
-        (Some(unit), None) => problems.warning(
-            PLACE,
-            format!("CA {} will stop renewing the certificates of the previous tool", before.name),
-            format!(
-                "The provisioners and server names of {unit} are removed. Certificates that they issued stay valid \
-                 until they expire.\nHint: Keep take_over_unit while a client still uses such a certificate. Setting \
-                 it again restores the provisioners."
-            ),
-        ),
+        (None, Some(_)) if !was_adopted => problems.error(PLACE, "take_over_unit applies only to a new CA", "It would replace the root that the members trust. Nothing was changed.").hint("Create a second CA with \
+             this attribute, and rotate the clusters to it."),
+        (Some(unit), None) => problems.warning(PLACE, format!("CA {} will stop renewing the certificates of the previous tool", before.name), format!("The provisioners and server names of {unit} are removed. Certificates that they issued stay valid \
+                 until they expire.")).hint("Keep take_over_unit while a client still uses such a certificate. Setting \
+                 it again restores the provisioners."),
         _ => {}
     }
 }

@@ -45,8 +45,8 @@ fn with_previous(mut host: HostFacts, root: &[u8]) -> HostFacts {
 /// The attributes with errors in the plan of a creation.
 fn errors(config: &Config, observed: Observed) -> Vec<String> {
     let found = check(Stage::PlanCreation, &View::of(read(config), observed)).0;
-    let errors = found.into_iter().filter(|problem| problem.is_error);
-    errors.map(|problem| problem.place.join(".")).collect()
+    let errors = found.into_iter().filter(|problem| problem.is_error());
+    errors.map(|problem| problem.path.dotted()).collect()
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn validates_the_unit_without_a_host() {
     let place = |edit: fn(&mut Config)| {
         let mut config = adopting(config());
         edit(&mut config);
-        problems(&config)[0].place.join(".")
+        problems(&config)[0].path.dotted()
     };
     assert_eq!(place(|config| config.instance = None), "instance");
     assert_eq!(
@@ -155,7 +155,7 @@ fn only_an_adopted_ca_can_get_the_attribute_later() {
         let found = check(Stage::PlanChange, &view).0;
         found
             .iter()
-            .map(|problem| problem.is_error)
+            .map(|problem| problem.is_error())
             .collect::<Vec<_>>()
     };
     let mut host = host(&with);

@@ -2,13 +2,13 @@
 
 use std::{error::Error, io::BufReader, path::Path};
 
+use model::Value;
 use planner::{
     backup::{Catalogue, Rehearsed, complete, folder, rehearsed},
     etcd_status::{BackupListing, RecoveryWindow, StoredBackup, Timestamp},
     name::Name,
 };
 use store::{Bucket, Checked, Pieces, database};
-use tf_plugin::Value;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     sync::mpsc,
@@ -27,8 +27,8 @@ pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
     let (name, config) = (Name::parse(&arguments.cluster)?, config(arguments)?);
     let mut problems = point_in_time::check(&config);
     let settings = bucket::read(config.get("restore").get("s3")).checked(&mut problems);
-    if let Some(problem) = problems.0.iter().find(|problem| problem.is_error) {
-        return Err(format!("{}: {}", problem.summary, problem.detail).into());
+    if let Some(problem) = problems.0.iter().find(|problem| problem.is_error()) {
+        return Err(format!("{}: {}", problem.summary, problem.detail()).into());
     }
     let text = tokio::runtime::Runtime::new()?.block_on(Box::pin(async {
         if let Some(output) = &arguments.output {

@@ -119,7 +119,7 @@ where
             if let Some(reason) = &host.unreachable {
                 return Err(format!("{} is unreachable: {reason}", host.node.host));
             }
-            let target = (access.route)(&host.node).map_err(|bad| bad.why)?;
+            let target = (access.route)(&host.node).map_err(|bad| bad.cause)?;
             let node = access.pool.node(&target).await;
             let node = node.map_err(|error| chain(&error))?;
             let response = node.call_within(limit, name, &call).await;

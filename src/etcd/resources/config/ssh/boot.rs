@@ -7,9 +7,9 @@ use host::{
     Target,
     proto::{FileQuery, ObserveRequest, ObserveResponse, file_fact::Kind},
 };
+use model::{Path, Problem, Problems};
 use planner::config::node::NodeConfig;
 use runtime::diagnostics::chain;
-use tf_plugin::{Diagnostic, Diagnostics, Path};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::context::Context;
@@ -37,7 +37,7 @@ pub(super) async fn wait(
     nodes: &BTreeMap<String, NodeConfig>,
     limit: Duration,
     operation: &str,
-) -> Diagnostics {
+) -> Problems {
     let waits = nodes.iter().map(|(key, node)| async move {
         let target = context.target(node).ok()?;
         let mut reason = "it did not answer".to_owned();
@@ -46,11 +46,20 @@ pub(super) async fn wait(
             _ = stop.wait_for(|is_stopped| *is_stopped) => return None,
             ready = timeout(limit, until_ready(context, &target, &mut reason)) => ready.err()?,
         };
-        let summary = format!("Host {} was not ready within {} s", node.host, limit.as_secs());
-        let detail = format!("The last check found: {reason}.\nHint: If it needs longer to boot, raise timeouts.{operation}.");
-        Some(Diagnostic::warning(summary, detail).at(Path::attribute("nodes").key(key)))
+        let summary = format!(
+            "Host {} was not ready within {} s",
+            node.host,
+            limit.as_secs()
+        );
+        let detail = format!("The last check found: {reason}.");
+        let hint = format!("If it needs longer to boot, raise timeouts.{operation}.");
+        Some(
+            Problem::warning(summary, detail)
+                .with_hint(hint)
+                .at(Path::attribute("nodes").key(key)),
+        )
     });
-    let mut diagnostics = Diagnostics::new();
+    let mut diagnostics = Problems::new();
     for warning in join_all(waits).await.into_iter().flatten() {
         diagnostics.push(warning);
     }

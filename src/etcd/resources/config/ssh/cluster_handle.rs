@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use model::{Attribute, Mode, Object, Problems, Type, Value};
 use planner::config::node::NodeConfig;
 use runtime::config::nodes;
-use tf_plugin::{Attribute, Diagnostics, Mode, Object, Type, Value};
 
 use super::{Logins, host_keys};
 use crate::config::cluster_handle;
@@ -146,8 +146,8 @@ pub(super) fn nodes(handle: &Value) -> Value {
 pub(crate) fn member_nodes(
     logins: &Logins,
     handle: &Value,
-) -> Result<BTreeMap<String, NodeConfig>, Diagnostics> {
-    let mut diagnostics = Diagnostics::new();
+) -> Result<BTreeMap<String, NodeConfig>, Problems> {
+    let mut diagnostics = Problems::new();
     let members = nodes::read(&nodes(handle), &mut diagnostics).entries;
     if diagnostics.has_errors() {
         return Err(diagnostics);

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use model::{Attribute, Path, Problem, Problems, Type, Value};
 use planner::config::node::NodeConfig;
 use runtime::{
     config::nodes::{self, Nodes},
     diagnostics,
 };
-use tf_plugin::{Attribute, Diagnostic, Diagnostics, Path, Type, Value};
 
 use super::Logins;
 
@@ -23,7 +23,7 @@ pub(super) fn attribute() -> Attribute {
 
 /// The nodes of a configuration, plan or state. Their errors are reported elsewhere.
 pub(super) fn nodes_of(values: &Value) -> Nodes {
-    nodes::read(values.get("nodes"), &mut Diagnostics::new())
+    nodes::read(values.get("nodes"), &mut Problems::new())
 }
 
 /// Requires the host of `node` to present `key` for the rest of this run.
@@ -96,8 +96,8 @@ pub(super) fn plan(logins: Option<&Logins>, prior: &Value, planned: &Value) -> V
 }
 
 /// An error for each host that presented another key during the refresh, unless the plan replaces its pin.
-pub(super) fn check(logins: &Logins, prior: &Value, planned: &Value) -> Diagnostics {
-    let (mut diagnostics, after) = (Diagnostics::new(), nodes_of(planned));
+pub(super) fn check(logins: &Logins, prior: &Value, planned: &Value) -> Problems {
+    let (mut diagnostics, after) = (Problems::new(), nodes_of(planned));
     for (key, old) in &nodes_of(prior).entries {
         let new = after.entries.get(key);
         let stays = new.is_some_and(|new| new.host_key.is_none() && is_same_machine(old, new));
@@ -106,12 +106,12 @@ pub(super) fn check(logins: &Logins, prior: &Value, planned: &Value) -> Diagnost
             .and_then(|first_use| first_use.mismatch());
         if let Some(error) = mismatch.filter(|_| stays) {
             let detail = format!(
-                "{} The provider did not log in.{}",
-                diagnostics::sentence(&error.to_string()),
-                diagnostics::hint(&error.hint())
+                "{} The provider did not log in.",
+                diagnostics::sentence(&error.to_string())
             );
             let diagnostic =
-                Diagnostic::error(format!("The host key of {} has changed", old.host), detail);
+                Problem::error(format!("The host key of {} has changed", old.host), detail)
+                    .with_hint(diagnostics::sentence(&error.hint()));
             diagnostics.push(diagnostic.at(Path::attribute("nodes").key(key)));
         }
     }
@@ -145,7 +145,7 @@ mod tests {
 
     fn logins(trusts: bool) -> Logins {
         let ssh = Value::object([("trust_on_first_use", Value::Bool(trusts))]);
-        Logins::read(&Value::object([("ssh", ssh)]), &mut Diagnostics::new())
+        Logins::read(&Value::object([("ssh", ssh)]), &mut Problems::new())
     }
 
     fn with_node(members: &[(&str, &str)]) -> Value {

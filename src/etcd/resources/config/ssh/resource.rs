@@ -8,12 +8,10 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
 use futures::future::join_all;
+use model::{Problems, Schema, Value};
 use planner::config::node::NodeConfig;
 use runtime::{config::timeouts, setup::ready};
-use tf_plugin::{
-    Diagnostics, Schema, Value,
-    provider::{Change, Current, Identity, Import, Outcome, Plan, Resource},
-};
+use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
 use super::{
     Logins, boot, cluster_handle,
@@ -98,7 +96,7 @@ impl WithSsh {
             inner.planned.set("nodes", used.get("nodes").clone());
         }
         let context = self.context();
-        let mut diagnostics = Diagnostics::new();
+        let mut diagnostics = Problems::new();
         if let Some(context) = &context {
             self.enforce(&context.logins, &prior);
             self.enforce(&context.logins, &used);
@@ -175,7 +173,7 @@ impl Resource for WithSsh {
         self.inner.identity()
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
+    async fn validate(&self, config: &Value) -> Problems {
         let mut inner = strip(config.clone());
         if self.inherits_nodes(config) {
             inner.set("nodes", Value::unknown());
@@ -183,7 +181,7 @@ impl Resource for WithSsh {
         self.inner.validate(&inner).await
     }
 
-    async fn upgrade(&self, version: i64, raw: serde_json::Value) -> Result<Value, Diagnostics> {
+    async fn upgrade(&self, version: i64, raw: serde_json::Value) -> Result<Value, Problems> {
         self.inner.upgrade(version, raw).await
     }
 
@@ -256,7 +254,7 @@ impl Resource for WithSsh {
         plan
     }
 
-    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
+    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Problems) {
         self.inner.plan_delete(self.enter(current)).await
     }
 

@@ -3,8 +3,8 @@
 //! An action cannot read the state, and the record on the hosts is neither trusted nor always current. Core converts the
 //! resource to the argument's type, which drops every attribute that the type does not list.
 
+use model::{Attribute, Mode, Object, Path, Problem, Problems, Type, Value};
 use runtime::config::timeouts;
-use tf_plugin::{Attribute, Diagnostic, Diagnostics, Mode, Object, Path, Type, Value};
 
 use crate::etcd_cluster::schema;
 
@@ -51,21 +51,21 @@ pub(super) fn definition() -> Vec<(&'static str, Type)> {
 }
 
 /// Rejects a value that lacks `member`, which every `etcd_cluster` has.
-pub(super) fn check(config: &Value, member: &str) -> Diagnostics {
+pub(super) fn check(config: &Value, member: &str) -> Problems {
     let cluster = config.get(NAME);
     if cluster.is_unknown() || !cluster.get(member).is_null() {
-        return Diagnostics::new();
+        return Problems::new();
     }
     let detail = "Set cluster to a whole etcd_cluster resource, such as etcd_cluster.k8s, and not to its \
          cluster attribute.";
-    Diagnostic::error("Invalid cluster reference", detail)
+    Problem::error("Invalid cluster reference", detail)
         .at(Path::attribute(NAME))
         .into()
 }
 
 /// Points diagnostics at the argument, because the action does not have the attributes of the resource.
-pub(super) fn blame(diagnostics: &Diagnostics) -> Diagnostics {
-    let mut moved = Diagnostics::new();
+pub(super) fn blame(diagnostics: &Problems) -> Problems {
+    let mut moved = Problems::new();
     for diagnostic in diagnostics.iter() {
         moved.push(diagnostic.clone().at(Path::attribute(NAME)));
     }

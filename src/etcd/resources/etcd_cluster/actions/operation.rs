@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
 use planner::{
     etcd_cluster::{Desired, Observed, Operation, View},
     lifecycle::{
@@ -12,13 +13,10 @@ use planner::{
 };
 use runtime::{
     config::timeouts,
-    diagnostics::{self, ToDiagnostic, errors},
+    diagnostics::{self, ToProblem},
     setup::ready,
 };
-use tf_plugin::{
-    Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value,
-    provider::{Action, Progress},
-};
+use tf_plugin::provider::{Action, Progress};
 
 use super::argument;
 use crate::{
@@ -114,14 +112,10 @@ impl OperationAction {
     }
 
     /// Observes the cluster, and runs the checks and the preview of an update.
-    async fn admit(
-        &self,
-        context: &Arc<Context>,
-        cluster: &Value,
-    ) -> Result<Admitted, Diagnostics> {
-        let mut found = Diagnostics::new();
+    async fn admit(&self, context: &Arc<Context>, cluster: &Value) -> Result<Admitted, Problems> {
+        let mut found = Problems::new();
         let read = EtcdCluster::read(cluster, &context.archives, &mut found);
-        let before = read.desired.ok_or_else(|| errors(&found))?;
+        let before = read.desired.ok_or_else(|| found.errors())?;
         let ca_nodes = read.issuer.map(|handle| handle.nodes).unwrap_or_default();
         ssh::enforce_pinned_host_keys(&context.logins, cluster);
         let target = Target {
@@ -141,7 +135,7 @@ impl OperationAction {
         };
         let problems = Desired::check(Stage::Change, &view);
         if problems.has_errors() {
-            return Err(diagnostics::problems(problems));
+            return Err(problems);
         }
         let outlook = Desired::outlook(&view);
         if !outlook.blocked.is_empty() {
@@ -156,7 +150,7 @@ impl OperationAction {
     }
 
     /// The steps as a paragraph of the plan.
-    async fn preview(&self, cluster: &Value) -> Result<String, Diagnostics> {
+    async fn preview(&self, cluster: &Value) -> Result<String, Problems> {
         let context = ready(&self.shared.get()).ok();
         let Some(context) = context.filter(|_| cluster.is_wholly_known()) else {
             return Ok("The steps cannot be listed, because this run first changes the cluster or the provider's \
@@ -179,7 +173,7 @@ impl OperationAction {
         Ok(format!("Steps:\n  - {}", outlook.steps.join("\n  - ")))
     }
 
-    async fn perform(&self, config: &Value, progress: &Progress) -> Result<(), Diagnostics> {
+    async fn perform(&self, config: &Value, progress: &Progress) -> Result<(), Problems> {
         let context = ready(&self.shared.get())?;
         let mut cluster = config.get(argument::NAME).clone();
         let what = self.title(&cluster);
@@ -192,7 +186,7 @@ impl OperationAction {
         let owner = target.desired.owner();
         let locked = session::lock(&target.hosts, &owner, &view.observed.hosts)
             .await
-            .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
+            .map_err(|error| error.problem(format!("{what} could not start")))?;
         let job = Job {
             target: &target,
             desired: &target.desired,
@@ -211,18 +205,18 @@ impl OperationAction {
 }
 
 /// Rejects a reissue from an unmanaged CA without its password.
-fn check_password(config: &Value) -> Diagnostics {
+fn check_password(config: &Value) -> Problems {
     let issuer = config.get(argument::NAME).get("issuer");
     let is_unmanaged = issuer
         .get("nodes")
         .as_list()
         .is_some_and(<[Value]>::is_empty);
     if !is_unmanaged || !config.get(PASSWORD).is_null() {
-        return Diagnostics::new();
+        return Problems::new();
     }
     let detail = "The cluster's CA is not managed by this provider, and signs certificates only with its \
          provisioner password. Set issuer_password in this action.";
-    Diagnostic::error("Missing provisioner password", detail)
+    Problem::error("Missing provisioner password", detail)
         .at(Path::attribute(PASSWORD))
         .into()
 }
@@ -261,11 +255,11 @@ impl Action for OperationAction {
         }
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
+    async fn validate(&self, config: &Value) -> Problems {
         argument::check(config, "nodes")
     }
 
-    async fn plan(&self, config: &Value) -> Diagnostics {
+    async fn plan(&self, config: &Value) -> Problems {
         let mut found = argument::check(config, "nodes");
         if self.operation == Operation::ReissueCertificates {
             found.extend(check_password(config));
@@ -278,14 +272,18 @@ impl Action for OperationAction {
         match self.preview(cluster).await {
             Ok(steps) => {
                 let effect = text(self.operation).effect;
-                found.warning(self.title(cluster), format!("{effect}\n{steps}"));
+                found.warning(
+                    Path::NONE,
+                    self.title(cluster),
+                    format!("{effect}\n{steps}"),
+                );
             }
             Err(refusal) => found.extend(refusal),
         }
         argument::blame(&found)
     }
 
-    async fn invoke(&self, config: Value, progress: &Progress) -> Diagnostics {
+    async fn invoke(&self, config: Value, progress: &Progress) -> Problems {
         // A value that was unknown in the plan has not been checked.
         let found = argument::check(&config, "nodes");
         if found.has_errors() {

@@ -3,11 +3,9 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use model::{Block, Path, Problem, Problems, Schema, Value};
 use runtime::setup::ready;
-use tf_plugin::{
-    Block, Diagnostic, Diagnostics, Path, Schema, Value,
-    provider::{Action, Change, Progress, Resource},
-};
+use tf_plugin::provider::{Action, Change, Progress, Resource};
 
 use super::argument;
 use crate::{
@@ -56,17 +54,17 @@ fn creation(config: &Value) -> Change {
 }
 
 /// Rejects a `node` that the cluster does not have.
-fn check_node(values: &Value) -> Diagnostics {
+fn check_node(values: &Value) -> Problems {
     let members = values.get(HANDLE).get("members").as_map();
     match values.get("node").as_str().zip(members) {
         Some((node, members)) if !members.contains_key(node) => {
             let detail =
                 format!("The cluster has no node \"{node}\". Set node to one of its node keys.");
-            Diagnostic::error("Unknown node", detail)
+            Problem::error("Unknown node", detail)
                 .at(Path::attribute("node"))
                 .into()
         }
-        _ => Diagnostics::new(),
+        _ => Problems::new(),
     }
 }
 
@@ -102,7 +100,7 @@ impl Action for SnapshotAction {
         schema
     }
 
-    async fn validate(&self, config: &Value) -> Diagnostics {
+    async fn validate(&self, config: &Value) -> Problems {
         let mut found = argument::check(config, HANDLE);
         if !found.has_errors() {
             let values = creation(config).config;
@@ -112,7 +110,7 @@ impl Action for SnapshotAction {
         found
     }
 
-    async fn plan(&self, config: &Value) -> Diagnostics {
+    async fn plan(&self, config: &Value) -> Problems {
         // Core validates an action only before its references and variables are known.
         let mut found = self.validate(config).await;
         if !found.has_errors() {
@@ -121,7 +119,7 @@ impl Action for SnapshotAction {
         found
     }
 
-    async fn invoke(&self, config: Value, progress: &Progress) -> Diagnostics {
+    async fn invoke(&self, config: Value, progress: &Progress) -> Problems {
         let found = self.plan(&config).await;
         if found.has_errors() {
             return found;
@@ -139,7 +137,7 @@ impl Action for SnapshotAction {
             true = stopped => {
                 let detail = "The cluster is unchanged, and the snapshot may not have been stored. Invoke the \
                      action again to take a new one.";
-                return Diagnostic::error("The snapshot was canceled", detail).into();
+                return Problem::error("The snapshot was canceled", detail).into();
             }
         };
         if let Some(location) = outcome.state.get("location").as_str() {

@@ -175,12 +175,12 @@ impl ClusterWork<'_> {
         if let Some(fact) = unit_fact.filter(|fact| !fact.setup_error.is_empty()) {
             *held(&self.waiting) = None;
             let host = &self.hosts.target(key).host;
-            return HostError::Refused {
-                why: format!("{}; {lacks}", fact.setup_error),
-                hint: format!(
+            return HostError::refused(
+                format!("{}; {lacks}", fact.setup_error),
+                format!(
                     "correct the setting that `systemctl cat {unit}` shows on {host}, and apply again."
                 ),
-            };
+            );
         }
         // A DNS record that the same apply creates may still appear.
         if is_over && let Some(refusal) = self.desired.unresolved_refusal(&observed, key) {
@@ -227,13 +227,13 @@ impl ClusterWork<'_> {
                  {moves}`), then apply again."
             );
         }
-        HostError::Refused {
-            why: format!(
+        HostError::refused(
+            format!(
                 "{lacks} {} s after the start{log_excerpt}",
                 HEALTH_TIMEOUT.as_secs()
             ),
             hint,
-        }
+        )
     }
 
     async fn diagnose(&self) -> Observed {
@@ -249,9 +249,11 @@ impl ClusterWork<'_> {
     async fn blocked_port(&self, keys: &[&NodeKey], symptom: &str) -> Option<HostError> {
         let observed = self.diagnose().await;
         let cut_off = cluster::cut_off(self.desired, &observed, keys);
-        (!cut_off.is_empty()).then(|| HostError::Refused {
-            why: format!("{}; {symptom}", cut_off.join("; ")),
-            hint: cluster::firewall_hint_for_peers(self.desired, &observed),
+        (!cut_off.is_empty()).then(|| {
+            HostError::refused(
+                format!("{}; {symptom}", cut_off.join("; ")),
+                cluster::firewall_hint_for_peers(self.desired, &observed),
+            )
         })
     }
 
@@ -266,14 +268,14 @@ impl ClusterWork<'_> {
             .move_aside_command();
         let unit = names::unit(&self.desired.name, key);
         let host = &self.hosts.target(key).host;
-        HostError::Refused {
-            why: error.line(),
-            hint: format!(
+        HostError::refused(
+            error.line(),
+            format!(
                 "{} If the data is corrupt, run `systemctl stop {unit} && {moves}` on {host} as root and apply: the \
                  member rejoins and gets its data from the other members.",
                 sentence(&error.hint())
             ),
-        }
+        )
     }
 
     /// `moves` is whether the member changes its system user.
@@ -452,12 +454,8 @@ impl ClusterWork<'_> {
                 if !error.failed_with(Kind::NotYet) || self.hosts.retry(&error) != Retry::Permanent {
                     return error;
                 }
-                HostError::Refused {
-                    why: format!("{}; {}", error.line(), self.desired.status(&held(&self.last))),
-                    hint: "etcd adds a member only if the running members form a quorum of the enlarged cluster. \
-                     Recover or replace the other members first."
-                        .to_owned(),
-                }
+                HostError::refused(format!("{}; {}", error.line(), self.desired.status(&held(&self.last))), "etcd adds a member only if the running members form a quorum of the enlarged cluster. \
+                     Recover or replace the other members first.")
             })?;
         Ok(Ensure::Added)
     }

@@ -108,8 +108,8 @@ fn member_request(query: EtcdQuery, member_id: u64) -> MemberRequest {
 }
 
 fn no_healthy_member(side: &str) -> HostError {
-    HostError::Refused {
-        why: format!("no healthy {side} member is available to change the member list"),
-        hint: format!("bring the {side} members back online first."),
-    }
+    HostError::refused(
+        format!("no healthy {side} member is available to change the member list"),
+        format!("bring the {side} members back online first."),
+    )
 }

@@ -27,6 +27,7 @@ use std::{
 
 use async_trait::async_trait;
 use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::Work as Care};
+use model::Value;
 use planner::{
     etcd_cluster::{
         Blocker, Desired, InitialState, Note, Notes, Observed, Removal, Run, Step, may_hold_data,
@@ -41,7 +42,6 @@ use runtime::{
     mutex::held,
 };
 use semver::Version;
-use tf_plugin::Value;
 use tokio::{sync::OnceCell, time::Instant};
 
 pub(super) use rollout::{converge_once, run};

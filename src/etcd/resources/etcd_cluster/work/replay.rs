@@ -46,14 +46,13 @@ impl ClusterWork<'_> {
         let results = try_join_all(replays).await?;
         let size = results.first().map_or(0, |result| result.size);
         let error: HostError = if results.windows(2).any(|pair| pair[0] != pair[1]) {
-            HostError::Refused {
-                why: format!(
+            HostError::refused(
+                format!(
                     "replaying the deltas of {} gave different databases on the hosts",
                     backup.name
                 ),
-                hint: "No member's data was replaced. Check the hosts' disks, and apply again."
-                    .to_owned(),
-            }
+                "No member's data was replaced. Check the hosts' disks, and apply again.",
+            )
         } else if let Some(refusal) = cluster::too_large(self.desired, size) {
             refusal.into()
         } else {
@@ -113,10 +112,10 @@ async fn feed(deltas: &[Backup], mut writer: DuplexStream) -> Result<(), HostErr
             return Ok(());
         }
         if let Ok(Err(why)) = feeding.await {
-            return Err(HostError::Refused {
-                why: format!("delta {} cannot be read: {why}", delta.name),
-                hint: "No member's data was replaced. Apply again, or choose an earlier time or revision.".to_owned(),
-            });
+            return Err(HostError::refused(
+                format!("delta {} cannot be read: {why}", delta.name),
+                "No member's data was replaced. Apply again, or choose an earlier time or revision.",
+            ));
         }
     }
     Ok(())

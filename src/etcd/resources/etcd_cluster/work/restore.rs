@@ -27,10 +27,7 @@ impl ClusterWork<'_> {
         let from = cluster::backup_to_restore(self.desired, &held(&self.last));
         let backup =
             restore::find(self.config, restore::Subject::cluster(self.desired), &from).await;
-        let backup = backup.map_err(|error| HostError::Refused {
-            hint: error.hint(),
-            why: error.to_string(),
-        })?;
+        let backup = backup.map_err(|error| HostError::refused(error.to_string(), error.hint()))?;
         let unsuitable = match &backup.manifest {
             Some(manifest) => cluster::check_backup(self.desired, manifest),
             None => cluster::too_large(self.desired, backup.size()),
@@ -190,7 +187,7 @@ impl ClusterWork<'_> {
         backup: &Backup,
         header: StageHeader,
     ) -> Result<StageSnapshotResponse, HostError> {
-        let refused = |why: String, hint: String| HostError::Refused { why, hint };
+        let refused = |why: String, hint: String| HostError::refused(why, hint);
         let (snapshot, feeding) = backup.read().await?;
         let node = self.hosts.node(key).await?;
         let staged = node.stage_snapshot(header, snapshot).await;

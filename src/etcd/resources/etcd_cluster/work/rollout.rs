@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use futures::future::{join_all, try_join_all};
 use host::proto::EnsureRequest;
+use model::Value;
 use planner::etcd_cluster::{
     Desired, Failure, Halt, Observed, Rollout, Run, Target, Task, names, updated_records,
 };
@@ -13,7 +14,7 @@ use runtime::{
     mutex::held,
 };
 use semver::Version;
-use tf_plugin::{Value, provider::Progress};
+use tf_plugin::provider::Progress;
 use tokio::time::Instant;
 
 use super::{ClusterWork, OBSERVE_TIMEOUT, roots, signing};
@@ -207,10 +208,7 @@ impl<'a, 'b> Apply<'a, 'b> {
             Err(error) => format!("the rollback to etcd {version} failed: {}", chain(error)),
             Ok(()) => format!("it is not yet healthy on etcd {version}"),
         };
-        *source = HostError::Refused {
-            why: format!("{}; {state}", source.line()),
-            hint: source.hint(),
-        };
+        *source = HostError::refused(format!("{}; {state}", source.line()), source.hint());
     }
 
     fn finish(mut self, result: Result<(), Error>) -> RunResult {

@@ -34,15 +34,17 @@ pub(super) async fn install_both(
             break;
         }
     }
-    let former = former.ok_or_else(|| HostError::Refused {
-        why: format!(
-            "no host has the root certificate of {}",
-            overlap.former.name
-        ),
-        hint: format!(
-            "copy {} to one of the hosts from any client of the cluster.",
-            overlap.former.root_path()
-        ),
+    let former = former.ok_or_else(|| {
+        HostError::refused(
+            format!(
+                "no host has the root certificate of {}",
+                overlap.former.name
+            ),
+            format!(
+                "copy {} to one of the hosts from any client of the cluster.",
+                overlap.former.root_path()
+            ),
+        )
     })?;
     let next = issuance::root(hosts, &job.target.ca, &overlap.next).await?;
     let items = [overlap.file(&former, &next)];

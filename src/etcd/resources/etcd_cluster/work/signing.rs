@@ -42,13 +42,13 @@ pub(super) async fn verify_served(
         let shown = shown.into_iter().collect();
         if let Some(port) = cluster::stale_port(desired, observed, key, &shown) {
             let unit = names::unit(&desired.name, key);
-            return Err(HostError::Refused {
-                why: format!(
+            return Err(HostError::refused(
+                format!(
                     "{} does not serve its new certificate at {port}",
                     desired.label(key)
                 ),
-                hint: requests::journal(&unit, &hosts.target(key).host),
-            });
+                requests::journal(&unit, &hosts.target(key).host),
+            ));
         }
     }
     Ok(())

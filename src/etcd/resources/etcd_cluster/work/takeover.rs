@@ -106,10 +106,10 @@ impl ClusterWork<'_> {
             (Some(pair), _) => {
                 Ok((origin.client.is_some() || pair != origin.server).then_some(pair))
             }
-            (None, etcd) => Err(HostError::Refused {
-                why: format!("{} does not respond: {}", origin.unit, etcd.error),
-                hint: "check that the member is healthy, and apply again.".to_owned(),
-            }),
+            (None, etcd) => Err(HostError::refused(
+                format!("{} does not respond: {}", origin.unit, etcd.error),
+                "check that the member is healthy, and apply again.",
+            )),
         }
     }
 

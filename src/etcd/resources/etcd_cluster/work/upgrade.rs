@@ -79,14 +79,14 @@ impl ClusterWork<'_> {
         if response.found.is_empty() {
             return Ok(());
         }
-        Err(HostError::Refused {
-            why: format!(
+        Err(HostError::refused(
+            format!(
                 "etcd 3.6 would not start on {}: etcdutl {}",
                 desired.label(key),
                 response.found
             ),
-            hint: "see \"v2 API data\" in the guide \"Upgrade etcd\".".to_owned(),
-        })
+            "see \"v2 API data\" in the guide \"Upgrade etcd\".",
+        ))
     }
 
     /// Stores a snapshot on a node's host, taken from the least busy healthy member.

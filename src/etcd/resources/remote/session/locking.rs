@@ -42,14 +42,14 @@ pub(crate) async fn lock<'a>(
         return Ok(locked);
     }
     locked.release().await;
-    Err(HostError::Refused {
-        why: format!(
+    Err(HostError::refused(
+        format!(
             "only {count} of {} hosts can be reached. A change needs more than half of them, so that two \
              applies cannot change {name} at once",
             facts.len()
         ),
-        hint: "bring the hosts back and run apply again; nothing was changed.".to_owned(),
-    })
+        "bring the hosts back and run apply again; nothing was changed.",
+    ))
 }
 
 /// Takes the lock on the hosts that can be reached, however few, and returns their number. A deletion

@@ -1,7 +1,7 @@
 //! All destinations of a resource have the same SHA-256, even if the factory rebuilds the image.
 
 use expect_test::expect;
-use formats::problem::Problems;
+use model::Problems;
 
 use super::applied;
 use crate::{

@@ -1,6 +1,6 @@
 //! Files that were imported.
 
-use formats::problem::Problems;
+use model::Problems;
 
 use super::applied;
 use crate::{

@@ -1,7 +1,7 @@
 //! `local_file`: a copy of the image on the machine that runs the provider.
 
 use expect_test::expect;
-use formats::problem::Problems;
+use model::Problems;
 use planning::fact::Fact;
 
 use super::applied;

@@ -1,7 +1,7 @@
 //! Factories, the imager, and copies.
 
 use expect_test::expect;
-use formats::problem::Problems;
+use model::Problems;
 
 use super::{applied, check, installer};
 use crate::{

@@ -121,13 +121,13 @@ fn rejects_a_write_without_the_privilege() {
     };
     let found = plan(&desired, &missing_privileges(&world));
     assert_eq!(found.refusals.len(), 1, "once for all nodes: {found:?}");
-    assert_eq!(found.refusals[0].place, ["proxmox", "0", "storage"]);
+    assert_eq!(found.refusals[0].path.dotted(), "proxmox.0.storage");
     assert!(
         found.refusals[0]
-            .detail
+            .detail()
             .contains("Datastore.AllocateTemplate on")
     );
-    assert_eq!(found.blocked_at(), Some(&found.refusals[0].place));
+    assert_eq!(found.blocked_at(), Some(&found.refusals[0].path));
     // The image is neither fetched nor uploaded.
     let transfers = |step: &Step| matches!(step, Step::FetchImage { .. } | Step::Upload { .. });
     assert!(!found.steps.iter().any(transfers), "{:?}", found.steps);
@@ -167,7 +167,7 @@ fn a_wait_points_to_its_attribute() {
     world.factory_is_down = true;
     let at = |world: &World| {
         let found = plan(&desired, &world.observe(&desired));
-        found.blocked_at().map(|place| place.join("."))
+        found.blocked_at().map(model::Path::dotted)
     };
     assert_eq!(at(&world).as_deref(), Some("factory_url"));
     world.factory_is_down = false;
@@ -193,8 +193,8 @@ fn rejects_a_node_without_the_shared_storage() {
     nodes.insert("pve03".to_owned(), Fact::Known(actual));
     let refusals = plan(&desired, &observed).refusals;
     assert_eq!(refusals.len(), 1);
-    assert_eq!(refusals[0].place, ["proxmox", "0", "nodes"]);
-    assert!(refusals[0].detail.contains("pve03"), "{refusals:?}");
+    assert_eq!(refusals[0].path.dotted(), "proxmox.0.nodes");
+    assert!(refusals[0].detail().contains("pve03"), "{refusals:?}");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The source of a copy.
 
 use expect_test::{Expect, expect};
-use formats::problem::Problems;
+use model::Problems;
 
 use crate::{
     CopyConfig, Desired, Handle,

@@ -1,6 +1,7 @@
 #![expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 
 use expect_test::expect;
+use model::Problems;
 
 use crate::{
     etcd_cluster::{
@@ -13,8 +14,10 @@ use crate::{
         names,
         plan::Plan,
         preflight::migration::{check_change, check_confirmation, check_creation, warn},
-        render::files::{InitialState, files, files_to_join},
-        render::install::{self, spare_old_directory},
+        render::{
+            files::{InitialState, files, files_to_join},
+            install::{self, spare_old_directory},
+        },
         spec::config::Config,
         step::{Removal, Step},
     },
@@ -23,7 +26,6 @@ use crate::{
         facts::{EtcdFact, Fact, FileFact, MemberFact, TlsFault},
         observed::Observed,
     },
-    problem::Problems,
 };
 
 const OLD: [u64; 3] = [0xa1, 0xa2, 0xa3];
@@ -118,7 +120,7 @@ fn stop_old(observed: &mut Observed, id: u64) {
 }
 
 fn errors(problems: &Problems) -> Vec<&str> {
-    let errors = problems.0.iter().filter(|problem| problem.is_error);
+    let errors = problems.0.iter().filter(|problem| problem.is_error());
     errors.map(|problem| problem.summary.as_str()).collect()
 }
 
@@ -238,7 +240,7 @@ fn plans_warn_of_auth_status_until_no_old_member_can_run_3_4() {
         problems
             .0
             .iter()
-            .any(|problem| problem.detail.contains("`etcdctl auth status`"))
+            .any(|problem| problem.detail().contains("`etcdctl auth status`"))
     };
     assert!(warns(check_creation, &Observed::default()));
     let mut observed = joined();

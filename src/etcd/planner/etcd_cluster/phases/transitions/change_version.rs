@@ -5,13 +5,13 @@
 
 use std::collections::BTreeSet;
 
+use model::Problem;
 use semver::Version;
 
 use crate::{
     etcd_cluster::{
         change::Desired,
         phases::transitions::stage::{Halt, Progress, Stage, Target, Task},
-        refusal::Refusal,
         state::{safety::is_unavailable, unobserved::why_unobserved, versions::running},
     },
     observation::{facts::EtcdFact, observed::Observed},
@@ -64,7 +64,7 @@ const LAST_MINOR_READING_V2_LOG: u64 = 6;
 ///
 /// # Errors
 /// The desired version cannot be reached, or not now.
-pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Version>, Refusal> {
+pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Version>, Problem> {
     let configured = &desired.version;
     // The previous tool controls the version of adopted members.
     let keys = desired
@@ -99,12 +99,10 @@ pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Versio
     if highest.minor != configured.minor || lowest.minor != configured.minor {
         let mut keys = desired.nodes.keys();
         if let Some(why) = keys.find_map(|key| why_unobserved(desired, observed, key)) {
-            return Err(Refusal {
-                why: format!(
-                    "{why}, and the minor version changes only when all members are ready"
-                ),
-                hint: "bring that host back first.".to_owned(),
-            });
+            return Err(Problem::refusal(
+                format!("{why}, and the minor version changes only when all members are ready"),
+                "bring that host back first.",
+            ));
         }
     }
     Ok(path)
@@ -216,7 +214,7 @@ mod tests {
     }
 
     /// The version path for three members that run these versions.
-    fn path_of(running: [&str; 3], configured: &str) -> Result<Vec<String>, Refusal> {
+    fn path_of(running: [&str; 3], configured: &str) -> Result<Vec<String>, Problem> {
         let configured = at_version(&desired(3), &version(configured));
         let mut facts = observed(&configured);
         for (node, running) in ["1", "2", "3"].into_iter().zip(running) {
@@ -354,7 +352,7 @@ mod tests {
         let unreachable = version_path(&configured, &facts).expect_err("it may run anything");
         assert!(
             unreachable
-                .why
+                .cause
                 .starts_with("node 2 (10.0.1.12) is unreachable"),
             "{unreachable:?}"
         );

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use model::Problem;
 use semver::Version;
 
 use crate::{
@@ -16,7 +17,6 @@ use crate::{
             },
         },
         plan::Plan,
-        refusal::Refusal,
         state::{
             cluster::ClusterState,
             versions::{running, runs_another},
@@ -131,7 +131,7 @@ pub(crate) fn roll_back_join(
     desired: &Desired,
     observed: &Observed,
     joining: &BTreeSet<NodeKey>,
-) -> Result<Vec<Step>, Refusal> {
+) -> Result<Vec<Step>, Problem> {
     let mut keys = joining.iter();
     let state = ClusterState::new(desired, observed);
     let steps = keys.find_map(|key| remove_learner(&state, key));

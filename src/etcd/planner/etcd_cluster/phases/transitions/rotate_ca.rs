@@ -11,6 +11,7 @@ mod progress;
 
 use std::collections::BTreeSet;
 
+use model::Problem;
 pub use progress::has_left;
 pub(crate) use progress::{configurations, requires_restart, trusted};
 use progress::{overlap, trusts_only_next, unreachable_nodes};
@@ -28,7 +29,6 @@ use crate::{
                 stage::{Halt, Progress, Stage, Task, Transition},
             },
         },
-        refusal::Refusal,
         render::install::prepared,
         state::membership::{Standing, standing},
     },
@@ -108,12 +108,11 @@ fn require_announced_outage(
         && !trusts_only_next(desired, observed)
         && desired.nodes.keys().any(runs)
     {
-        return Err(Halt::Refused(Refusal {
-            why: "the cluster changed since the plan, which announced no outage: too few members have usable certificates to \
-                  restart them one at a time"
-                .to_owned(),
-            hint: "run `tofu plan` again, review the new steps, and apply.".to_owned(),
-        }));
+        return Err(Halt::Refused(Problem::refusal(
+            "the cluster changed since the plan, which announced no outage: too few members have usable certificates to \
+                  restart them one at a time",
+            "run `tofu plan` again, review the new steps, and apply.",
+        )));
     }
     Ok(Vec::new())
 }
@@ -201,7 +200,7 @@ pub(crate) fn clean_up(progress: &Progress<'_>, desired: &Desired) -> Result<Vec
 }
 
 /// Refuses to skip an unreachable host whose member is still serving, because the other members would reject it.
-fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<Refusal> {
+fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<Problem> {
     let hosts = observed.hosts.values().filter_map(Fact::known);
     let remote: BTreeSet<u64> = hosts
         .flat_map(|host| host.healthy_remote_voters.iter().copied())
@@ -211,16 +210,14 @@ fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<R
         Standing::Voter(member) | Standing::Learner(member) => remote.contains(&member.id),
         Standing::Absent | Standing::Unknown => false,
     })?;
-    Some(Refusal {
-        why: format!(
+    Some(Problem::refusal(
+        format!(
             "the member on {} is serving, but its host is unreachable from this machine: the \
              other members would reject it",
             desired.label(key)
         ),
-        hint:
-            "restore SSH access to that host, or remove the node from `nodes` in a separate apply."
-                .to_owned(),
-    })
+        "restore SSH access to that host, or remove the node from `nodes` in a separate apply.",
+    ))
 }
 
 /// The files that hosts no longer need after the rotation.

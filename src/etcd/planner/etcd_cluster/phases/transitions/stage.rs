@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use model::Problem;
 use semver::Version;
 
 use crate::{
@@ -9,7 +10,6 @@ use crate::{
     etcd_cluster::{
         blocker::Blocker,
         change::{Desired, ca_rotation::Overlap},
-        refusal::Refusal,
         step::Step,
     },
     host::item::Item,
@@ -120,9 +120,9 @@ pub struct Target {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Halt {
     /// An operator has to act.
-    Refused(Refusal),
+    Refused(Problem),
     /// The desired etcd version cannot be reached now.
-    NoVersionPath(Refusal),
+    NoVersionPath(Problem),
     /// The stage before did not reach all members.
     Blocked(Box<Blocker>),
 }

@@ -1,18 +1,23 @@
+use model::Problem;
+
 use super::*;
 use crate::{
     etcd_cluster::fixture::{bare, desired, host_mut, key, lose, observed},
     host::rendered_file::sha256,
     lifecycle::admission::OLDEST_SYSTEMD,
     observation::facts::{CertificateFact, PortFact},
-    problem::Problem,
 };
 
 fn admitted(observed: &Observed, id: Option<&str>) -> Vec<String> {
     let mut problems = Problems::default();
     admit(&desired(3), observed, id, &mut problems);
     let line = |problem: Problem| {
-        let kind = if problem.is_error { "error" } else { "warning" };
-        format!("{kind} {}: {}", problem.place.join("."), problem.summary)
+        let kind = if problem.is_error() {
+            "error"
+        } else {
+            "warning"
+        };
+        format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
     };
     problems.0.into_iter().map(line).collect()
 }
@@ -140,7 +145,7 @@ fn port_conflict_explains_how_to_remove_an_abandoned_creation() {
     host_mut(&mut observed, "2").ports.insert(2379, claimed);
     let mut problems = Problems::default();
     admit(&desired(3), &observed, None, &mut problems);
-    let detail = &problems.0.first().expect("an error").detail;
+    let detail = &problems.0.first().expect("an error").detail();
     let hint = "`tofu import etcd_cluster.ADDRESS one@10.0.1.12` and destroy it";
     assert!(detail.contains(hint), "{detail}");
 }
@@ -188,8 +193,8 @@ fn member_without_a_ledger_is_not_reported_as_a_leftover() {
     let [problem] = problems.0.as_slice() else {
         panic!("{problems:?}");
     };
-    assert!(problem.detail.contains("ledger.json"), "{problem:?}");
-    assert!(!problem.detail.contains("move it aside"), "{problem:?}");
+    assert!(problem.detail().contains("ledger.json"), "{problem:?}");
+    assert!(!problem.detail().contains("move it aside"), "{problem:?}");
 }
 
 #[test]
@@ -253,7 +258,7 @@ fn refuses_a_second_ca_of_a_name_that_others_trust() {
     let mut problems = Problems::default();
     admit(&later, &observed, None, &mut problems);
     assert_eq!(problems.0.len(), 1);
-    assert!(problems.0[0].detail.contains("has not been created yet"));
+    assert!(problems.0[0].detail().contains("has not been created yet"));
     // The helper decides about files from an earlier attempt at this creation.
     let owner = |host: &mut HostFacts| {
         other_root(host);
@@ -285,7 +290,7 @@ fn finished_cluster_must_be_imported_and_unfinished_one_resumes() {
     admit(&desired, &observed, None, &mut problems);
     let names_import = |problem: &Problem| {
         let command = "tofu import ADDRESS k8s@10.0.1.11,10.0.1.12,10.0.1.13";
-        problem.detail.contains(command)
+        problem.detail().contains(command)
     };
     assert!(problems.0.iter().any(names_import));
 }
@@ -313,7 +318,7 @@ fn reports_leftovers_of_a_deleted_cluster_with_the_cleanup_command() {
             "Leftovers of a deleted cluster k8s are on 10.0.1.13"
         );
         let command = format!("etcd-node leave etcd_cluster/k8s {}", desired.id);
-        assert!(problem.detail.ends_with(&command), "{}", problem.detail);
+        assert!(problem.detail().ends_with(&command), "{}", problem.detail());
     }
     // Two of three members may be a live cluster.
     let exists = ["error name: Cluster k8s already exists on 10.0.1.12, 10.0.1.13"];

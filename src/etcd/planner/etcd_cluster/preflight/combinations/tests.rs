@@ -1,8 +1,9 @@
+use model::Problem;
+
 use super::*;
 use crate::{
     config::node::Node,
     etcd_cluster::fixture::{desired, key, observed},
-    problem::Problem,
 };
 
 /// The attribute paths and summaries of the diagnostics for a configuration change.
@@ -14,8 +15,8 @@ fn check(change: impl Fn(&mut Desired)) -> Vec<String> {
     refuse(&prior, &configured, &mut problems);
     readdress::refuse_other_members(&prior, &configured, &observed(&prior), &mut problems);
     let line = |problem: Problem| {
-        let kind = if problem.is_error { "" } else { "warning " };
-        format!("{kind}{}: {}", problem.place.join("."), problem.summary)
+        let kind = if problem.is_error() { "" } else { "warning " };
+        format!("{kind}{}: {}", problem.path.dotted(), problem.summary)
     };
     problems.0.into_iter().map(line).collect()
 }

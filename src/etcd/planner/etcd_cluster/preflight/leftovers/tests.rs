@@ -61,9 +61,13 @@ fn reported_with(
     let probes = probes.collect();
     let mut problems = Problems::default();
     check_leftovers(desired, &left, &probes, &mut problems);
-    let line = |problem: crate::problem::Problem| {
-        let kind = if problem.is_error { "error" } else { "warning" };
-        format!("{kind}: {} {}", problem.summary, problem.detail)
+    let line = |problem: model::Problem| {
+        let kind = if problem.is_error() {
+            "error"
+        } else {
+            "warning"
+        };
+        format!("{kind}: {} {}", problem.summary, problem.detail())
     };
     let lines: Vec<String> = problems.0.into_iter().map(line).collect();
     lines.join("\n")

@@ -61,7 +61,7 @@ fn disabled(mut facts: Observed) -> Observed {
 fn errors(before: Option<&Desired>, desired: &Desired, facts: &Observed) -> String {
     let mut problems = Problems::default();
     check(before, desired, facts, &mut problems);
-    problems.0.into_iter().map(|found| found.detail).collect()
+    problems.0.into_iter().map(|found| found.detail()).collect()
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn the_rest_of_the_configuration_must_keep_the_port_safe() {
         config.admin_user = Some("root".to_owned());
         change(&mut config);
         let found = fixture::problems(&config).into_iter();
-        let found = found.filter(|found| found.is_error);
+        let found = found.filter(|found| found.is_error());
         found.map(|found| found.summary).collect::<String>()
     };
     let with = |name: &str, value: &str| {

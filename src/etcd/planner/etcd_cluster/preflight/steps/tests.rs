@@ -38,7 +38,11 @@ fn reported(view: &View) -> Vec<String> {
     let problems = Desired::check(Stage::PlanChange, view).0.into_iter();
     problems
         .map(|problem| {
-            let kind = if problem.is_error { "error" } else { "warning" };
+            let kind = if problem.is_error() {
+                "error"
+            } else {
+                "warning"
+            };
             format!("{kind}: {}", problem.summary)
         })
         .collect()

@@ -1,10 +1,9 @@
+use model::Problem;
+
 use super::*;
-use crate::{
-    etcd_cluster::{
-        fixture::{config, desired, host_mut, lose, observed, read},
-        spec::config::Config,
-    },
-    problem::Problem,
+use crate::etcd_cluster::{
+    fixture::{config, desired, host_mut, lose, observed, read},
+    spec::config::Config,
 };
 
 fn with(version: &str, extra: &[(&str, &str)]) -> Desired {
@@ -19,8 +18,12 @@ fn with(version: &str, extra: &[(&str, &str)]) -> Desired {
 }
 
 fn reported(problem: &Problem) -> String {
-    let kind = if problem.is_error { "error" } else { "warning" };
-    format!("{kind} {}: {}", problem.place.join("."), problem.summary)
+    let kind = if problem.is_error() {
+        "error"
+    } else {
+        "warning"
+    };
+    format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
 }
 
 /// The diagnostics for a new cluster. Also asserts that an existing cluster gets the same ones as
@@ -29,7 +32,7 @@ fn check(version: &str, extra: &[(&str, &str)]) -> Vec<String> {
     let configured = with(version, extra);
     let mut new = Problems::default();
     check_settings(None, &configured, &mut new);
-    assert!(new.0.iter().all(|problem| problem.is_error), "{new:?}");
+    assert!(new.0.iter().all(|problem| problem.is_error()), "{new:?}");
     let mut changed = Problems::default();
     check_settings(Some(&desired(3)), &configured, &mut changed);
     assert_eq!(new.0, changed.0);

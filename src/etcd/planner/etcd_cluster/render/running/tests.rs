@@ -1,4 +1,5 @@
 use expect_test::expect;
+use model::Problems;
 
 use super::*;
 use crate::{
@@ -12,7 +13,6 @@ use crate::{
         preflight::user::check_user,
     },
     observation::facts::AccountFact,
-    problem::Problems,
     system_user,
 };
 

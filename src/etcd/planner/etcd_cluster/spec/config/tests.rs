@@ -13,8 +13,12 @@ fn reported(config: &Config) -> Vec<String> {
     problems(config)
         .into_iter()
         .map(|problem| {
-            let kind = if problem.is_error { "error" } else { "warning" };
-            format!("{kind} {}: {}", problem.place.join("."), problem.summary)
+            let kind = if problem.is_error() {
+                "error"
+            } else {
+                "warning"
+            };
+            format!("{kind} {}: {}", problem.path.dotted(), problem.summary)
         })
         .collect()
 }
@@ -68,7 +72,7 @@ fn counts_members() {
     ] {
         assert_eq!(reported(&config(members)), expected, "{members}");
     }
-    let detail = &problems(&config(4))[0].detail;
+    let detail = &problems(&config(4))[0].detail();
     assert!(detail.contains("4 members has a fault tolerance of 1, the same as a cluster of 3"));
 }
 
@@ -98,7 +102,7 @@ fn validates_the_version() {
         assert_eq!(version(bad), ["error version: Invalid version"], "{bad}");
         let mut config = config(3);
         config.version = Some(bad.to_owned());
-        let detail = &problems(&config)[0].detail;
+        let detail = &problems(&config)[0].detail();
         assert!(detail.ends_with(&format!("Use \"{meant}\".")), "{detail}");
     }
     for unknown in ["3.4.45", "3.8.0", "4.5.35", "2.3.8"] {
@@ -206,7 +210,7 @@ fn a_named_admission_refuses_what_its_alias_only_warns_of() {
         };
         problems(&config)
             .into_iter()
-            .flat_map(|problem| problem.place)
+            .map(|problem| problem.path.dotted())
             .collect::<String>()
     };
     assert_eq!(refused_at(Some("ca"), None, None), "");

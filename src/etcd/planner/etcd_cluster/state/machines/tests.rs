@@ -15,9 +15,9 @@ fn errors(change: impl Fn(&Desired, &mut Observed)) -> Vec<String> {
     change(&desired, &mut now);
     let mut problems = Problems::default();
     check_machines(&desired, &now, &before, &mut problems);
-    let line = |problem: crate::problem::Problem| {
-        assert!(problem.is_error && problem.detail.ends_with("Nothing was changed."));
-        format!("{}: {}", problem.place.join("."), problem.detail)
+    let line = |problem: model::Problem| {
+        assert!(problem.is_error() && problem.detail().ends_with("Nothing was changed."));
+        format!("{}: {}", problem.path.dotted(), problem.detail())
     };
     problems.0.into_iter().map(line).collect()
 }
@@ -97,7 +97,7 @@ fn rejects_clones_with_the_command_to_regenerate_the_id() {
     expect_test::expect![[r#"
         Hosts 10.0.1.12 and 10.0.1.13 have the same machine id
         The hosts are clones of one disk: /etc/machine-id is machine-2 on both. systemd, DHCP and this provider identify machines by this ID. Nothing was changed.
-        Hint: Run `rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup && reboot` as root on 10.0.1.13. Only one clone may keep the ID."#]].assert_eq(&format!("{}\n{}", reported.summary, reported.detail));
+        Hint: Run `rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup && reboot` as root on 10.0.1.13. Only one clone may keep the ID."#]].assert_eq(&format!("{}\n{}", reported.summary, reported.detail()));
     assert_eq!(problems.0, []);
     expect_test::expect![[r#"
         blocked: node 3 (10.0.1.13) is on the wrong machine: it is a clone of the machine of node "2", with the same /etc/machine-id
@@ -176,7 +176,7 @@ fn explains_how_to_clear_the_files_of_a_reverted_node() {
         let (mut now, mut problems) = (observed(&configured), Problems::default());
         *host_mut(&mut now, "4") = host(&desired(5), &key(other));
         check_machines(&configured, &now, &before, &mut problems);
-        problems.0[0].detail.contains("leave etcd_cluster/k8s")
+        problems.0[0].detail().contains("leave etcd_cluster/k8s")
     };
     assert!(is_reported("5"));
     assert!(!is_reported("3"), "that is the host of a member");

@@ -62,7 +62,7 @@ fn other_changes_wait_until_members_have_converged() {
         problems
             .0
             .into_iter()
-            .map(|problem| problem.summary + &problem.detail)
+            .map(|problem| problem.summary.clone() + &problem.detail())
             .collect::<String>()
     };
     assert_eq!(message(&requested(3)), "");
@@ -108,8 +108,8 @@ fn a_lost_copy_is_drift_also_after_converging() {
 fn converge_errors(before: &Desired, desired: &Desired, observed: &Observed) -> String {
     let mut problems = Problems::default();
     check_change(before, desired, observed, &mut problems);
-    let errors = problems.0.into_iter().filter(|problem| problem.is_error);
-    errors.map(|problem| problem.detail).collect()
+    let errors = problems.0.into_iter().filter(|problem| problem.is_error());
+    errors.map(|problem| problem.detail()).collect()
 }
 
 #[test]

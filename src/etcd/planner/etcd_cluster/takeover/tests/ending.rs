@@ -106,7 +106,7 @@ fn lost_copy_without_its_original_fails_the_plan_while_take_over_is_set() {
         };
         let problems = Desired::check(Stage::PlanChange, &view).0;
         problems.iter().any(|problem| {
-            problem.is_error
+            problem.is_error()
                 && problem
                     .summary
                     .starts_with("A lost certificate cannot be restored")

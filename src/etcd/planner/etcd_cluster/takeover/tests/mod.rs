@@ -3,6 +3,7 @@ mod ending;
 mod unsupported_members;
 
 use expect_test::{Expect, expect};
+use model::Problems;
 
 use crate::{
     etcd_cluster::{
@@ -26,7 +27,6 @@ use crate::{
         facts::{CertificateFact, HostFacts, OwnerFact, Process, UnitFact},
         observed::Observed,
     },
-    problem::Problems,
 };
 
 /// The configuration that takes over `k8s`.
@@ -111,7 +111,7 @@ fn diagnostics(desired: &Desired, observed: &Observed) -> String {
     check(desired, observed, &mut problems);
     let diagnostics = problems.0.iter();
     let diagnostics =
-        diagnostics.map(|problem| format!("{}\n{}\n", problem.summary, problem.detail));
+        diagnostics.map(|problem| format!("{}\n{}\n", problem.summary, problem.detail()));
     diagnostics.collect()
 }
 

@@ -2,6 +2,7 @@ mod damaged_members;
 
 use expect_test::expect;
 use formats::role::Role;
+use model::Problems;
 
 use super::*;
 use crate::{
@@ -22,7 +23,6 @@ use crate::{
     },
     lifecycle::on_hosts::View,
     name::Name,
-    problem::Problems,
 };
 
 /// Three members that rotate from the CA `main` to `next`.
@@ -277,7 +277,7 @@ fn a_member_that_serves_is_not_left_behind() {
     let refusal = check_unreachable_members(&configured, &facts).expect("the others hear it");
     assert!(
         refusal
-            .why
+            .cause
             .starts_with("the member on node 3 (10.0.1.13) is serving"),
         "{refusal:?}"
     );

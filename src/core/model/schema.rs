@@ -1,10 +1,9 @@
 //! Schemas. One definition serves the protocol, the documentation and the state.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt::Write as _};
 
 use crate::{
-    path::Path,
-    tfplugin5::{self, StringKind},
+    path::{AttributeName, Path},
     types::{Object, Type},
     value::Value,
 };
@@ -88,7 +87,7 @@ impl Attribute {
     }
 
     pub fn computed(name: &'static str, ty: Type, description: &str) -> Self {
-        Self::new(name, ty, Mode::Computed, description)
+        Self::new(name, without_optional(&ty), Mode::Computed, description)
     }
 
     /// An attribute that is computed unless the user sets it.
@@ -110,28 +109,93 @@ impl Attribute {
         self
     }
 
-    pub fn is_computed(&self) -> bool {
-        matches!(self.mode, Mode::Computed | Mode::OptionalComputed)
+    /// Appends a list of an object's attributes to the description, because protocol 5 has no descriptions inside a type.
+    #[must_use]
+    pub fn with_members(mut self, members: &[Self]) -> Self {
+        for Self {
+            name,
+            ty,
+            description,
+            ..
+        } in members
+        {
+            let description = description.replace('\n', "\n  ");
+            let _ = write!(self.description, "\n- `{name}` ({ty}): {description}");
+        }
+        self
     }
 
-    fn to_wire(&self) -> tfplugin5::schema::Attribute {
-        tfplugin5::schema::Attribute {
-            name: self.name.to_owned(),
-            r#type: self.ty.to_json().to_string().into_bytes(),
-            description: self.description.clone(),
-            required: self.mode == Mode::Required,
-            optional: matches!(self.mode, Mode::Optional | Mode::OptionalComputed),
-            computed: self.is_computed(),
-            sensitive: self.sensitive,
-            description_kind: StringKind::Markdown.into(),
-            deprecated: false,
-            write_only: self.write_only,
-            deprecation_message: String::new(),
+    /// Appends a list of the nested attributes to the description. A name is a path such as `nodes.host`, and follows its parent.
+    #[must_use]
+    pub fn with_nested(mut self, descriptions: &[(&str, &str)]) -> Self {
+        for (path, description) in descriptions {
+            let ty = path
+                .split('.')
+                .try_fold(&self.ty, |ty, name| ty.element_object()?.members.get(name))
+                .expect("the type has every described attribute");
+            let indent = "  ".repeat(path.matches('.').count());
+            let name = path.rsplit('.').next().unwrap_or(path);
+            let _ = write!(
+                self.description,
+                "\n{indent}- `{name}` ({ty}): {description}"
+            );
         }
+        self
+    }
+
+    pub fn is_computed(&self) -> bool {
+        matches!(self.mode, Mode::Computed | Mode::OptionalComputed)
     }
 }
 
 impl Block {
+    pub fn new(description: &str) -> Self {
+        Self {
+            description: description.to_owned(),
+            ..Self::default()
+        }
+    }
+
+    /// Adds the attributes and blocks of another block.
+    pub fn extend(&mut self, other: Self) {
+        self.attributes.extend(other.attributes);
+        self.blocks.extend(other.blocks);
+    }
+
+    /// Changes the description of an attribute that several resources share.
+    #[must_use]
+    pub fn describe(self, name: AttributeName, description: impl Into<String>) -> Self {
+        self.adjust(name, |attribute| attribute.description = description.into())
+    }
+
+    /// Changes the declaration of an attribute that several resources share.
+    #[must_use]
+    pub fn adjust(mut self, name: AttributeName, change: impl FnOnce(&mut Attribute)) -> Self {
+        let attribute = self
+            .attributes
+            .iter_mut()
+            .find(|one| one.name == name.as_str());
+        change(attribute.expect("the name is one of this block's model"));
+        self
+    }
+
+    /// The type of an object with these attributes, of which a configuration may omit the optional ones.
+    pub fn object(self) -> Type {
+        let optional = self
+            .attributes
+            .iter()
+            .filter(|one| one.mode == Mode::Optional);
+        let optional = optional.map(|one| one.name.to_owned()).collect();
+        let members = self
+            .attributes
+            .into_iter()
+            .map(|one| (one.name.to_owned(), one.ty));
+        Type::Object(Object {
+            members: members.collect(),
+            optional,
+        })
+    }
+
     /// The type of the block's value: an object with every attribute and block.
     pub fn ty(&self) -> Type {
         let attributes = self
@@ -160,7 +224,7 @@ impl Block {
     }
 
     /// The paths of the write-only attributes that are set.
-    pub(crate) fn write_only_values(&self, value: &Value) -> Vec<Path> {
+    pub fn write_only_values(&self, value: &Value) -> Vec<Path> {
         let mut found = Vec::new();
         self.find_write_only(value, &Path::default(), &mut found);
         found
@@ -169,18 +233,18 @@ impl Block {
     fn find_write_only(&self, value: &Value, location: &Path, found: &mut Vec<Path>) {
         for attribute in &self.attributes {
             if attribute.write_only && !value.get(attribute.name).is_null() {
-                found.push(location.clone().member(attribute.name));
+                found.push(location.clone().member(AttributeName::new(attribute.name)));
             }
         }
         for nested in &self.blocks {
-            let location = location.clone().member(nested.name);
+            let location = location.clone().member(AttributeName::new(nested.name));
             let find = |value: &Value, location: Path, found: &mut Vec<Path>| {
                 nested.block.find_write_only(value, &location, found);
             };
             match (value.get(nested.name), nested.nesting) {
                 (inner, Nesting::Single) => find(inner, location, found),
                 (Value::List(inner), Nesting::List) => {
-                    for (index, inner) in (0..).zip(inner) {
+                    for (index, inner) in inner.iter().enumerate() {
                         find(inner, location.clone().index(index), found);
                     }
                 }
@@ -200,7 +264,7 @@ impl Block {
     }
 
     /// Sets the selected attributes to null, also in nested blocks.
-    pub(crate) fn nullify(&self, value: &mut Value, is_selected: fn(&Attribute) -> bool) {
+    pub fn nullify(&self, value: &mut Value, is_selected: fn(&Attribute) -> bool) {
         for attribute in &self.attributes {
             if is_selected(attribute) {
                 value.set(attribute.name, Value::Null);
@@ -225,18 +289,6 @@ impl Block {
             }
         }
     }
-
-    fn to_wire(&self) -> tfplugin5::schema::Block {
-        tfplugin5::schema::Block {
-            version: 0,
-            attributes: self.attributes.iter().map(Attribute::to_wire).collect(),
-            block_types: self.blocks.iter().map(NestedBlock::to_wire).collect(),
-            description: self.description.clone(),
-            description_kind: StringKind::Markdown.into(),
-            deprecated: false,
-            deprecation_message: String::new(),
-        }
-    }
 }
 
 impl NestedBlock {
@@ -252,34 +304,9 @@ impl NestedBlock {
             },
         }
     }
-
-    fn to_wire(&self) -> tfplugin5::schema::NestedBlock {
-        use tfplugin5::schema::nested_block::NestingMode;
-        let nesting = match self.nesting {
-            Nesting::Single => NestingMode::Single,
-            Nesting::List => NestingMode::List,
-            Nesting::Map => NestingMode::Map,
-        };
-        tfplugin5::schema::NestedBlock {
-            type_name: self.name.to_owned(),
-            block: Some(self.block.to_wire()),
-            nesting: nesting.into(),
-            // An optional single block needs equal limits. The provider validates the count of
-            // other blocks itself.
-            min_items: 0,
-            max_items: 0,
-        }
-    }
 }
 
 impl Schema {
-    pub(crate) fn to_wire(&self) -> tfplugin5::Schema {
-        tfplugin5::Schema {
-            version: self.version,
-            block: Some(self.block.to_wire()),
-        }
-    }
-
     /// Lists the errors for which Core would reject the schema and fail every command
     /// (`internal_validate.go`).
     pub fn problems(&self) -> Vec<String> {

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use crate::{number::Number, types::Type};
 
 /// A value whose [`Type`] comes from the schema or, for a dynamic value, from the value itself.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Value {
+    #[default]
     Null,
     /// A value that is known only after apply.
     Unknown(Box<Refinement>),
@@ -23,7 +24,7 @@ pub enum Value {
 }
 
 /// Constraints on an unknown value. The final value must satisfy them.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Refinement {
     /// `Some(false)` if the value will not be null.
     pub null: Option<bool>,

@@ -66,7 +66,7 @@ impl Number {
 
     /// Converts as go-cty does: integers by their exact value, and other floats by their shortest
     /// form.
-    pub(crate) fn from_f64(number: f64) -> Option<Self> {
+    pub fn from_f64(number: f64) -> Option<Self> {
         if number.is_finite() && number.fract() == 0.0 {
             Self::parse(&format!("{number:.0}"))
         } else {
@@ -75,7 +75,7 @@ impl Number {
     }
 
     /// The number as a float, if it has a fraction and a float represents it exactly.
-    pub(crate) fn as_exact_fraction(&self) -> Option<f64> {
+    pub fn as_exact_fraction(&self) -> Option<f64> {
         const PLACES: usize = LENGTH_LIMIT / 2;
         let (_, fraction) = self.0.split_once('.')?;
         let float: f64 = self.0.parse().ok()?;

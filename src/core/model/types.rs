@@ -52,6 +52,15 @@ impl Type {
         })
     }
 
+    /// The object type of a value, or of its elements.
+    pub fn element_object(&self) -> Option<&Object> {
+        match self {
+            Self::Object(object) => Some(object),
+            Self::List(inner) | Self::Map(inner) | Self::Set(inner) => inner.element_object(),
+            _ => None,
+        }
+    }
+
     /// The JSON encoding that schemas and dynamic values use.
     pub fn to_json(&self) -> serde_json::Value {
         use serde_json::json;

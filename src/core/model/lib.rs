@@ -1,0 +1,33 @@
+//! Terraform's values and schemas, the typed [`Model`] that a resource declares, and the [`Problem`] that reaches a user.
+//!
+//! The crate is pure, so planners use it too. Only the plugin knows the wire format.
+
+#![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
+
+// The derive macro names this crate.
+#[cfg(test)]
+extern crate self as model;
+
+mod attr;
+pub mod field;
+pub mod json;
+mod number;
+mod object;
+mod path;
+mod problem;
+mod schema;
+#[cfg(test)]
+mod tests;
+mod types;
+mod untyped;
+mod value;
+
+pub use attr::{Attr, List, Map};
+pub use model_derive::Model;
+pub use number::Number;
+pub use object::{Model, State};
+pub use path::{AttributeName, Path, Segment};
+pub use problem::{Problem, Problems, Severity};
+pub use schema::{Attribute, Block, Mode, NestedBlock, Nesting, Schema};
+pub use types::{InvalidType, Object, Type};
+pub use value::{Refinement, Value};

@@ -1,0 +1,157 @@
+//! The typed boundary: serves a resource or data source that is written against a [`Model`].
+
+use std::marker::PhantomData;
+
+use async_trait::async_trait;
+use model::{Model, Problems, Schema, Value};
+
+use crate::provider::{Change, Current, DataSource, Identity, Import, Outcome, Plan, Resource};
+
+/// Decodes what Core sends to `T`, and encodes what `T` returns.
+pub struct Typed<T, M>(T, PhantomData<M>);
+
+impl<T, M> Typed<T, M> {
+    pub fn new(inner: T) -> Self {
+        Self(inner, PhantomData)
+    }
+}
+
+impl<M: Model> Change<M> {
+    /// Whether the resource does not exist yet. All attributes of `prior` are then null.
+    pub fn is_creation(&self) -> bool {
+        self.prior == M::default()
+    }
+}
+
+fn decode_change<M: Model>(change: Change, problems: &mut Problems) -> Change<M> {
+    Change {
+        prior: M::of(&change.prior),
+        planned: M::of(&change.planned),
+        config: M::from_value(&change.config, problems),
+        private: change.private,
+        identity: change.identity,
+    }
+}
+
+fn decode_current<M: Model>(current: Current) -> Current<M> {
+    Current {
+        state: M::of(&current.state),
+        private: current.private,
+        identity: current.identity,
+    }
+}
+
+fn encode<M: Model>(state: Option<M>) -> Value {
+    state.map_or(Value::Null, |state| state.to_value())
+}
+
+fn encode_outcome<M: Model>(outcome: Outcome<M>) -> Outcome {
+    Outcome {
+        state: encode(outcome.state),
+        private: outcome.private,
+        identity: outcome.identity,
+        diagnostics: outcome.diagnostics,
+    }
+}
+
+#[async_trait]
+impl<M: Model, T: Resource<M>> Resource for Typed<T, M> {
+    fn type_name(&self) -> &'static str {
+        self.0.type_name()
+    }
+
+    fn schema(&self) -> Schema {
+        self.0.schema()
+    }
+
+    fn identity(&self) -> Option<Identity> {
+        self.0.identity()
+    }
+
+    async fn validate(&self, config: &Value) -> Problems {
+        let mut problems = Problems::new();
+        let config = M::from_value(config, &mut problems);
+        problems.extend(self.0.validate(&config).await);
+        problems
+    }
+
+    async fn upgrade(&self, version: i64, raw: serde_json::Value) -> Result<Value, Problems> {
+        Ok(self.0.upgrade(version, raw).await?.to_value())
+    }
+
+    async fn read(&self, current: Current) -> Outcome {
+        encode_outcome(self.0.read(decode_current(current)).await)
+    }
+
+    async fn plan(&self, change: Change) -> Plan {
+        let mut diagnostics = Problems::new();
+        let change = decode_change::<M>(change, &mut diagnostics);
+        // An invalid value reads as null, so a plan would describe another configuration.
+        let plan = if diagnostics.has_errors() {
+            Plan {
+                planned: change.planned,
+                private: change.private,
+                identity: change.identity,
+                diagnostics,
+            }
+        } else {
+            self.0.plan(change).await
+        };
+        Plan {
+            planned: plan.planned.to_value(),
+            private: plan.private,
+            identity: plan.identity,
+            diagnostics: plan.diagnostics,
+        }
+    }
+
+    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Problems) {
+        self.0.plan_delete(decode_current(current)).await
+    }
+
+    async fn create(&self, change: Change) -> Outcome {
+        let change = decode_change(change, &mut Problems::new());
+        encode_outcome(self.0.create(change).await)
+    }
+
+    async fn update(&self, change: Change) -> Outcome {
+        let change = decode_change(change, &mut Problems::new());
+        encode_outcome(self.0.update(change).await)
+    }
+
+    async fn delete(&self, current: Current) -> Outcome {
+        encode_outcome(self.0.delete(decode_current(current)).await)
+    }
+
+    async fn import(&self, target: Import) -> Outcome {
+        encode_outcome(self.0.import(target).await)
+    }
+}
+
+#[async_trait]
+impl<M: Model, T: DataSource<M>> DataSource for Typed<T, M> {
+    fn type_name(&self) -> &'static str {
+        self.0.type_name()
+    }
+
+    fn schema(&self) -> Schema {
+        self.0.schema()
+    }
+
+    async fn validate(&self, config: &Value) -> Problems {
+        let mut problems = Problems::new();
+        let config = M::from_value(config, &mut problems);
+        problems.extend(self.0.validate(&config).await);
+        problems
+    }
+
+    async fn read(&self, config: Value) -> (Value, Problems) {
+        let mut problems = Problems::new();
+        let config = M::from_value(&config, &mut problems);
+        if problems.has_errors() {
+            return (Value::Null, problems);
+        }
+        let (state, problems) = self.0.read(config).await;
+        (encode(state), problems)
+    }
+}
