@@ -1,12 +1,19 @@
 //! Computed attributes: their observed values, and the values that are known only after apply.
 
 use model::{Path, Problems, Value};
+use planning::config::reports::Reports;
 
 /// Sets `drift` and `status`, sanitized because they may quote files and output from the hosts.
 pub fn set_sentences(state: &mut Value, drift: &[String], status: &str) {
     let drift = drift.iter().map(|sentence| host::shown(sentence));
     state.set("drift", Value::strings(drift));
     state.set("status", Value::string(host::shown(status)));
+}
+
+/// Sets `drift` and `status`, sanitized because they may quote files and output from the hosts.
+pub fn report(reports: &mut Reports, drift: &[String], status: &str) {
+    reports.drift = drift.iter().map(|sentence| host::shown(sentence)).collect();
+    reports.status = host::shown(status).into();
 }
 
 /// Marks computed attributes as known only after apply.
@@ -18,12 +25,17 @@ pub fn unknown(planned: &mut Value, names: &[&str]) {
 
 /// Warns that unknown values keep the plan from listing its steps, so disruptive steps may run
 /// unannounced.
-pub fn warn_unannounced(what: &str, may: &str, unknown: &[&str], diagnostics: &mut Problems) {
+pub fn warn_unannounced(
+    what: &str,
+    may: &str,
+    unknown: &[impl ToString],
+    diagnostics: &mut Problems,
+) {
     if diagnostics.has_errors() || unknown.is_empty() {
         return;
     }
     let verb = if unknown.len() == 1 { "is" } else { "are" };
     diagnostics.warning(Path::NONE, format!("{what}: the steps of this change are not known yet"), format!("{} {verb} known only after apply. The provider will plan the steps during the apply \
-             and run them immediately. They may {may}.", unknown.join(", "))).hint("To review the steps first, apply \
+             and run them immediately. They may {may}.", unknown.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "))).hint("To review the steps first, apply \
              the dependencies with -target, and then plan again.");
 }

@@ -4,6 +4,7 @@ use std::{
     env,
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
 use aws_lc_rs::rand;
@@ -12,7 +13,7 @@ use model::Problem;
 use planning::config::node::NodeConfig;
 use tokio::sync::watch;
 
-use crate::ssh::Logins;
+use crate::{executor::Limits, ssh::Logins};
 
 /// Each Configure call creates a new one, so in a process that serves several runs (`-debug`), stopping one run does not
 /// affect the next.
@@ -32,6 +33,14 @@ pub struct Session {
 }
 
 impl Session {
+    /// A timeout, together with the signal that cancels a run.
+    pub fn limits(&self, timeout: Duration) -> Limits {
+        Limits {
+            timeout,
+            stop: self.stop.subscribe(),
+        }
+    }
+
     /// With `dial`, hosts are not reached by SSH.
     pub fn new(
         logins: Logins,

@@ -4,6 +4,7 @@
 //! everything that it knows as facts, and returns steps as data that can be printed, compared and
 //! checked. It must never do I/O, read a clock, use randomness, log, or be async.
 
+pub mod config;
 pub mod consent;
 pub mod etcd_backup_schedule;
 pub mod etcd_client_certificate;
@@ -25,4 +26,3 @@ mod properties;
 pub mod release;
 
 pub use formats::{backup, name, pin, quorum, revocation, system_user, text, timestamp};
-pub use planning::config;

@@ -1,7 +1,11 @@
 //! Parsing and validation of the attributes that several resources share.
 
 pub mod address;
+pub mod descriptions;
 pub mod duration;
 pub mod node;
+pub mod nodes;
+pub mod reports;
 pub mod shell;
 pub mod suggestion;
+pub mod timeouts;

@@ -2,6 +2,6 @@
 
 pub mod attributes;
 pub mod change_plan;
-pub mod nodes;
+pub use planning::config::nodes;
 pub mod settings;
 pub mod timeouts;

@@ -344,7 +344,9 @@ impl<K: Kind> Resource for HostResource<K> {
 
     fn schema(&self) -> Schema {
         let mut schema = K::schema();
-        schema.block.attributes.push(generation::attribute());
+        if schema.block.attribute(generation::NAME).is_none() {
+            schema.block.attributes.push(generation::attribute());
+        }
         schema
     }
 

@@ -42,6 +42,9 @@ pub(crate) fn extend_type(attribute: &mut Attribute) {
     let Type::Object(handle) = &mut attribute.ty else {
         return;
     };
+    if handle.members.contains_key(SSH) {
+        return;
+    }
     let member = |name: &str| {
         (
             name.to_owned(),
@@ -72,7 +75,7 @@ pub(super) fn has_settings(handle: &Value) -> bool {
 pub(super) fn without_settings(handle: &Value) -> Value {
     let mut handle = handle.clone();
     if let Value::Map(members) = &mut handle {
-        members.remove(SSH);
+        members.insert(SSH.to_owned(), Value::Null);
     }
     handle
 }

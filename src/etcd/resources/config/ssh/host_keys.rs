@@ -76,7 +76,7 @@ pub(super) fn refreshed(logins: &Logins, stored: &Value, values: &Value) -> Valu
 /// provider's configuration is unknown.
 pub(super) fn plan(logins: Option<&Logins>, prior: &Value, planned: &Value) -> Value {
     let (before, after, pinned) = (nodes_of(prior), nodes_of(planned), prior.get(NAME));
-    if !prior.is_null() && before == after {
+    if !prior.is_null() && before.is_equivalent(&after) {
         return pinned.clone();
     }
     let logins = match logins {

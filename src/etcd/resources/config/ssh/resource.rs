@@ -163,7 +163,7 @@ impl Resource for WithSsh {
         {
             cluster_handle::extend_type(handle);
         }
-        if self.role != Role::Snapshot {
+        if self.role != Role::Snapshot && attributes.iter().all(|one| one.name != host_keys::NAME) {
             attributes.push(host_keys::attribute());
         }
         schema
@@ -288,7 +288,7 @@ impl Resource for WithSsh {
 /// Removes the attributes that the wrapper owns.
 fn strip(mut values: Value) -> Value {
     if let Value::Map(attributes) = &mut values {
-        attributes.remove(host_keys::NAME);
+        attributes.insert(host_keys::NAME.to_owned(), Value::Null);
         if let Some(handle) = attributes.get_mut("cluster") {
             *handle = cluster_handle::without_settings(handle);
         }

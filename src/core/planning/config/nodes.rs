@@ -1,9 +1,16 @@
 //! `nodes`: one dynamic attribute, validated here because Core silently drops attributes that an object type does not declare.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    ops::{Deref, DerefMut},
+};
 
-use model::{Path, Problem, Problems, Value};
-use planning::config::node::NodeConfig;
+use model::{AttributeName, Path, Problem, Problems, Type, Value, field::Field};
+
+use super::{
+    node::{Node, NodeConfig},
+    suggestion::nearest,
+};
 
 /// Members of a node, with what they hold.
 pub(super) const MEMBERS: [(&str, &str); 9] = [
@@ -18,19 +25,155 @@ pub(super) const MEMBERS: [(&str, &str); 9] = [
     ("machine", "string"),
 ];
 
-/// The nodes that were read.
+/// The attribute that holds them, in every resource.
+pub const NODES: AttributeName = AttributeName::new("nodes");
+
+/// The value of `nodes`. It dereferences to its entries, which are parsed from the value and never written back to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Nodes {
     /// By key; without those that are not wholly known.
     pub entries: BTreeMap<String, NodeConfig>,
     /// Something in them is known only after apply.
     pub is_unknown: bool,
+    /// As the user wrote it. A plan must return that form.
+    value: Value,
+}
+
+impl Field for Nodes {
+    fn ty() -> Type {
+        Type::Dynamic
+    }
+
+    /// Reports nothing, because an invalid node does not stop the other checks. See [`Nodes::check`].
+    fn decode(value: &Value, _problems: &mut Problems) -> Self {
+        Self::of(value)
+    }
+
+    fn encode(&self) -> Value {
+        self.value.clone()
+    }
+}
+
+impl Deref for Nodes {
+    type Target = BTreeMap<String, NodeConfig>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.entries
+    }
+}
+
+impl DerefMut for Nodes {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.entries
+    }
+}
+
+/// Writes only the attributes that are set.
+impl FromIterator<(String, NodeConfig)> for Nodes {
+    fn from_iter<I: IntoIterator<Item = (String, NodeConfig)>>(nodes: I) -> Self {
+        let entries: BTreeMap<_, _> = nodes.into_iter().collect();
+        let value = Value::object(entries.iter().map(|(key, node)| (key, encode(node))));
+        Self {
+            entries,
+            is_unknown: false,
+            value,
+        }
+    }
+}
+
+impl From<BTreeMap<String, NodeConfig>> for Nodes {
+    fn from(nodes: BTreeMap<String, NodeConfig>) -> Self {
+        nodes.into_iter().collect()
+    }
+}
+
+impl Nodes {
+    fn of(value: &Value) -> Self {
+        read(value, &mut Problems::new())
+    }
+
+    pub fn unknown() -> Self {
+        Self::of(&Value::unknown())
+    }
+
+    pub fn is_null(&self) -> bool {
+        self.value.is_null()
+    }
+
+    /// Reports what is invalid, which includes a null value.
+    pub fn check(&self) -> Problems {
+        let mut problems = Problems::new();
+        read(&self.value, &mut problems);
+        problems
+    }
+
+    /// Whether both mean the same, in whatever form they are written.
+    pub fn is_equivalent(&self, other: &Self) -> bool {
+        self.entries == other.entries && self.is_unknown == other.is_unknown
+    }
+
+    /// The value to plan: the prior one if this one means the same, so that form alone is never a change.
+    #[must_use]
+    pub fn normalize(&self, prior: &Self) -> Self {
+        let is_valid = |nodes: &Self| !nodes.check().has_errors();
+        let is_same = self.is_wholly_known()
+            && self.is_equivalent(prior)
+            && is_valid(self)
+            && is_valid(prior);
+        if is_same { prior } else { self }.clone()
+    }
+
+    /// The nodes of `prior` whose machines may be replaced before the provider is asked: their identity is known only
+    /// after that.
+    pub fn uncertain(&self, prior: &Self) -> Vec<String> {
+        uncertain(&prior.value, &self.value)
+    }
+
+    /// Replaces one node with that of `other`.
+    pub fn copy_node(&mut self, key: &str, other: &Self) {
+        self.set_node(key, other.value.get(key).clone());
+    }
+
+    /// Changes how a node is reached, and states the addresses that it would otherwise derive from `host`.
+    pub fn readdress(&mut self, key: &str, host: &str, kept: &Node) {
+        let mut node = self.value.get(key).plain().clone();
+        node.set("host", Value::string(host));
+        node.set("address", Value::string(kept.address.to_string()));
+        node.set("advertise", Value::string(&kept.advertise));
+        self.set_node(key, node);
+    }
+
+    fn set_node(&mut self, key: &str, node: Value) {
+        let mut value = self.value.plain().clone();
+        value.set(key, node);
+        *self = Self::of(&value);
+    }
+}
+
+fn encode(node: &NodeConfig) -> Value {
+    let text = |text: &Option<String>| Value::optional_string(text.as_deref());
+    let names = Some(&node.server_sans).filter(|names| !names.is_empty());
+    let members = [
+        ("host", Value::string(&node.host)),
+        ("address", text(&node.address)),
+        ("advertise", text(&node.advertise)),
+        ("port", node.port.map_or(Value::Null, Value::integer)),
+        ("user", text(&node.user)),
+        ("ssh_profile", text(&node.ssh_profile)),
+        ("host_key", text(&node.host_key)),
+        ("server_sans", names.map_or(Value::Null, Value::strings)),
+        ("machine", text(&node.machine)),
+    ];
+    Value::object(members.into_iter().filter(|(_, value)| !value.is_null()))
 }
 
 /// Reads the attribute; what is wrong is reported at its place.
 pub fn read(value: &Value, diagnostics: &mut Problems) -> Nodes {
-    let place = Path::attribute("nodes");
-    let mut nodes = Nodes::default();
+    let place = Path::from(NODES);
+    let mut nodes = Nodes {
+        value: value.clone(),
+        ..Nodes::default()
+    };
     if value.is_unknown() {
         nodes.is_unknown = true;
         return nodes;
@@ -117,7 +260,7 @@ fn member_names() -> String {
 
 /// Suggests the attribute that was probably meant.
 fn near(name: &str) -> String {
-    let near = planning::config::suggestion::nearest(name, MEMBERS.iter().map(|(known, _)| *known));
+    let near = nearest(name, MEMBERS.iter().map(|(known, _)| *known));
     near.map_or_else(String::new, |near| format!(" Did you mean {near}?"))
 }
 
@@ -165,15 +308,7 @@ fn set(config: &mut NodeConfig, name: &str, value: &Value) -> bool {
 
 /// The prior value if the new one means the same, so that form alone is never a change.
 pub fn normalize(prior: &Value, config: &Value) -> Value {
-    if prior.is_null() || config.is_null() || !config.is_wholly_known() {
-        return config.clone();
-    }
-    let mut ignored = Problems::new();
-    if read(prior, &mut ignored) == read(config, &mut ignored) && !ignored.has_errors() {
-        prior.clone()
-    } else {
-        config.clone()
-    }
+    Nodes::of(config).normalize(&Nodes::of(prior)).value
 }
 
 /// Prior nodes whose machines may be replaced before the provider is asked: their identity is known only after that.
