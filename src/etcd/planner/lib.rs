@@ -4,6 +4,7 @@
 //! everything that it knows as facts, and returns steps as data that can be printed, compared and
 //! checked. It must never do I/O, read a clock, use randomness, log, or be async.
 
+pub mod backup;
 pub mod config;
 pub mod consent;
 pub mod etcd_backup_schedule;
@@ -25,4 +26,4 @@ pub mod pki;
 mod properties;
 pub mod release;
 
-pub use formats::{backup, name, pin, quorum, revocation, system_user, text, timestamp};
+pub use formats::{name, pin, quorum, revocation, system_user, text, timestamp};

@@ -14,8 +14,6 @@ use runtime::{config::attributes::AWS_CREDENTIALS, diagnostics::sentence, values
 use store::Bucket;
 use tf_plugin::provider::DataSource;
 
-use crate::backup::bucket;
-
 /// Maximum size of a manifest, in bytes.
 const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 /// Maximum number of manifests to read. Each takes a request, and three months of backups number in
@@ -167,7 +165,7 @@ impl DataSource for EtcdBackups {
                     ]),
                     recovery_windows(),
                 ],
-                blocks: vec![bucket::place()],
+                blocks: vec![<model::Attr<planner::backup::S3Place> as model::field::Blocks>::nested("s3", "")],
             },
         }
     }
@@ -196,7 +194,7 @@ async fn find(config: &Value) -> Result<(Vec<Value>, Value, Value), Problem> {
         Problem::error("Invalid name", sentence(&error.to_string())).at(Path::attribute("cluster"))
     })?;
     let s3 = config.get("s3");
-    let settings = bucket::known(s3).ok_or_else(|| {
+    let settings = <planner::backup::S3Place as model::Model>::of(s3).valid().ok_or_else(|| {
         let detail = "Add an s3 block with the same bucket and the same region or endpoint as the backup \
              schedule.";
         Problem::error("Missing or invalid s3 block", detail)

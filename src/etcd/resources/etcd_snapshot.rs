@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use model::{Attribute, Block, Problems, Schema, Type, Value};
+use model::{Attribute, Block, Model, Problems, Schema, Type, Value};
 use planner::{
-    backup::{Compression, Destination, Encryption, SNAPSHOT_NAME},
+    backup::{Compression, Destination, Encryption, LocalDirectory, SNAPSHOT_NAME, Storage},
     name::NodeKey,
     timestamp::rfc3339,
 };
 use runtime::{
     computed,
     config::{
-        attributes::{self, AWS_CREDENTIALS, CLUSTER_REFERENCE},
+        attributes::{self, CLUSTER_REFERENCE},
         nodes,
     },
     diagnostics::{HostError, ToProblem},
@@ -23,7 +23,7 @@ use tf_plugin::provider::{Change, Current, Outcome, Plan, Resource};
 
 use crate::{
     backup::{
-        bucket, encryption, kms, local_directory, passphrase,
+        kms, local_directory, passphrase,
         snapshot::{self, Taken},
     },
     config::{cluster_handle, cluster_type::handle_type},
@@ -43,7 +43,7 @@ const TRIGGERING: [&str; 11] = [
     "kms_endpoint",
     "kms_region",
     "compression",
-    passphrase::NAME,
+    "passphrase",
     "cluster",
 ];
 
@@ -62,7 +62,7 @@ impl EtcdSnapshot {
             Place::Host(_, encryption, _) => encryption,
             Place::Other(to) => &mut to.encryption,
         };
-        let generated = passphrase::generate_key(encryption, &change.config).await;
+        let generated = passphrase::generate_key(encryption, &Storage::of(&change.config)).await;
         generated.map_err(|error| HostError::from(error).problem("Cannot take the snapshot"))?;
         let handle = state.get("cluster");
         let nodes = match state.get("nodes") {
@@ -80,8 +80,8 @@ impl EtcdSnapshot {
                 snapshot::take_on_host(&hosts, handle, &node, encryption, compression).await
             }
             Place::Other(to) => {
-                let credentials = bucket::credentials(change.config.get("s3"));
-                let for_kms = kms::credentials(&change.config);
+                let credentials = Storage::of(&change.config).bucket_key();
+                let for_kms = kms::credentials(&Storage::of(&change.config));
                 let (credentials, for_kms) = (credentials.as_ref(), for_kms.as_ref());
                 snapshot::take(&hosts, handle, &to, credentials, for_kms, SNAPSHOT_NAME).await
             }
@@ -106,7 +106,8 @@ impl Place {
     /// Parses the destination. All of its attributes must be known.
     fn read(values: &Value) -> Result<Self, Problems> {
         let Some(node) = text(values, "node") else {
-            return snapshot::destination(values).map(|to| Self::Other(Box::new(to)));
+            return snapshot::destination(&Storage::of(values), &LocalDirectory::of(values))
+                .map(|to| Self::Other(Box::new(to)));
         };
         let mut problems = Problems::default();
         let is_elsewhere = !values.get("s3").is_null() || !values.get("directory").is_null();
@@ -115,7 +116,7 @@ impl Place {
                  two.";
             problems.error(&["node"], "Conflicting snapshot destinations", detail);
         }
-        if !values.get(kms::CREDENTIALS).is_null() {
+        if !values.get("kms_credentials").is_null() {
             let detail = "With node, the host encrypts the snapshot with its own instance role. Remove \
                  kms_credentials, or use s3 or directory instead of node.";
             problems.error(&["node"], "kms_credentials would have no effect", detail);
@@ -123,8 +124,8 @@ impl Place {
         let key = NodeKey::parse(&node).map_err(|error| {
             problems.error(&["node"], "Invalid node key", error.to_string());
         });
-        let encryption = encryption::keys(values).checked(None, &mut problems);
-        let compression = Compression::read(values.get("compression").as_str(), &mut problems);
+        let encryption = Storage::of(values).encryption(None, &mut problems);
+        let compression = Storage::of(values).keys.compression(&mut problems);
         match key.ok().zip(encryption) {
             Some((key, encryption)) if !problems.has_errors() => {
                 Ok(Self::Host(key, encryption, compression))
@@ -207,7 +208,7 @@ fn is_due(prior: &Value, planned: &Value) -> bool {
             s3.set("secret_access_key", Value::Null);
             s3
         }
-        passphrase::NAME => Value::Bool(values.get(name).is_null()),
+        "passphrase" => Value::Bool(values.get(name).is_null()),
         name => values.get(name).clone(),
     };
     prior.is_null()
@@ -260,11 +261,9 @@ impl Resource for EtcdSnapshot {
             "Key of the node on whose host to store the snapshot, under `/var/lib/etcd/backups`. \
              The snapshot is lost with that host. Conflicts with `s3` and `directory`.",
         ));
-        attributes.extend(snapshot::attributes());
+        attributes.extend(LocalDirectory::block().attributes);
+        attributes.extend(Storage::block().attributes);
         attributes.extend(computed());
-        let rights = &format!(
-            "ID of an access key that can write and list objects. Default: {AWS_CREDENTIALS}."
-        );
         Schema {
             version: 0,
             block: Block {
@@ -278,11 +277,7 @@ impl Resource for EtcdSnapshot {
                      new one."
                         .to_owned(),
                 attributes,
-                blocks: vec![
-                    bucket::for_uploads(bucket::block(rights)),
-                    kms::credentials_block("kms:Encrypt", AWS_CREDENTIALS),
-                    passphrase::block(),
-                ],
+                blocks: Storage::block().blocks,
             },
         }
     }
@@ -291,13 +286,13 @@ impl Resource for EtcdSnapshot {
         let is_known = TRIGGERING
             .iter()
             .all(|name| *name == "cluster" || config.get(name).is_wholly_known())
-            && !config.get(kms::CREDENTIALS).is_unknown();
+            && !config.get("kms_credentials").is_unknown();
         let mut problems = match Place::read(config) {
             Err(problems) if is_known => problems,
-            _ => bucket::check_access_keys(config),
+            _ => Storage::of(config).check_access_keys(),
         };
-        problems.extend(local_directory::check(config));
-        problems.extend(kms::check(config));
+        problems.extend(local_directory::check(&LocalDirectory::of(config)));
+        problems.extend(kms::check(&Storage::of(config)));
         problems
     }
 
@@ -310,7 +305,7 @@ impl Resource for EtcdSnapshot {
     async fn plan(&self, change: Change) -> Plan {
         let (mut planned, mut diagnostics) = (change.planned, Problems::new());
         if is_due(&change.prior, &planned) {
-            diagnostics = passphrase::check(&change.config);
+            diagnostics = passphrase::check(&Storage::of(&change.config));
             diagnostics.extend(check_nodes(&change.config));
             computed::unknown(&mut planned, &computed().map(|attribute| attribute.name));
         }

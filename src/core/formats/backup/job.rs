@@ -229,6 +229,31 @@ pub struct Retention {
     pub deletes_versions: bool,
 }
 
+impl S3 {
+    /// The default region for S3-compatible services.
+    pub const DEFAULT_REGION: &str = "us-east-1";
+}
+
+impl Kms {
+    /// A key by ID, ARN or alias. The region is that of the ARN, or else that of the bucket.
+    pub fn of(key_id: &str, endpoint: Option<String>, s3: Option<&S3>) -> Self {
+        // arn:aws:kms:REGION:ACCOUNT:key/ID
+        let arn = key_id.strip_prefix("arn:");
+        let region = arn.and_then(|arn| arn.split(':').nth(2));
+        let region = region
+            .or_else(|| Some(&*s3?.region))
+            .unwrap_or(S3::DEFAULT_REGION);
+        Self {
+            key_id: key_id.to_owned(),
+            region: region.to_owned(),
+            endpoint,
+            ca_pem: s3.and_then(|s3| s3.ca_pem.clone()),
+            has_own_credentials: false,
+            proxy: None,
+        }
+    }
+}
+
 /// AWS credentials. They must never be printed.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Credentials {

@@ -4,7 +4,6 @@ pub mod access;
 mod catalogue;
 mod compression;
 pub mod delta;
-mod destination;
 pub mod etcd_ansible;
 mod files;
 mod job;
@@ -19,7 +18,6 @@ mod tiers;
 pub use crate::timestamp::rfc3339 as instant;
 pub use catalogue::{Catalogue, Choice};
 pub use compression::Compression;
-pub use destination::{Destination, Keys, S3Config};
 pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secrets_file};
 pub use job::{
     Credentials, Deltas, Encryption, FORMAT as JOB_FORMAT, Job, Kms, Member, ProtectedKey, Proxy,

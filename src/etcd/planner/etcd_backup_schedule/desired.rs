@@ -11,8 +11,8 @@ use super::{
 };
 use crate::{
     backup::{
-        Compression, Deltas, Destination, Encryption, FINAL_NAME, Keys, Retention, S3, S3Config,
-        SNAPSHOT_NAME, Tls,
+        Compression, Deltas, Destination, Encryption, FINAL_NAME, Retention, S3, SNAPSHOT_NAME,
+        Storage, Tls,
     },
     config::node::{self, Node, NodeConfig},
     etcd_cluster::names::HOME,
@@ -94,11 +94,7 @@ pub struct Config {
     pub schedule: Option<String>,
     /// Whether timers run.
     pub enabled: Option<bool>,
-    /// Encryption keys.
-    pub keys: Keys,
-    pub compression: Option<String>,
-    /// The bucket.
-    pub s3: Option<S3Config>,
+    pub storage: Storage,
     /// The backup directory on each host.
     pub directory: Option<String>,
     pub retention: RetentionConfig,
@@ -169,13 +165,9 @@ impl Desired {
             None => ("30m", 90),
         };
         let calendar = schedule::read(config.schedule.as_deref().unwrap_or(default_schedule));
-        let destination = Destination::read(
-            config.s3.as_ref(),
-            config.directory.clone(),
-            &config.keys,
-            config.compression.as_deref(),
-            problems,
-        );
+        let destination = config
+            .storage
+            .destination(config.directory.clone(), problems);
         if let Some(path) = &config.directory {
             paths::check(
                 "directory",
@@ -201,7 +193,7 @@ impl Desired {
         let rehearsal = read_rehearsal(config, &cluster, problems);
         let deltas = config.point_in_time.as_ref().and_then(|block| {
             let schedule = Schedule {
-                has_bucket: config.s3.is_some(),
+                has_bucket: config.storage.s3.known().is_some(),
                 is_of_ca: cluster.ca_directory.is_some(),
                 days: retention.map(|retention| retention.days),
             };
@@ -292,7 +284,7 @@ fn read_rehearsal(
             detail,
         );
     }
-    if config.s3.is_none() {
+    if config.storage.s3.known().is_none() {
         let detail = "The restore test restores the latest backup in the bucket. Add an s3 block.";
         problems.error(&["rehearsal"], "The restore test needs a bucket", detail);
     }
@@ -301,8 +293,13 @@ fn read_rehearsal(
 
 #[cfg(test)]
 mod tests {
+    use model::Attr;
+
     use super::*;
-    use crate::etcd_backup_schedule::fixture::{config, problems};
+    use crate::{
+        backup::{Keys, S3Place},
+        etcd_backup_schedule::fixture::{config, problems},
+    };
 
     fn summaries(change: impl Fn(&mut Config)) -> Vec<String> {
         let mut config = config();
@@ -313,42 +310,45 @@ mod tests {
             .collect()
     }
 
-    fn s3(change: impl Fn(&mut S3Config)) -> Vec<String> {
-        summaries(|config| change(config.s3.as_mut().expect("a bucket")))
+    fn s3(change: impl Fn(&mut S3Place)) -> Vec<String> {
+        summaries(|config| change(&mut config.storage.s3.known_mut().expect("a bucket").place))
     }
 
     #[test]
     fn requires_a_destination_and_encryption() {
         assert_eq!(summaries(|_| {}), Vec::<String>::new());
         assert_eq!(
-            summaries(|config| config.s3 = None),
+            summaries(|config| config.storage.s3 = Attr::Null),
             [": No backup destination"]
         );
-        let open = summaries(|config| config.keys = Keys::default());
+        let open = summaries(|config| config.storage.keys = Keys::default());
         assert_eq!(open, ["recipients: Backups would not be encrypted"]);
-        let both = summaries(|config| config.keys.kms_key_id = Some("alias/a".to_owned()));
+        let both = summaries(|config| config.storage.keys.kms_key_id = "alias/a".into());
         assert_eq!(both, ["recipients: Conflicting encryption settings"]);
         let reserved = summaries(|config| config.name = "final".to_owned());
         assert_eq!(reserved, ["name: Reserved name"]);
         let lost = summaries(|config| config.directory = Some("/tmp/backups".to_owned()));
         assert_eq!(lost, ["directory: Unusable directory"]);
-        let gzip = summaries(|config| config.compression = Some("gzip".to_owned()));
+        let gzip = summaries(|config| config.storage.keys.compression = "gzip".into());
         assert_eq!(gzip, ["compression: Invalid compression"]);
     }
 
     #[test]
     fn reports_invalid_bucket_settings_at_their_attributes() {
         assert_eq!(
-            s3(|s3| s3.bucket = "Acme".to_owned()),
+            s3(|s3| s3.bucket = "Acme".into()),
             ["s3.bucket: Invalid bucket"]
         );
         assert_eq!(
-            s3(|s3| s3.prefix = Some("a//b".to_owned())),
+            s3(|s3| s3.prefix = "a//b".into()),
             ["s3.prefix: Invalid prefix"]
         );
-        assert_eq!(s3(|s3| s3.region = None), ["s3.region: Missing region"]);
         assert_eq!(
-            s3(|s3| s3.endpoint = Some("minio:9000".to_owned())),
+            s3(|s3| s3.region = Attr::Null),
+            ["s3.region: Missing region"]
+        );
+        assert_eq!(
+            s3(|s3| s3.endpoint = "minio:9000".into()),
             ["s3.endpoint: Invalid URL"]
         );
     }
@@ -364,7 +364,7 @@ mod tests {
         assert_eq!(rehearse("3", |_| {}), Vec::<String>::new());
         assert_eq!(rehearse("9", |_| {}), ["rehearsal.node: No such node"]);
         let nowhere = rehearse("3", |config| {
-            config.s3 = None;
+            config.storage.s3 = Attr::Null;
             config.directory = Some("/var/lib/etcd/backups".to_owned());
         });
         assert_eq!(nowhere, ["rehearsal: The restore test needs a bucket"]);

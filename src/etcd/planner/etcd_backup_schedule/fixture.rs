@@ -11,7 +11,7 @@ use super::{
 };
 pub(super) use crate::fixture::key;
 use crate::{
-    backup::{Keys, RECORD_FORMAT, Record, S3Config, Tls, record_file, secrets_file},
+    backup::{RECORD_FORMAT, Record, S3Upload, Storage, Tls, record_file, secrets_file},
     fixture::{nodes, running, written},
     name::{Name, NodeKey},
     observation::{
@@ -21,18 +21,15 @@ use crate::{
 };
 
 pub(super) fn config() -> Config {
+    let (mut storage, mut s3) = (Storage::default(), S3Upload::default());
+    s3.place.bucket = "acme".into();
+    s3.place.region = "eu-central-1".into();
+    storage.s3 = s3.into();
+    storage.keys.recipients = ["age1recipient"].into_iter().collect();
     Config {
         name: "k8s".to_owned(),
         nodes: nodes(3),
-        keys: Keys {
-            recipients: vec!["age1recipient".to_owned()],
-            ..Keys::default()
-        },
-        s3: Some(S3Config {
-            bucket: "acme".to_owned(),
-            region: Some("eu-central-1".to_owned()),
-            ..S3Config::default()
-        }),
+        storage,
         secrets_version: Some(1),
         ..Config::default()
     }

@@ -2,8 +2,8 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use model::{Problems, Value};
-use runtime::values::text;
+use model::Problems;
+use planner::backup::LocalDirectory;
 
 /// The absolute path, with links and `..` resolved. The path need not exist.
 pub(crate) fn resolve(path: &str) -> PathBuf {
@@ -28,14 +28,14 @@ fn is_in_cache(path: &Path) -> bool {
     })
 }
 
-/// Warns if the attribute `directory` of `values` is inside Terragrunt's cache.
-pub(crate) fn check(values: &Value) -> Problems {
+/// Warns if the directory is inside Terragrunt's cache.
+pub(crate) fn check(local: &LocalDirectory) -> Problems {
     let mut problems = Problems::default();
-    let directory = text(values, "directory").map(|path| resolve(&path));
+    let directory = local.directory.as_deref().map(resolve);
     if let Some(directory) = directory.filter(|directory| is_in_cache(directory)) {
         problems
             .warning(
-                &["directory"],
+                LocalDirectory::DIRECTORY,
                 "The snapshot directory is inside Terragrunt's cache",
                 format!(
                     "It resolves to {}, which is deleted with the cache.",

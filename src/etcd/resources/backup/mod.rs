@@ -2,7 +2,6 @@
 
 pub(crate) mod access;
 pub(crate) mod bucket;
-pub(crate) mod encryption;
 pub(crate) mod kms;
 pub(crate) mod local_directory;
 pub(crate) mod passphrase;

@@ -7,20 +7,23 @@ use host::{
         BackUpRequest, EtcdQuery, ReadSnapshotRequest, SnapshotSource, read_snapshot_response::Part,
     },
 };
-use model::{Attribute, Problems, Type, Value};
+use model::{Problems, Value};
 use planner::{
-    backup::{BackupName, Compression, Destination, Encryption, Listed, Manifest, folder},
+    backup::{
+        BackupName, Compression, Destination, Encryption, Listed, LocalDirectory, Manifest,
+        Storage, folder,
+    },
     etcd_backup_schedule::{Cluster, once},
     etcd_cluster::server_name,
     name::NodeKey,
 };
-use runtime::{diagnostics::HostError, values::text};
+use runtime::diagnostics::HostError;
 use store::{Bucket, Credentials, Directory, Places, Written, back_up};
 use tokio::sync::mpsc;
 use tonic::{Response, Status};
 
 use crate::{
-    backup::{bucket, encryption, local_directory},
+    backup::{bucket, local_directory},
     clock::now_ms,
     config::cluster_handle,
     remote::hosts::Hosts,
@@ -32,28 +35,13 @@ const MAX_BYTES: u64 = 100 << 30;
 /// Number of chunks that can be queued for encryption.
 const QUEUED_CHUNKS: usize = 32;
 
-/// The destination and encryption attributes, other than the `s3` block.
-pub(crate) fn attributes() -> Vec<Attribute> {
-    let mut attributes = vec![Attribute::optional(
-        "directory",
-        Type::String,
-        "Directory on the machine that runs OpenTofu or Terraform in which to store the snapshot, \
-         in addition to `s3` or instead of it. A relative path is resolved against the working \
-         directory. Under Terragrunt that directory is a disposable cache, so use an absolute \
-         path.",
-    )];
-    attributes.extend(encryption::key_attributes("The caller needs"));
-    attributes.push(bucket::compression_attribute());
-    attributes
-}
-
 /// Parses and validates the destination. All of its attributes must be known.
-pub(crate) fn destination(values: &Value) -> Result<Destination, Problems> {
-    let (mut problems, s3) = (bucket::check(values), values.get("s3"));
-    let s3 = s3.as_map().map(|_| bucket::read(s3));
-    let directory = text(values, "directory");
-    let (keys, compression) = (encryption::keys(values), values.get("compression").as_str());
-    let found = Destination::read(s3.as_ref(), directory, &keys, compression, &mut problems);
+pub(crate) fn destination(
+    storage: &Storage,
+    local: &LocalDirectory,
+) -> Result<Destination, Problems> {
+    let mut problems = bucket::check(storage);
+    let found = storage.destination(local.directory.cloned(), &mut problems);
     found.filter(|_| !problems.has_errors()).ok_or(problems)
 }
 

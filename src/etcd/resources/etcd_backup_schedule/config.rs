@@ -1,8 +1,8 @@
 //! Converts a configuration or a state to the planner's types.
 
-use model::{Path, Problem, Problems, Value, json};
+use model::{Model, Path, Problem, Problems, Value, json};
 use planner::{
-    backup::{Proxy, Secrets},
+    backup::{AccessKey, Proxy, Secrets, Storage},
     etcd_backup_schedule::{
         Cluster, Config, Desired, PointInTimeConfig, RetentionConfig, check_schedule,
     },
@@ -16,7 +16,7 @@ use runtime::{
 
 use super::schema;
 use crate::{
-    backup::{bucket, encryption, kms, passphrase},
+    backup::{bucket, kms, passphrase},
     config::{cluster_handle, issuer_handle},
     on_hosts::Read,
 };
@@ -33,7 +33,7 @@ const REQUIRED_FOR_PLANNING: [&str; 21] = [
     "kms_key_id",
     "kms_endpoint",
     "kms_region",
-    kms::CREDENTIALS,
+    Storage::KMS_CREDENTIALS.as_str(),
     "compression",
     "directory",
     "secrets_version",
@@ -43,15 +43,15 @@ const REQUIRED_FOR_PLANNING: [&str; 21] = [
     "ping",
     "point_in_time_recovery",
     "proxy",
-    passphrase::NAME,
+    Storage::PASSPHRASE.as_str(),
 ];
 
 /// The blocks that an import recovers.
 const BLOCKS: [&str; 6] = [
     "point_in_time_recovery",
     "s3",
-    kms::CREDENTIALS,
-    passphrase::NAME,
+    Storage::KMS_CREDENTIALS.as_str(),
+    Storage::PASSPHRASE.as_str(),
     "retention",
     "rehearsal",
 ];
@@ -78,8 +78,8 @@ pub(super) fn complete(config: &Value, planned: &mut Value) {
 
 /// The validation that the planner does not perform.
 pub(super) fn check(values: &Value) -> Problems {
-    let mut problems = bucket::check(values);
-    problems.extend(kms::check(values));
+    let mut problems = bucket::check(&Storage::of(values));
+    problems.extend(kms::check(&Storage::of(values)));
     let retention = values.get("retention");
     if retention.get("delete_versions").as_bool() == Some(true) && retention.get("node").is_null() {
         problems.error(
@@ -108,7 +108,7 @@ pub(super) fn check(values: &Value) -> Problems {
         );
     }
     let secrets = secrets(values);
-    let has_passphrase = values.get(passphrase::NAME).as_map().is_some();
+    let has_passphrase = values.get(Storage::PASSPHRASE.as_str()).as_map().is_some();
     if (has_passphrase || has_any(&secrets)) && values.get("secrets_version").is_null() {
         let detail = "Write-only attributes are not stored in the state, so the provider cannot detect \
              changes to them. Set secrets_version = 1, and increase it whenever one of them \
@@ -121,14 +121,14 @@ pub(super) fn check(values: &Value) -> Problems {
 
 /// Problems with the secrets that an apply would write to hosts.
 pub(super) fn check_write_only(config: &Value) -> Problems {
-    let mut problems = passphrase::check(config);
+    let mut problems = passphrase::check(&Storage::of(config));
     if problems.has_errors() {
         return problems;
     }
     let blocks = [
-        passphrase::NAME,
+        Storage::PASSPHRASE.as_str(),
         "s3",
-        kms::CREDENTIALS,
+        Storage::KMS_CREDENTIALS.as_str(),
         "retention",
         "rehearsal",
         "ping",
@@ -213,15 +213,15 @@ pub(super) fn secrets(config: &Value) -> Secrets {
             url: text(proxy, "url").unwrap_or_default(),
             no_proxy: text(proxy, "no_proxy").unwrap_or_default(),
         }),
-        kms_writing: bucket::credentials(config.get(kms::CREDENTIALS)),
-        kms_reading: bucket::credentials(rehearsal.get(kms::CREDENTIALS)),
-        reading: bucket::credentials(rehearsal),
+        kms_writing: AccessKey::of(config.get(Storage::KMS_CREDENTIALS.as_str())).credentials(),
+        kms_reading: AccessKey::of(rehearsal.get(Storage::KMS_CREDENTIALS.as_str())).credentials(),
+        reading: AccessKey::of(rehearsal).credentials(),
         identity: text(rehearsal, "identity"),
-        passphrase: passphrase::read(config),
+        passphrase: Storage::of(config).passphrase(),
         protected_key: None,
         rehearsal_url: text(ping, "rehearsal_url"),
-        writing: bucket::credentials(config.get("s3")),
-        deleting: bucket::credentials(config.get("retention")),
+        writing: AccessKey::of(config.get("s3")).credentials(),
+        deleting: AccessKey::of(config.get("retention")).credentials(),
         success_url: text(ping, "success_url"),
         failure_url: text(ping, "failure_url"),
     }
@@ -289,7 +289,7 @@ fn record_of(values: &Value) -> String {
 
 fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Problems) -> Config {
     let text = |name| text(values, name);
-    let (s3, retention) = (values.get("s3"), values.get("retention"));
+    let retention = values.get("retention");
     let rehearsal = values.get("rehearsal");
     let mut number =
         |block: &Value, place: Path, name| integer(block.get(name), place, diagnostics);
@@ -309,9 +309,7 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Problems) -> Config {
         nodes: nodes.entries.clone(),
         schedule: text("schedule"),
         enabled: values.get("enabled").as_bool(),
-        keys: encryption::keys(values),
-        compression: text("compression"),
-        s3: s3.as_map().map(|_| bucket::read(s3)),
+        storage: Storage::of(values),
         directory: text("directory"),
         retention: RetentionConfig {
             days: number(retention, of_retention("days"), "days"),

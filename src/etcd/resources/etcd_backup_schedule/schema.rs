@@ -1,15 +1,13 @@
 //! The schema of `etcd_backup_schedule`.
 
 use model::{Attribute, Block, NestedBlock, Schema, Type};
+use planner::backup::Storage;
 use runtime::config::{
     attributes::{self, CLUSTER_REFERENCE, IDENTIFYING_ADDRESS, ISSUER_REFERENCE},
     timeouts,
 };
 
-use crate::{
-    backup::{bucket, encryption, kms, passphrase},
-    config::{cluster_type::handle_type, issuer_handle},
-};
+use crate::config::{cluster_type::handle_type, issuer_handle};
 
 pub(super) fn schema() -> Schema {
     Schema {
@@ -25,16 +23,12 @@ pub(super) fn schema() -> Schema {
                  hosts."
                 .to_owned(),
             attributes: attributes(),
-            blocks: vec![
-                bucket::for_uploads(s3()),
-                kms::credentials_block("kms:Encrypt", "the instance role of each host"),
-                passphrase::block(),
+            blocks: [Storage::on_hosts().blocks, vec![
                 retention(),
                 rehearsal(),
 point_in_time_recovery(), ping(),
                 proxy(),
-                timeouts::block(),
-            ],
+                timeouts::block(), ]].concat(),
         },
     }
 }
@@ -105,8 +99,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
              values to the hosts.",
         ),
     ];
-    attributes.extend(encryption::key_attributes("The hosts need"));
-    attributes.push(bucket::compression_attribute());
+    attributes.extend(Storage::on_hosts().attributes);
     attributes.extend(attributes::deletion(
         "backup schedule",
         "Has no effect on this resource: destroying a schedule never deletes its backups.",
@@ -118,13 +111,6 @@ pub(super) fn attributes() -> Vec<Attribute> {
     ));
     attributes.extend(attributes::reports());
     attributes
-}
-
-fn s3() -> NestedBlock {
-    bucket::block(
-        "ID of the access key that uploads backups. It needs `s3:PutObject`, \
-         `s3:AbortMultipartUpload` and `s3:ListBucket`, and no permission to read or delete. Default: the instance role of each host.",
-    )
 }
 
 fn retention() -> NestedBlock {
@@ -227,10 +213,12 @@ fn rehearsal() -> NestedBlock {
     );
     let default =
         "the credentials of the top-level `kms_credentials`, or else those for the bucket";
-    rehearsal
-        .block
-        .blocks
-        .push(kms::credentials_block("kms:Decrypt", default));
+    rehearsal.block.blocks.push(
+        <model::Attr<planner::backup::KmsDecryptKey> as model::field::Blocks>::nested(
+            "kms_credentials",
+            &planner::backup::describe_kms_credentials(default),
+        ),
+    );
     rehearsal
 }
 

@@ -1,21 +1,18 @@
 //! The `final_snapshot` block: a last backup before a cluster is destroyed.
 
-use model::{Block, NestedBlock, Nesting, Path, Problems, Severity, Value};
+use model::{Attr, AttributeName, Path, Problems, Severity, Value, field::Field as _};
 use planner::{
-    backup::{Destination, FINAL_NAME, instant},
+    backup::{Destination, FINAL_NAME, FinalSnapshot, Keys, instant},
     etcd_cluster::{Desired, earlier_final_snapshot, needs_new_final_snapshot},
     lifecycle::on_hosts::OnHosts as _,
     observation::observed::Observed,
 };
-use runtime::{
-    config::{attributes::AWS_CREDENTIALS, timeouts},
-    diagnostics::ToProblem,
-};
+use runtime::{config::timeouts, diagnostics::ToProblem};
 
 use super::observe;
 use crate::{
     backup::{
-        bucket, kms, local_directory,
+        kms, local_directory,
         snapshot::{self, Store},
     },
     clock::now_ms,
@@ -23,43 +20,33 @@ use crate::{
     on_hosts::Target,
 };
 
-const NAME: &str = "final_snapshot";
-
-pub(super) fn block() -> NestedBlock {
-    NestedBlock {
-        name: NAME,
-        nesting: Nesting::Single,
-        block: Block {
-            description: format!(
-                "Takes a snapshot before the cluster is destroyed. If the snapshot fails, nothing \
-                 is removed. A destroy reads this block from the state, which holds no secrets, \
-                 so credentials come from {AWS_CREDENTIALS}."
-            ),
-            attributes: snapshot::attributes(),
-            blocks: vec![bucket::for_uploads(bucket::place())],
-        },
-    }
-}
+const NAME: AttributeName = AttributeName::new("final_snapshot");
 
 /// Validates the block, if it is fully known.
-pub(super) fn check(values: &Value) -> Problems {
-    let (mut problems, block) = (Problems::default(), values.get(NAME));
-    if !block.is_null()
-        && block.is_wholly_known()
-        && let Err(found) = snapshot::destination(block)
+pub(super) fn check(block: &Attr<FinalSnapshot>) -> Problems {
+    let (mut problems, Some(known)) = (Problems::default(), block.known()) else {
+        return Problems::new();
+    };
+    let storage = known.storage();
+    if block.is_wholly_known()
+        && let Err(mut found) = snapshot::destination(&storage, &known.local)
     {
+        // Core cannot find the line of a block, or of an attribute that is not set.
+        for problem in found.0.iter_mut().filter(|one| one.path == Path::NONE) {
+            problem.path = Keys::RECIPIENTS.into();
+        }
         problems.extend_in(NAME, found);
     }
-    problems.extend_in(NAME, kms::check(block));
-    problems.extend_in(NAME, local_directory::check(block));
+    problems.extend_in(NAME, kms::check(&storage));
+    problems.extend_in(NAME, local_directory::check(&known.local));
     problems
 }
 
 /// Refuses a removal that would leave the only copy of the data in a cache.
-pub(super) fn check_removal(state: &Value) -> Problems {
-    let (mut problems, block) = (Problems::default(), state.get(NAME));
-    problems.extend_in(NAME, local_directory::check(block));
-    if block.get("s3").is_null() {
+pub(super) fn check_removal(block: &Attr<FinalSnapshot>) -> Problems {
+    let (mut problems, block) = (Problems::default(), block.or_default());
+    problems.extend_in(NAME, local_directory::check(&block.local));
+    if block.s3.is_null() {
         for problem in &mut problems.0 {
             problem.severity = Severity::Error;
             problem.hint.push_str(
@@ -74,12 +61,16 @@ pub(super) fn check_removal(state: &Value) -> Problems {
 ///
 /// # Errors
 /// The snapshot failed, so the cluster must not be removed.
-pub(super) async fn take(target: &Target<Desired>, state: &Value) -> Result<Problems, Problems> {
-    let (mut diagnostics, block) = (Problems::new(), state.get(NAME));
-    if block.is_null() {
+pub(super) async fn take(
+    target: &Target<Desired>,
+    block: &Attr<FinalSnapshot>,
+    state: &Value,
+) -> Result<Problems, Problems> {
+    let mut diagnostics = Problems::new();
+    let Some(block) = block.known() else {
         return Ok(diagnostics);
-    }
-    let to = snapshot::destination(block)?;
+    };
+    let to = snapshot::destination(&block.storage(), &block.local)?;
     let (handle, name) = (state.get("cluster"), target.desired.name());
     let taken = snapshot::take(&target.hosts, handle, &to, None, None, FINAL_NAME).await;
     let location = match taken {

@@ -77,13 +77,21 @@ impl Kind for EtcdCluster {
 
     fn check(values: &Value, archives: &Archives) -> Problems {
         let mut problems = config::check_pins(values, archives);
-        problems.extend(final_snapshot::check(values));
-        problems.extend(restore::point_in_time::check(values));
+        problems.extend(final_snapshot::check(&model::field::Field::decode(
+            values.get("final_snapshot"),
+            &mut Problems::new(),
+        )));
+        problems.extend(restore::point_in_time::check(
+            &<planner::backup::RestoreConfig as model::Model>::of(values.get("restore")),
+        ));
         problems
     }
 
     fn check_change(prior: &Value, planned: &Value) -> Problems {
-        restore::check_change(prior, planned)
+        restore::check_change(
+            &<planner::backup::RestoreConfig as model::Model>::of(prior.get("restore")),
+            &<planner::backup::RestoreConfig as model::Model>::of(planned.get("restore")),
+        )
     }
 
     fn reserve(context: &Context, planned: &Value, _read: &Read<Desired>) -> Problems {
@@ -202,7 +210,10 @@ impl Kind for EtcdCluster {
     }
 
     fn check_removal(state: &Value) -> Problems {
-        final_snapshot::check_removal(state)
+        final_snapshot::check_removal(&model::field::Field::decode(
+            state.get("final_snapshot"),
+            &mut Problems::new(),
+        ))
     }
 
     async fn plan_removal(_context: &Arc<Context>, target: &Target<Desired>) -> Problems {
@@ -221,7 +232,12 @@ impl Kind for EtcdCluster {
             // The old members keep the data, so no final snapshot is needed.
             return migration::withdraw(context, target, state).await;
         }
-        final_snapshot::take(target, state).await
+        final_snapshot::take(
+            target,
+            &model::field::Field::decode(state.get("final_snapshot"), &mut Problems::new()),
+            state,
+        )
+        .await
     }
 
     /// A previous CA must forget the cluster's name. A CA on new hosts may have been restored from a backup that lacks

@@ -56,7 +56,13 @@ pub(super) async fn query(
     }
 
     let chosen = in_progress.unwrap_or_else(|| restore.from.clone());
-    let found = match restore::find(config, Subject::cluster(&view.desired), &chosen).await {
+    let found = match restore::find(
+        &<planner::backup::RestoreConfig as model::Model>::of(config.get("restore")),
+        Subject::cluster(&view.desired),
+        &chosen,
+    )
+    .await
+    {
         Ok(found) => found,
         // The apply that creates a cluster may also create its backup. An existing cluster must not be stopped for a missing one.
         Err(error) => {
@@ -66,8 +72,10 @@ pub(super) async fn query(
         }
     };
     // A creation resolves it before its first step, and an update in the step that restores.
-    view.answers.is_backup_moving =
-        is_moving(config.get("restore"), &chosen) && stage != Stage::Creation;
+    view.answers.is_backup_moving = is_moving(
+        &<planner::backup::RestoreConfig as model::Model>::of(config.get("restore")),
+        &chosen,
+    ) && stage != Stage::Creation;
     if is_new {
         let of_snapshot = found.manifest.iter().flat_map(|manifest| &manifest.revoked);
         let revoked = of_snapshot

@@ -7,13 +7,9 @@ use runtime::config::{
     timeouts,
 };
 
-use super::final_snapshot;
-use crate::{
-    config::{
-        cluster_type::{client_certificate, cluster, member},
-        issuer_handle,
-    },
-    restore,
+use crate::config::{
+    cluster_type::{client_certificate, cluster, member},
+    issuer_handle,
 };
 
 pub(super) fn schema() -> Schema {
@@ -31,7 +27,16 @@ pub(super) fn schema() -> Schema {
                  cluster and replaces its data. All writes since the backup are lost."
                     .to_owned(),
             attributes: attributes(),
-            blocks: vec![restore::block(), final_snapshot::block(), timeouts::block()],
+            blocks: vec![
+                <model::Attr<planner::backup::RestoreConfig> as model::field::Blocks>::nested(
+                    "restore", "",
+                ),
+                <model::Attr<planner::backup::FinalSnapshot> as model::field::Blocks>::nested(
+                    "final_snapshot",
+                    "",
+                ),
+                timeouts::block(),
+            ],
         },
     }
 }

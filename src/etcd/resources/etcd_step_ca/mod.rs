@@ -57,7 +57,10 @@ impl Kind for EtcdStepCa {
     }
 
     fn check_change(prior: &Value, planned: &Value) -> Problems {
-        crate::restore::check_change(prior, planned)
+        crate::restore::check_change(
+            &<planner::backup::RestoreConfig as model::Model>::of(prior.get("restore")),
+            &<planner::backup::RestoreConfig as model::Model>::of(planned.get("restore")),
+        )
     }
 
     fn set_derived(state: &mut Value, desired: &Desired) {

@@ -1,6 +1,6 @@
 //! The `restore` block of a CA: finds the backup of its keys, and encrypts it to a helper.
 
-use model::{Attribute, NestedBlock, Path, Problem, Problems, Type, Value};
+use model::{Path, Problem, Problems, Value};
 use planner::{
     etcd_backup_schedule::ca_subject,
     etcd_step_ca::{Desired, View, backup_to_restore},
@@ -15,21 +15,6 @@ use crate::restore::{self, Backup, Error, Subject};
 /// Larger than all of a CA's files together, so that no reallocation leaves a copy in memory.
 const MAX_BYTES: usize = 1 << 20;
 
-pub(super) fn block() -> NestedBlock {
-    let mut nested = restore::block();
-    let block = &mut nested.block;
-    "Restores the CA's keys from a backup whenever no reachable node has them, as in a creation. They pass through the \
-     controller's memory. See [Disaster recovery](../guides/when-hosts-die.md).".clone_into(&mut block.description);
-    block
-        .attributes
-        .retain(|attribute| ["identity", "passphrase", "kms_endpoint"].contains(&attribute.name));
-    let from = "The backup to restore: `latest` or a path in the `s3` bucket, or a file on the machine that runs OpenTofu or Terraform.";
-    block
-        .attributes
-        .insert(0, Attribute::required("from", Type::String, from));
-    nested
-}
-
 async fn find(desired: &Desired, config: &Value) -> Result<Backup, Error> {
     let subject = ca_subject(&desired.issuer());
     let (name, id) = subject.ok_or_else(|| {
@@ -37,7 +22,7 @@ async fn find(desired: &Desired, config: &Value) -> Result<Backup, Error> {
     })?;
     let from = desired.restore.as_deref().unwrap_or_default();
     let backup = restore::find(
-        config,
+        &<planner::backup::RestoreConfig as model::Model>::of(config.get("restore")),
         Subject::named(&name, id.as_deref().unwrap_or_default()),
         from,
     )

@@ -3,7 +3,7 @@
 use model::{Attribute, Block, Schema, Type};
 use runtime::config::{attributes, timeouts};
 
-use super::{origin, restore};
+use super::origin;
 use crate::config::issuer_handle;
 
 pub(super) fn schema() -> Schema {
@@ -20,7 +20,12 @@ pub(super) fn schema() -> Schema {
                  [`etcd_backup_schedule`](backup_schedule.md)."
                     .to_owned(),
             attributes: attributes(),
-            blocks: vec![restore::block(), timeouts::block()],
+            blocks: vec![
+                <model::Attr<planner::backup::CaRestore> as model::field::Blocks>::nested(
+                    "restore", "",
+                ),
+                timeouts::block(),
+            ],
         },
     }
 }

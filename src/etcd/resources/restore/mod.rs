@@ -7,22 +7,23 @@ pub(crate) mod point_in_time;
 
 use std::path::PathBuf;
 
-use model::{Attribute, Block, NestedBlock, Nesting, Path, Problem, Problems, Type, Value};
+use model::{AttributeName, Problem, Problems};
 use planner::{
     backup::{
-        BackupName, Catalogue, Choice, Kms, MANIFEST_FORMAT, Manifest, S3, Sealed, delta, folder,
+        BackupName, Catalogue, Choice, Kms, MANIFEST_FORMAT, Manifest, RestoreConfig,
+        RestoreSource, S3, Sealed, delta, folder,
     },
     etcd_cluster::{Desired, Role, admitted},
     name::Name,
 };
-use runtime::{config::attributes::AWS_CREDENTIALS, diagnostics::sentence, values::text};
+use runtime::diagnostics::sentence;
 use store::{Bucket, KmsCiphertext};
 use tokio::sync::OnceCell;
 
 pub(crate) use backup::Backup;
 use backup::{Key, Place, Replay, read_beside};
 
-use crate::backup::{bucket, kms, local_directory};
+use crate::backup::{bucket, local_directory};
 
 /// File extension of encrypted snapshots.
 const SEALED: &str = ".age";
@@ -30,92 +31,14 @@ const SEALED: &str = ".age";
 /// Largest manifest, in bytes.
 const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 
-pub(crate) fn block() -> NestedBlock {
-    let text = |name, description: &str| Attribute::optional(name, Type::String, description);
-    let mut attributes = vec![
-        Attribute::required(
-            "from",
-            Type::String,
-            "The backup to restore. One of:\n- `latest`: the cluster's latest backup in the `s3` \
-             bucket, with any deltas that follow it.\n- The path of a backup in the bucket, such as \
-             `2026/12/20261221T093000Z-0123456789abcdef-hourly.db.age`. Append `@latest` or \
-             `@<revision>` to replay its deltas. The `.kms`, `.enc` \
-             and unencrypted backups of etcd-ansible are also supported.\n- The path of a snapshot on the machine that runs \
-             OpenTofu or Terraform, such as `./snapshot.db`.\n- `member:<key>`, to recover from a \
-             permanent loss of quorum: the member of that node forms a new cluster from its own \
-             data (`force-new-cluster`), and the other members rejoin it.",
-        ),
-        text(
-            "trigger",
-            "Arbitrary string. Changing it triggers a restore, which stops all members and \
-             replaces the cluster's data. All writes since the backup are lost. If it is unset, the backup is restored only when the cluster is created, or has lost all hosts.",
-        ),
-        Attribute::optional(
-            "gone_nodes",
-            Type::list(Type::String),
-            "Keys of nodes whose hosts are permanently lost. The restore skips these nodes and \
-             requires all others to be reachable, because a member that kept running could serve \
-             the old data. A listed host that comes back rejoins the cluster. If all nodes are listed \
-             and have new hosts, the cluster is [restored there](../guides/when-hosts-die.md#all-hosts-are-lost).",
-        ),
-        text(
-            "cluster",
-            "Name of the cluster that was backed up. Default: the `name` of this cluster.",
-        ),
-        text(
-            "identity",
-            "The age private key that decrypts the backup, as written by `age-keygen`. Not needed \
-             for backups that were encrypted with a KMS key or a passphrase.",
-        )
-        .write_only(),
-        text(
-            "passphrase",
-            "The passphrase of a backup that was encrypted with one. For a `.enc` backup of \
-             etcd-ansible, this is its `step_ca_backup_password`.",
-        )
-        .write_only(),
-        Attribute::optional(
-            "stream_through_controller",
-            Type::Bool,
-            "Whether to always send the backup to the hosts over SSH. Otherwise each host first tries \
-             to [download it](../guides/backup-storage.md#how-a-restore-reaches-the-hosts) from the \
-             bucket. Default: `false`.",
-        ),
-        text(
-            "kms_endpoint",
-            "Custom endpoint URL for the KMS API. Default: the AWS endpoint of the key's region.",
-        ),
-        text(
-            "kms_region",
-            "AWS region of the KMS key of an etcd-ansible backup. Other backups record their key's \
-             region. Default: the region of the bucket, or else that of the AWS profile.",
-        ),
-    ];
-    attributes.extend(point_in_time::attributes());
-    let access_key_description =
-        &format!("ID of an access key that can read and list objects. Default: {AWS_CREDENTIALS}.");
-    NestedBlock {
-        name: "restore",
-        nesting: Nesting::Single,
-        block: Block {
-            description:
-                "Restores the cluster's data from a backup, when the cluster is created or when \
-                 `trigger` changes. See [Backup and restore](../guides/backup-and-restore.md)."
-                    .to_owned(),
-            attributes,
-            blocks: vec![
-                bucket::block(access_key_description),
-                kms::credentials_block("kms:Decrypt", AWS_CREDENTIALS),
-            ],
-        },
-    }
-}
+/// The name of the block, in a cluster and in a CA.
+const BLOCK: AttributeName = AttributeName::new("restore");
 
 /// Checks a new or changed block. Validation would also refuse an unused block that an earlier release accepted.
-pub(crate) fn check_change(prior: &Value, planned: &Value) -> Problems {
-    let (mut problems, block) = (Problems::default(), planned.get("restore"));
-    if block != prior.get("restore") {
-        problems.extend_in("restore", bucket::check_ca_certificate(block));
+pub(crate) fn check_change(prior: &RestoreConfig, planned: &RestoreConfig) -> Problems {
+    let mut problems = Problems::default();
+    if let Some(s3) = planned.source.s3.known().filter(|_| planned != prior) {
+        problems.extend_in(BLOCK, bucket::check_ca_certificate(&s3.place));
     }
     problems
 }
@@ -163,25 +86,25 @@ impl Error {
                 format!("{cause} Nothing was changed. {hint}").trim(),
             )
         };
-        diagnostic.at(Path::attribute("restore").member(attribute))
+        diagnostic.at(BLOCK.member(attribute))
     }
 
     /// The summary of the diagnostic, and the attribute of the `restore` block to attach it to.
-    pub(crate) fn headline(&self) -> (&'static str, &'static str) {
+    pub(crate) fn headline(&self) -> (&'static str, AttributeName) {
         const UNDECRYPTABLE: &str = "The backup cannot be decrypted";
         match self {
-            Self::Identity(_) => ("Invalid age identity", "identity"),
+            Self::Identity(_) => ("Invalid age identity", RestoreSource::IDENTITY),
             // Core cannot show the line of an attribute that is not set.
-            Self::NoIdentity(_) | Self::NoPassphrase(_) => (UNDECRYPTABLE, "from"),
-            Self::WrongPassphrase(_) => (UNDECRYPTABLE, "passphrase"),
+            Self::NoIdentity(_) | Self::NoPassphrase(_) => (UNDECRYPTABLE, RestoreConfig::FROM),
+            Self::WrongPassphrase(_) => (UNDECRYPTABLE, RestoreSource::PASSPHRASE),
             Self::Store(error) if error.kind == store::Kind::WrongKey => {
-                (UNDECRYPTABLE, "identity")
+                (UNDECRYPTABLE, RestoreSource::IDENTITY)
             }
             Self::Store(error) if error.kind == store::Kind::Damaged => {
-                ("The backup is corrupt", "from")
+                ("The backup is corrupt", RestoreConfig::FROM)
             }
             Self::Store(_) | Self::Config(_) | Self::Target(_) => {
-                ("The backup is not available", "from")
+                ("The backup is not available", RestoreConfig::FROM)
             }
         }
     }
@@ -251,11 +174,11 @@ impl<'a> Subject<'a> {
 
 /// Finds the backup `from` in the configured locations, and checks that it can be decrypted.
 pub(crate) async fn find(
-    config: &Value,
+    block: &RestoreConfig,
     subject: Subject<'_>,
     from: &str,
 ) -> Result<Backup, Error> {
-    let backup = Box::pin(locate(config, &subject, from)).await?;
+    let backup = Box::pin(locate(block, &subject, from)).await?;
     let salted = matches!(backup.key, Key::Salted(_)).then(|| backup.name.clone());
     let verified = Box::pin(backup.verified()).await;
     verified.map_err(|error| match salted {
@@ -264,22 +187,23 @@ pub(crate) async fn find(
     })
 }
 
-async fn locate(config: &Value, subject: &Subject<'_>, from: &str) -> Result<Backup, Error> {
-    let block = config.get("restore");
-    let s3 = match block.get("s3") {
-        Value::Null => return local(block, from).await,
-        s3 => s3,
-    };
-    let settings = bucket::known(s3)
+async fn locate(block: &RestoreConfig, subject: &Subject<'_>, from: &str) -> Result<Backup, Error> {
+    if block.source.s3.is_null() {
+        return local(block, from).await;
+    }
+    let s3 = block.source.s3.or_default();
+    let settings = s3
+        .place
+        .valid()
         .ok_or_else(|| Error::Config("the restore.s3 block is invalid".to_owned()))?;
-    let credentials = bucket::credentials(s3);
+    let credentials = s3.key.credentials();
     let bucket = Bucket::open(&settings, credentials.as_ref()).await?;
     let keys = Keys {
         block,
         s3: Some(&settings),
     };
-    let cluster = match text(block, "cluster") {
-        Some(name) => Name::parse(&name).map_err(|error| Error::Config(error.to_string()))?,
+    let cluster = match block.cluster.known() {
+        Some(name) => Name::parse(name).map_err(|error| Error::Config(error.to_string()))?,
         None => subject.name.clone(),
     };
     let folder = folder(&settings.prefix, &cluster);
@@ -400,7 +324,7 @@ fn choose(
 }
 
 /// A backup on the local machine, with its manifest if that is stored next to it.
-async fn local(block: &Value, from: &str) -> Result<Backup, Error> {
+async fn local(block: &RestoreConfig, from: &str) -> Result<Backup, Error> {
     let path = PathBuf::from(from);
     if from == "latest" || !path.is_file() {
         let path = local_directory::resolve(from);
@@ -442,30 +366,34 @@ fn read_manifest(text: &[u8], name: &str) -> Result<Manifest, Error> {
 
 /// The keys that decrypt backups.
 struct Keys<'a> {
-    block: &'a Value,
+    block: &'a RestoreConfig,
     s3: Option<&'a S3>,
 }
 
 impl Keys<'_> {
     async fn kms(&self, key_id: &str) -> Result<store::Kms, store::Error> {
-        let endpoint = text(self.block, "kms_endpoint");
+        let endpoint = self.block.kms_endpoint.cloned();
         let mut settings = Kms::of(key_id, endpoint, self.s3);
         if !key_id.starts_with("arn:") {
-            let region = match text(self.block, "kms_region") {
+            let region = match self.block.kms_region.cloned() {
                 None if self.s3.is_none() => store::default_region().await,
                 region => region,
             };
             settings.region = region.unwrap_or(settings.region);
         }
-        store::Kms::open(&settings, kms::credentials(self.block).as_ref()).await
+        store::Kms::open(&settings, self.block.source.kms_key().as_ref()).await
     }
 
     fn passphrase(&self, name: &str) -> Result<String, Error> {
-        text(self.block, "passphrase").ok_or_else(|| Error::NoPassphrase(name.to_owned()))
+        self.block
+            .source
+            .passphrase
+            .cloned()
+            .ok_or_else(|| Error::NoPassphrase(name.to_owned()))
     }
 
     async fn key(&self, name: &str, sealed: Option<&Sealed>) -> Result<Key, Error> {
-        Ok(match (sealed, text(self.block, "identity")) {
+        Ok(match (sealed, self.block.source.identity.cloned()) {
             (
                 Some(Sealed::Kms {
                     key_id,

@@ -3,16 +3,15 @@
 use std::collections::BTreeSet;
 
 use futures::future::try_join_all;
-use model::{Attribute, Problems, Type, Value};
+use model::Problems;
 use planner::backup::{
-    Catalogue, Choice,
+    Catalogue, Choice, RestoreConfig,
     delta::{Entry, Target},
 };
-use runtime::values::text;
 use store::Bucket;
 
 use super::{
-    Error, Keys, MAX_MANIFEST_BYTES,
+    BLOCK, Error, Keys, MAX_MANIFEST_BYTES,
     backup::{Backup, Place, Replay},
     read_manifest,
 };
@@ -20,85 +19,81 @@ use super::{
 /// The number of deltas that are checked at the same time.
 pub(crate) const CONCURRENT_CHECKS: usize = 16;
 
-pub(super) fn attributes() -> [Attribute; 2] {
-    [
-        Attribute::optional(
-            "to_time",
-            Type::String,
-            "Restores the last recovery point at or before this time, in RFC 3339 format, such as \
-             `2026-12-21T14:03:00+01:00`. Requires a backup schedule with `point_in_time_recovery`. See \
-             [Point-in-time recovery](../guides/point-in-time-recovery.md).",
-        ),
-        Attribute::optional(
-            "to_revision",
-            Type::Number,
-            "Restores the data as it was at exactly this etcd revision. Requires a backup schedule with \
-             `point_in_time_recovery`. Conflicts with `to_time`.",
-        ),
-    ]
-}
-
-fn revision(block: &Value) -> Option<i64> {
-    match block.get("to_revision").plain() {
-        Value::Number(number) => number.as_i64().filter(|revision| *revision > 0),
-        _ => None,
-    }
+fn revision(block: &RestoreConfig) -> Option<i64> {
+    block
+        .to_revision
+        .known()?
+        .as_i64()
+        .filter(|revision| *revision > 0)
 }
 
 /// Validates the target in the `restore` block of a configuration.
-pub(crate) fn check(values: &Value) -> Problems {
-    let (block, mut problems) = (values.get("restore"), Problems::default());
-    let is_set = |name: &&str| !block.get(name).is_null() && !block.get(name).is_unknown();
-    let given: Vec<&str> = ["to_time", "to_revision"]
-        .into_iter()
-        .filter(is_set)
-        .collect();
-    if let Some(time) = text(block, "to_time").filter(|time| Target::time(time).is_none()) {
+pub(crate) fn check(block: &RestoreConfig) -> Problems {
+    let mut problems = Problems::default();
+    let given: Vec<_> = [
+        block.to_time.known().map(|_| RestoreConfig::TO_TIME),
+        block
+            .to_revision
+            .known()
+            .map(|_| RestoreConfig::TO_REVISION),
+    ]
+    .into_iter()
+    .flatten()
+    .collect();
+    if let Some(time) = block
+        .to_time
+        .known()
+        .filter(|time| Target::time(time).is_none())
+    {
         let detail = format!(
             "{time:?} is not in RFC 3339 format. Write the date, the time with seconds, and the offset, as in \
              \"2026-12-21T14:03:00Z\" or \"2026-12-21T15:03:00+01:00\"."
         );
-        problems.error(&["restore", "to_time"], "Invalid time", detail);
+        problems.error(BLOCK.member(RestoreConfig::TO_TIME), "Invalid time", detail);
     }
-    if given.contains(&"to_revision") && revision(block).is_none() {
+    if given.contains(&RestoreConfig::TO_REVISION) && revision(block).is_none() {
         let detail = "restore.to_revision must be a whole number greater than 0.";
-        problems.error(&["restore", "to_revision"], "Invalid revision", detail);
+        problems.error(
+            BLOCK.member(RestoreConfig::TO_REVISION),
+            "Invalid revision",
+            detail,
+        );
     }
-    let from = text(block, "from").unwrap_or_default();
+    let from = block.from.or_default();
     let is_pinned = Target::split(&from).1.is_some();
     let Some(name) = given
         .first()
         .copied()
-        .or_else(|| is_pinned.then_some("from"))
+        .or_else(|| is_pinned.then_some(RestoreConfig::FROM))
     else {
         return problems;
     };
     if given.len() + usize::from(is_pinned) > 1 {
         let detail = "Set only one of to_time, to_revision and a target after @ in from.";
-        problems.error(&["restore", name], "Conflicting restore targets", detail);
+        problems.error(BLOCK.member(name), "Conflicting restore targets", detail);
     }
     let is_other = !from.is_empty() && from != "latest" && !is_pinned && !from.ends_with(".db.age");
-    if block.get("s3").is_null() || is_other {
+    if block.source.s3.is_null() || is_other {
         let detail = "Deltas are stored in the bucket of a backup schedule. Add an s3 block, and set from to \
              \"latest\" or to the path of one of the schedule's snapshots.";
-        problems.error(&["restore", name], "This source has no deltas", detail);
+        problems.error(BLOCK.member(name), "This source has no deltas", detail);
     }
     problems
 }
 
 /// The snapshot that `from` names, and where to stop after it. A target in `from` was chosen by the
 /// plan or by an interrupted restore, so it takes precedence.
-pub(super) fn target<'a>(block: &Value, from: &'a str) -> (&'a str, Option<Target>) {
+pub(super) fn target<'a>(block: &RestoreConfig, from: &'a str) -> (&'a str, Option<Target>) {
     let (from, pinned) = Target::split(from);
     let target = pinned
-        .or_else(|| Target::time(&text(block, "to_time")?))
+        .or_else(|| Target::time(block.to_time.known()?))
         .or_else(|| revision(block).map(Target::Revision))
         .or_else(|| (from == "latest").then_some(Target::Latest));
     (from, target)
 }
 
 /// Whether `from` means a later point with each new backup or delta.
-pub(crate) fn is_moving(block: &Value, from: &str) -> bool {
+pub(crate) fn is_moving(block: &RestoreConfig, from: &str) -> bool {
     target(block, from).1 == Some(Target::Latest)
 }
 
@@ -169,21 +164,26 @@ impl Deltas<'_> {
 
 #[cfg(test)]
 mod tests {
+    use model::{Attr, Number};
+    use planner::backup::S3Download;
+
     use super::*;
 
-    fn block(from: &str, time: Option<&str>, revision: Option<i64>) -> Value {
-        Value::object([
-            ("from", Value::string(from)),
-            ("to_time", Value::optional_string(time)),
-            ("to_revision", revision.map_or(Value::Null, Value::integer)),
-            ("s3", Value::object([("bucket", Value::string("acme"))])),
-        ])
+    fn block(from: &str, time: Option<&str>, revision: Option<i64>) -> RestoreConfig {
+        let mut block = RestoreConfig {
+            from: from.into(),
+            to_time: time.into(),
+            to_revision: revision.map(Number::from).into(),
+            ..RestoreConfig::default()
+        };
+        block.source.s3 = S3Download::default().into();
+        block
     }
 
     #[test]
     fn rejects_a_target_that_is_invalid_or_would_be_ignored() {
-        let summaries = |block: Value| {
-            let problems = check(&Value::object([("restore", block)])).0.into_iter();
+        let summaries = |block: RestoreConfig| {
+            let problems = check(&block).0.into_iter();
             problems
                 .map(|problem| problem.summary)
                 .collect::<Vec<_>>()
@@ -191,7 +191,7 @@ mod tests {
         };
         let time = Some("2026-12-21T14:03:00+01:00");
         for (block, expected) in [
-            (Value::Null, ""),
+            (RestoreConfig::default(), ""),
             (block("member:1", None, None), ""),
             (block("latest", time, None), ""),
             (block("a.db.age", None, Some(7)), ""),
@@ -211,7 +211,7 @@ mod tests {
             assert_eq!(summaries(block), expected);
         }
         let mut local = block("./a.db.age", time, None);
-        local.set("s3", Value::Null);
+        local.source.s3 = Attr::Null;
         assert_eq!(summaries(local), "This source has no deltas");
     }
 

@@ -1,7 +1,10 @@
+use model::Attr;
+use planner::backup::S3Download;
+
 use super::*;
 
-async fn refusal(block: Value, from: &str) -> Error {
-    let config = Value::object([("restore", block)]);
+async fn refusal(from: &str) -> Error {
+    let config = RestoreConfig::default();
     let name = Name::parse("k8s").expect("a name");
     let found = Box::pin(find(&config, Subject::named(&name, ""), from)).await;
     found.err().expect("refused")
@@ -10,15 +13,15 @@ async fn refusal(block: Value, from: &str) -> Error {
 #[test]
 fn an_invalid_ca_certificate_fails_every_plan_that_changes_the_block() {
     let cluster = |trigger| {
-        let s3 = Value::object([
-            ("bucket", Value::unknown()),
-            ("endpoint", Value::string("http://127.0.0.1:9000")),
-            ("ca_certificate", Value::string("ca.pem")),
-        ]);
-        Value::object([("restore", Value::object([("s3", s3), ("trigger", trigger)]))])
+        let (mut block, mut s3) = (RestoreConfig::default(), S3Download::default());
+        s3.place.bucket = Attr::unknown();
+        s3.place.endpoint = "http://127.0.0.1:9000".into();
+        s3.place.ca_certificate = "ca.pem".into();
+        (block.source.s3, block.trigger) = (s3.into(), trigger);
+        block
     };
-    let (unused, triggered) = (cluster(Value::Null), cluster(Value::string("now")));
-    for (prior, planned) in [(&Value::Null, &unused), (&unused, &triggered)] {
+    let (unused, triggered) = (cluster(Attr::Null), cluster("now".into()));
+    for (prior, planned) in [(&RestoreConfig::default(), &unused), (&unused, &triggered)] {
         let problem = &check_change(prior, planned).0[0];
         assert!(problem.is_error());
         assert_eq!(problem.summary, "Invalid CA certificate");
@@ -32,8 +35,7 @@ async fn an_endless_manifest_is_refused() {
     let path = |name: &str| directory.path().join(name);
     std::fs::write(path("a.db.age"), "").expect("written");
     std::os::unix::fs::symlink("/dev/zero", path("a.json")).expect("a link");
-    let block = Value::object([("s3", Value::Null)]);
-    let error = refusal(block, &path("a.db.age").to_string_lossy()).await;
+    let error = refusal(&path("a.db.age").to_string_lossy()).await;
     let message = error.to_string();
     assert!(
         message.ends_with("a.json failed: its size exceeds the limit of 1 MiB"),
@@ -51,14 +53,14 @@ fn errors_about_the_key_point_at_identity() {
     let store = |kind| Error::Store(store::Error::new(kind, "reading a", "b"));
     assert_eq!(
         store(store::Kind::WrongKey).headline(),
-        ("The backup cannot be decrypted", "identity")
+        ("The backup cannot be decrypted", RestoreSource::IDENTITY)
     );
     assert_eq!(
         Error::Identity(store::InvalidIdentity::Empty).headline(),
-        ("Invalid age identity", "identity")
+        ("Invalid age identity", RestoreSource::IDENTITY)
     );
     assert_eq!(
         store(store::Kind::Missing).headline(),
-        ("The backup is not available", "from")
+        ("The backup is not available", RestoreConfig::FROM)
     );
 }

@@ -2,9 +2,12 @@
 
 use std::{error::Error, io::BufReader, path::Path};
 
-use model::Value;
+use model::{Attr, Number};
 use planner::{
-    backup::{Catalogue, Rehearsed, complete, folder, rehearsed},
+    backup::{
+        Catalogue, Rehearsed, RestoreConfig, RestoreSource, S3Download, S3Place, complete, folder,
+        rehearsed,
+    },
     etcd_status::{BackupListing, RecoveryWindow, StoredBackup, Timestamp},
     name::Name,
 };
@@ -15,7 +18,6 @@ use tokio::{
 };
 
 use crate::{
-    backup::bucket,
     clock::now_ms,
     command::{CommandResult, arguments::RecoverArguments},
     restore::{self, Backup, Subject, point_in_time},
@@ -26,7 +28,7 @@ type Failure = Box<dyn Error>;
 pub(in crate::command) fn run(arguments: &RecoverArguments) -> CommandResult {
     let (name, config) = (Name::parse(&arguments.cluster)?, config(arguments)?);
     let mut problems = point_in_time::check(&config);
-    let settings = bucket::read(config.get("restore").get("s3")).checked(&mut problems);
+    let settings = config.source.s3.or_default().place.checked(&mut problems);
     if let Some(problem) = problems.0.iter().find(|problem| problem.is_error()) {
         return Err(format!("{}: {}", problem.summary, problem.detail()).into());
     }
@@ -83,46 +85,46 @@ fn explain(error: &restore::Error) -> String {
     }
 }
 
-/// The arguments as a configuration with a `restore` block.
-fn config(arguments: &RecoverArguments) -> Result<Value, Failure> {
-    let text = |text: &Option<String>| Value::optional_string(text.as_deref());
-    let file = |path: &Option<String>| -> Result<Value, Failure> {
+/// The arguments as a `restore` block.
+fn config(arguments: &RecoverArguments) -> Result<RestoreConfig, Failure> {
+    let file = |path: &Option<String>| -> Result<Attr<String>, Failure> {
         let Some(path) = path else {
-            return Ok(Value::Null);
+            return Ok(Attr::Null);
         };
         let bytes = input::read(path, input::TEXT_FILE_BYTES)
             .map_err(|error| format!("reading {path} failed: {error}"))?;
         let content = String::from_utf8(bytes).map_err(|_| format!("{path} is not UTF-8 text"))?;
-        Ok(Value::string(
+        Ok(Attr::from(
             content
                 .trim_start_matches('\u{feff}')
                 .trim_end_matches(['\r', '\n']),
         ))
     };
-    let s3 = Value::object([
-        ("bucket", Value::string(&arguments.bucket)),
-        ("prefix", text(&arguments.prefix)),
-        ("region", text(&arguments.region)),
-        ("endpoint", text(&arguments.endpoint)),
-        (
-            "path_style",
-            arguments.path_style.map_or(Value::Null, Value::Bool),
-        ),
-        ("ca_certificate", file(&arguments.ca_file)?),
-    ]);
-    let block = Value::object([
-        ("from", Value::string(&arguments.from)),
-        ("to_time", text(&arguments.to_time)),
-        (
-            "to_revision",
-            arguments.to_revision.map_or(Value::Null, Value::integer),
-        ),
-        ("identity", file(&arguments.key_file)?),
-        ("passphrase", file(&arguments.passphrase_file)?),
-        ("kms_endpoint", text(&arguments.kms_endpoint)),
-        ("s3", s3),
-    ]);
-    Ok(Value::object([("restore", block)]))
+    let place = S3Place {
+        bucket: arguments.bucket.clone().into(),
+        prefix: arguments.prefix.clone().into(),
+        region: arguments.region.clone().into(),
+        endpoint: arguments.endpoint.clone().into(),
+        path_style: arguments.path_style.into(),
+        ca_certificate: file(&arguments.ca_file)?,
+    };
+    Ok(RestoreConfig {
+        from: arguments.from.clone().into(),
+        to_time: arguments.to_time.clone().into(),
+        to_revision: arguments.to_revision.map(Number::from).into(),
+        source: RestoreSource {
+            identity: file(&arguments.key_file)?,
+            passphrase: file(&arguments.passphrase_file)?,
+            s3: S3Download {
+                place,
+                ..S3Download::default()
+            }
+            .into(),
+            kms_credentials: Attr::Null,
+        },
+        kms_endpoint: arguments.kms_endpoint.clone().into(),
+        ..RestoreConfig::default()
+    })
 }
 
 fn list(catalogue: &Catalogue, limit: usize) -> BackupListing {

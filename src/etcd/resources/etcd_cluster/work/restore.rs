@@ -25,8 +25,12 @@ impl ClusterWork<'_> {
         stops: bool,
     ) -> Result<Ensure, HostError> {
         let from = cluster::backup_to_restore(self.desired, &held(&self.last));
-        let backup =
-            restore::find(self.config, restore::Subject::cluster(self.desired), &from).await;
+        let backup = restore::find(
+            &<planner::backup::RestoreConfig as model::Model>::of(self.config.get("restore")),
+            restore::Subject::cluster(self.desired),
+            &from,
+        )
+        .await;
         let backup = backup.map_err(|error| HostError::refused(error.to_string(), error.hint()))?;
         let unsuitable = match &backup.manifest {
             Some(manifest) => cluster::check_backup(self.desired, manifest),

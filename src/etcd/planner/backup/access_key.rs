@@ -1,0 +1,87 @@
+//! The AWS access key of a block, and the `kms_credentials` blocks.
+
+use formats::backup::Credentials;
+use model::{Attr, Block, Model, Problems};
+
+/// Flatten it with [`AccessKey::described`].
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+pub struct AccessKey {
+    /// ID of an access key.
+    #[tf(optional)]
+    pub access_key_id: Attr<String>,
+    /// Secret access key for `access_key_id`.
+    #[tf(optional, write_only)]
+    pub secret_access_key: Attr<String>,
+}
+
+/// The `kms_credentials` block for writing backups. See [`describe_kms_credentials`].
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+pub struct KmsEncryptKey {
+    #[tf(flatten = AccessKey::described("ID of an access key that has `kms:Encrypt`."))]
+    pub key: AccessKey,
+}
+
+/// The `kms_credentials` block for reading backups. See [`describe_kms_credentials`].
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+pub struct KmsDecryptKey {
+    #[tf(flatten = AccessKey::described("ID of an access key that has `kms:Decrypt`."))]
+    pub key: AccessKey,
+}
+
+/// The description of a `kms_credentials` block. `default` is what an empty block selects.
+pub fn describe_kms_credentials(default: &str) -> String {
+    format!(
+        "Credentials for KMS, if they differ from the bucket's, as for a bucket outside AWS. \
+         An empty block selects {default}."
+    )
+}
+
+impl AccessKey {
+    /// The attributes, with `rights` as the description of `access_key_id`.
+    pub fn described(rights: impl Into<String>) -> Block {
+        Self::block().describe(Self::ACCESS_KEY_ID, rights)
+    }
+
+    /// The key, if both of its parts are known.
+    pub fn credentials(&self) -> Option<Credentials> {
+        Some(Credentials {
+            access_key_id: self.access_key_id.cloned()?,
+            secret_access_key: self.secret_access_key.cloned()?,
+        })
+    }
+
+    /// Rejects an incomplete key, because the SDK would silently fall back to other credentials. Call it only on
+    /// configurations: plans and states contain no secrets.
+    pub fn check(&self) -> Problems {
+        let mut problems = Problems::new();
+        let (given, other) = match (&self.access_key_id, &self.secret_access_key) {
+            (Attr::Known(_), Attr::Null) => (Self::ACCESS_KEY_ID, Self::SECRET_ACCESS_KEY),
+            (Attr::Null, Attr::Known(_)) => (Self::SECRET_ACCESS_KEY, Self::ACCESS_KEY_ID),
+            _ => return problems,
+        };
+        let cause = format!("{given} is set, but {other} is not. Set both or neither.");
+        problems.error(given, "Incomplete access key", cause);
+        problems
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rejects_an_incomplete_access_key() {
+        let refused = |access_key_id, secret_access_key| {
+            AccessKey {
+                access_key_id,
+                secret_access_key,
+            }
+            .check()
+            .has_errors()
+        };
+        let given = || Attr::from("x");
+        assert!(refused(given(), Attr::Null) && refused(Attr::Null, given()));
+        assert!(!refused(given(), given()) && !refused(given(), Attr::unknown()));
+        assert!(!refused(Attr::Null, Attr::Null));
+    }
+}

@@ -1,0 +1,23 @@
+//! The backup formats, and the blocks that say where backups are stored and how they are encrypted.
+
+#![allow(
+    missing_docs,
+    reason = "a flattened field or a block has the description of its model"
+)]
+#![allow(
+    clippy::doc_markdown,
+    reason = "doc comments are the descriptions in the schema"
+)]
+
+mod access_key;
+mod keys;
+mod restore;
+mod s3;
+mod storage;
+
+pub use access_key::{AccessKey, KmsDecryptKey, KmsEncryptKey, describe_kms_credentials};
+pub use formats::backup::*;
+pub use keys::{Keys, Passphrase};
+pub use restore::{CaRestore, RestoreConfig, RestoreSource};
+pub use s3::{S3Download, S3KeylessUpload, S3Place, S3Upload, ServerSideEncryption};
+pub use storage::{Destination, FinalSnapshot, LocalDirectory, Storage};
