@@ -4,7 +4,10 @@ use std::sync::{Arc, Mutex};
 
 use model::{NestedBlock, Problems, Value};
 use runtime::{session::Session, ssh::at_home};
-use tf_plugin::provider::{Action, DataSource, ListResource, Resource};
+use tf_plugin::{
+    Typed,
+    provider::{Action, DataSource, ListResource, Resource},
+};
 
 use crate::{
     config::ssh::{Role, WithSsh},
@@ -108,8 +111,8 @@ impl Etcd {
     pub fn data_sources(&self) -> Vec<Arc<dyn DataSource>> {
         vec![
             Arc::new(EtcdBackups),
-            Arc::new(EtcdStatus(Arc::clone(&self.shared))),
-            Arc::new(EtcdDiscovery(Arc::clone(&self.shared))),
+            Arc::new(Typed::new(EtcdStatus(Arc::clone(&self.shared)))),
+            Arc::new(Typed::new(EtcdDiscovery(Arc::clone(&self.shared)))),
         ]
     }
 

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
+use model::{Attr, AttributeName, List, Model, Path, Problem, Problems, Schema, Value};
 use planner::{
     config::{address, node::NodeConfig},
     etcd_cluster, etcd_step_ca,
     lifecycle::on_hosts::OnHosts as _,
 };
-use runtime::{setup::ready, values::texts};
+use runtime::setup::ready;
 use tf_plugin::provider::{ListResource, Listed};
 
 use super::inventory::{Inventory, node_for_host};
@@ -17,6 +17,19 @@ use crate::{context::Shared, etcd_status::HostAccess, lifecycle::identity};
 
 const GUIDE: &str = "Requires Terraform 1.14 or later. OpenTofu users can run the `discover` command instead. See \
     [Take over an existing cluster](../guides/take-over-an-existing-cluster.md#with-terraform-query).";
+
+/// The `config` block.
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+struct Config {
+    /// Hostnames or IP addresses. The other hosts of each discovered cluster or CA are inspected too.
+    hosts: List<String>,
+    /// Lists only the resources with one of these names. Default: all.
+    #[tf(optional)]
+    names: List<String>,
+}
+
+/// Core's name for the block that has the arguments.
+const CONFIG_BLOCK: AttributeName = AttributeName::new("config");
 
 /// Lists the resources of one type that the ledgers of some hosts record.
 ///
@@ -61,11 +74,13 @@ impl ListOnHosts {
         let problems = inventory.problems.iter();
         let unreachable = bullets(problems.map(|problem| &problem.sentence));
         if !inventory.has_response {
-            diagnostics.error(
-                Path::NONE,
-                format!("Cannot list {plural}: no host is reachable"),
-                format!("{unreachable}Hint: Check hosts, and the ssh block of the provider."),
-            );
+            diagnostics
+                .error(
+                    Path::NONE,
+                    format!("Cannot list {plural}: no host is reachable"),
+                    unreachable.strip_suffix('\n').unwrap_or_default(),
+                )
+                .hint("Check hosts, and the ssh block of the provider.");
         } else if !unreachable.is_empty() {
             diagnostics.warning(Path::NONE, format!("The list of {plural} may be incomplete"), format!("{unreachable}Resources that exist only on these hosts are not listed.")).hint("An import needs \
                      every host in its identity. Remove the unreachable ones from hosts in the import block.");
@@ -93,39 +108,24 @@ impl ListResource for ListOnHosts {
 
     fn schema(&self) -> Schema {
         let plural = self.plural;
-        Schema {
-            version: 0,
-            block: Block {
-                description: format!(
-                    "Lists the {plural} that this provider manages on some hosts, so that `terraform query` can \
-                     generate their configuration and `import` blocks. It logs in with the provider's `ssh` block. \
-                     Unmanaged {plural} and unreachable hosts are reported as warnings.\n\n{GUIDE}"
-                ),
-                attributes: vec![
-                    Attribute::required(
-                        "hosts",
-                        Type::list(Type::String),
-                        "Hostnames or IP addresses. The other hosts of each discovered cluster or CA are inspected too.",
-                    ),
-                    Attribute::optional(
-                        "names",
-                        Type::list(Type::String),
-                        "Lists only the resources with one of these names. Default: all.",
-                    ),
-                ],
-                blocks: Vec::new(),
-            },
-        }
+        let mut schema = Config::schema();
+        schema.block.description = format!(
+            "Lists the {plural} that this provider manages on some hosts, so that `terraform query` can \
+             generate their configuration and `import` blocks. It logs in with the provider's `ssh` block. \
+             Unmanaged {plural} and unreachable hosts are reported as warnings.\n\n{GUIDE}"
+        );
+        schema
     }
 
     async fn validate(&self, config: &Value) -> Problems {
-        let (hosts, place) = (config.get("hosts"), Path::attribute("config"));
-        let is_invalid =
-            |host: &&Value| !host.is_unknown() && !host.as_str().is_some_and(address::is_name);
-        let detail = match hosts.as_list() {
+        let hosts = Config::of(config).hosts;
+        let is_invalid = |host: &&Attr<String>| {
+            !host.is_unknown() && !host.as_deref().is_some_and(address::is_name)
+        };
+        let detail = match hosts.as_deref() {
             None if hosts.is_unknown() => return Problems::new(),
             None | Some([]) => "Set hosts in the config block to at least one host.".to_owned(),
-            Some(hosts) => match hosts.iter().find(is_invalid).map(Value::as_str) {
+            Some(hosts) => match hosts.iter().find(is_invalid).map(Attr::known) {
                 None => return Problems::new(),
                 Some(None) => "hosts must not contain null.".to_owned(),
                 Some(Some(host)) => format!(
@@ -135,7 +135,7 @@ impl ListResource for ListOnHosts {
             },
         };
         let error = Problem::error("Invalid hosts", detail);
-        error.at(place.member("hosts")).into()
+        error.at(CONFIG_BLOCK.member(Config::HOSTS)).into()
     }
 
     async fn list(&self, config: Value) -> (Vec<Listed>, Problems) {
@@ -143,15 +143,17 @@ impl ListResource for ListOnHosts {
             Ok(context) => context,
             Err(diagnostics) => return (Vec::new(), diagnostics),
         };
-        let (hosts, names) = (texts(&config, "hosts"), texts(&config, "names"));
+        let Config { hosts, names } = Config::of(&config);
+        let hosts = hosts.to_vec();
         let nodes: Vec<NodeConfig> = hosts.iter().cloned().map(node_for_host).collect();
         let inventory = Inventory::discover(&HostAccess::from_context(&context), &nodes).await;
         let diagnostics = self.omissions(&inventory, &hosts);
-        let is_unfiltered = config.get("names").is_null();
         let resources = inventory.managed.into_iter();
         let listed = resources
             .filter(|resource| resource.kind == self.kind)
-            .filter(|resource| is_unfiltered || names.contains(&resource.name))
+            .filter(|resource| {
+                names.is_null() || names.elements().any(|name| *name == resource.name)
+            })
             .map(|resource| Listed {
                 display_name: resource.name,
                 identity: identity::of(&resource.values),
