@@ -1,22 +1,68 @@
 //! A client certificate for a key that the provider never sees. Only an apply can reissue it.
 
-use model::Problems;
+use model::{Attr, Model, Problems};
 
 use crate::{
+    config::{
+        cluster_handle::ClusterHandle,
+        descriptions::{CLUSTER_REFERENCE, ID},
+    },
     name::Name,
-    pki::{common_name, issuer::Issuer, renewal::read_lifetime},
+    pki::{common_name, issuer::Issuer, renewal::read_lifetime, revocation},
     timestamp::rfc3339,
 };
 
 /// The `status` of a certificate that needs no apply.
 pub const READY: &str = "ready";
 
-/// The configuration, not yet validated.
-#[derive(Clone, Debug, Default)]
-#[allow(missing_docs, reason = "the fields have the names of the attributes")]
+/// Signs a certificate signing request for a client that is not an SSH host, such as a
+/// [pod](../guides/signed-certificates.md). The private key stays with the client, and the provider sets all names.
+///
+/// ~> **Note:** No timer renews this certificate. Run an apply between `renew_at` and `expires_at`.
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+#[allow(missing_docs, reason = "some descriptions are generated")]
 pub struct Config {
-    pub common_name: Option<String>,
-    pub certificate_lifetime: Option<String>,
+    #[tf(computed, description = ID)]
+    pub id: Attr<String>,
+    #[tf(description = format!("The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"))]
+    pub cluster: Attr<ClusterHandle>,
+    /// PEM-encoded certificate signing request. Only its public key is used, which must be RSA with at least 2048 bits,
+    /// ECDSA on P-256 or P-384, or Ed25519.
+    pub csr: Attr<String>,
+    /// Common name of the certificate, which is the client's etcd user if authentication is enabled. Set it to `""` for
+    /// none. `root` and other names under `etcd.internal` are reserved. Default: `<cluster>.client.etcd.internal`.
+    #[tf(optional)]
+    pub common_name: Attr<String>,
+    /// Lifetime of the certificate, from `1h` to `26280h`. Default: `17520h` (two years).
+    #[tf(optional)]
+    pub certificate_lifetime: Attr<String>,
+    /// Arbitrary string, such as a date. Changing it reissues the certificate.
+    #[tf(optional)]
+    pub renew_trigger: Attr<String>,
+    #[tf(optional, description = revocation::describe(""))]
+    pub revoke_on_destroy: Attr<bool>,
+    #[tf(flatten)]
+    pub issued: Issued,
+}
+
+/// The attributes that change when the certificate is reissued.
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+pub struct Issued {
+    /// The PEM-encoded certificate, followed by the intermediate certificate that signed it.
+    #[tf(computed)]
+    pub certificate: Attr<String>,
+    /// The PEM-encoded root certificate of the cluster's CA.
+    #[tf(computed)]
+    pub root_certificate: Attr<String>,
+    /// When the certificate or its intermediate expires, in RFC 3339 format.
+    #[tf(computed)]
+    pub expires_at: Attr<String>,
+    /// When two thirds of that time have passed, in RFC 3339 format. From then on, an apply reissues the certificate.
+    #[tf(computed)]
+    pub renew_at: Attr<String>,
+    /// `ready`, `renewal is due` or `expired`, as of the last refresh.
+    #[tf(computed)]
+    pub status: Attr<String>,
 }
 
 /// What the CA is to sign, apart from the key and the cluster's name.
@@ -31,10 +77,26 @@ pub struct Desired {
 impl Config {
     /// The checks that need no cluster, which may be unknown at plan time.
     pub fn check(&self, problems: &mut Problems) {
-        if let Some(name) = &self.common_name {
-            common_name::check(name, problems);
-        }
+        common_name::check(self.common_name.as_deref(), problems);
         read_lifetime(self.certificate_lifetime.as_deref(), problems);
+    }
+
+    /// Whether the certificate in `prior` can stay.
+    pub fn keeps_certificate(&self, prior: &Self) -> bool {
+        prior.issued.status.as_deref() == Some(READY) && prior.inputs() == self.inputs()
+    }
+
+    /// The values that determine the certificate. Other changes of the cluster do not affect it.
+    fn inputs(&self) -> [Attr<String>; 6] {
+        let issuer = self.cluster.member(|cluster| &cluster.issuer);
+        [
+            self.csr.clone(),
+            self.common_name.clone(),
+            self.certificate_lifetime.clone(),
+            self.renew_trigger.clone(),
+            self.cluster.member(|cluster| &cluster.client_name),
+            issuer.member(|issuer| &issuer.root_fingerprint),
+        ]
     }
 
     /// Validates the configuration for a cluster and its CA.
@@ -46,7 +108,7 @@ impl Config {
     ) -> Option<Desired> {
         if issuer.is_external() {
             problems.error(
-                &["cluster"],
+                Self::CLUSTER,
                 "The cluster's CA is not managed by this provider",
                 "An external step-ca takes the names from the request and lets its holder renew. \
                  Have that CA sign the request directly.",
@@ -99,7 +161,7 @@ mod tests {
 
     fn refusals(common_name: &str, issuer: &Issuer) -> Vec<String> {
         let config = Config {
-            common_name: Some(common_name.to_owned()),
+            common_name: common_name.into(),
             ..Config::default()
         };
         let mut problems = Problems::default();

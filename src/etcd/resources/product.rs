@@ -102,7 +102,7 @@ impl Etcd {
                 Role::Dependent,
                 &self.shared,
             ),
-            Arc::new(EtcdSignedCertificate(shared())),
+            Arc::new(Typed::new(EtcdSignedCertificate(shared()))),
             Arc::new(EtcdBackupKey),
             WithSsh::wrap(EtcdSnapshot::new(shared()), Role::Snapshot, &self.shared),
         ]
@@ -117,7 +117,9 @@ impl Etcd {
     }
 
     pub fn ephemeral_resources(&self) -> Vec<Arc<dyn DataSource>> {
-        vec![Arc::new(EphemeralCertificate(Arc::clone(&self.shared)))]
+        vec![Arc::new(Typed::new(EphemeralCertificate(Arc::clone(
+            &self.shared,
+        ))))]
     }
 
     pub fn list_resources(&self) -> Vec<Arc<dyn ListResource>> {

@@ -2,8 +2,9 @@
 
 use model::Problems;
 
-use super::desired::Desired;
+use super::{config::Config, desired::Desired};
 use crate::{
+    config::common::Common,
     host::paths,
     lifecycle::{
         admission,
@@ -51,7 +52,7 @@ fn refuse(view: &View, problems: &mut Problems) {
     if desired.is_revocable && !before.is_revocable {
         problems
             .error(
-                &["revoke_on_destroy"],
+                Config::REVOKE_ON_DESTROY,
                 "An existing certificate cannot become revocable",
                 "Its earlier certificates have unknown serial numbers, and their holders can renew \
              them. Nothing was changed.",
@@ -61,11 +62,11 @@ fn refuse(view: &View, problems: &mut Problems) {
              revoke_on_destroy, and switch the services to it.",
             );
     }
-    let names = [("name", before.name.as_str(), desired.name.as_str())].into_iter();
+    let names = [(Common::NAME, before.name.as_str(), desired.name.as_str())].into_iter();
     let paths = before.paths().into_iter().zip(desired.paths());
     let paths = paths.map(|((attribute, old), (_, new))| (attribute, old, new));
     for (attribute, old, new) in names.chain(paths).filter(|(_, old, new)| old != new) {
-        problems.error(&[attribute], format!("{attribute} cannot be changed"), format!("The plan would change it from \"{old}\" to \"{new}\", but services on the hosts \
+        problems.error(attribute, format!("{attribute} cannot be changed"), format!("The plan would change it from \"{old}\" to \"{new}\", but services on the hosts \
                  read the existing files. Nothing was changed.")).hint("Create a second \
                  certificate, switch the services to it, and then destroy this one.");
     }
@@ -80,7 +81,7 @@ fn check_paths_unused(view: &View, problems: &mut Problems) {
         for (attribute, path) in desired.paths().into_iter().filter(|(_, path)| taken(path)) {
             problems
                 .error(
-                    &[attribute],
+                    attribute,
                     format!("{path} already exists on {}", node.host),
                     "The file does not belong to this certificate. Nothing was changed.",
                 )
@@ -100,7 +101,7 @@ fn check_user_exists(view: &View, problems: &mut Problems) {
         let host = view.observed.host(key);
         if user != "root" && host.is_some_and(|host| !host.users.contains(user)) {
             problems.error(
-                &["user"],
+                Config::USER,
                 format!("User {user} does not exist on {}", node.host),
                 "The private key must be owned by the user of the service that reads it. Install \
                  that service first. Nothing was changed.",
@@ -115,7 +116,7 @@ fn check_parents_writable_only_by_root(view: &View, problems: &mut Problems) {
     for (key, node) in &view.desired.nodes {
         if let Some(host) = view.observed.host(key) {
             for (attribute, path) in view.desired.paths() {
-                paths::check_root_only(attribute, path, &node.host, host, problems);
+                paths::check_root_only(attribute.as_str(), path, &node.host, host, problems);
             }
         }
     }
@@ -127,6 +128,7 @@ mod tests {
     use crate::{
         etcd_client_certificate::fixture::{bare, config, desired, host, observation_of, problems},
         observation::facts::{FileFact, HostFacts},
+        pki::trusted_roots::Roots,
     };
 
     fn summaries(stage: Stage, host: HostFacts) -> Vec<String> {
@@ -201,7 +203,9 @@ mod tests {
     #[test]
     fn a_client_cannot_have_the_name_of_a_peer() {
         let mut config = config();
-        config.sans = vec!["0123456789abcdef.k8s.peer.ETCD.internal".to_owned()];
+        config.sans = ["0123456789abcdef.k8s.peer.ETCD.internal"]
+            .into_iter()
+            .collect();
         assert_eq!(problems(&config)[0].summary, "Reserved name in sans");
     }
 
@@ -214,9 +218,21 @@ mod tests {
         } = desired();
         issuer.directory.clear();
         let (mut config, mut problems) = (config(), Problems::default());
-        assert!(Desired::read(&config, cluster.clone(), issuer.clone(), &mut problems).is_some());
-        config.common_name = Some(String::new());
-        assert_eq!(Desired::read(&config, cluster, issuer, &mut problems), None);
+        assert!(
+            Desired::read(
+                &config,
+                cluster.clone(),
+                issuer.clone(),
+                Roots::default(),
+                &mut problems
+            )
+            .is_some()
+        );
+        config.common_name = "".into();
+        assert_eq!(
+            Desired::read(&config, cluster, issuer, Roots::default(), &mut problems),
+            None
+        );
         assert_eq!(
             problems.0[0].summary,
             "An external step-ca requires a common name"

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
+use super::config::{Config, DIRECTORY};
 use crate::{
     config::{
-        node::{self, Node, NodeConfig},
+        common::Common,
+        node::{self, Node},
         suggestion::nearest,
     },
     etcd_cluster::is_reserved,
@@ -25,43 +27,6 @@ pub struct Cluster {
     pub id: String,
     /// The DNS name that its members require in client certificates.
     pub client_name: String,
-}
-
-/// The configuration of a client certificate, not yet validated.
-#[derive(Clone, Debug, Default)]
-#[allow(missing_docs, reason = "some names need no explanation")]
-pub struct Config {
-    /// Name, unique on its hosts.
-    pub name: String,
-    pub nodes: BTreeMap<String, NodeConfig>,
-    /// Owner of the key.
-    pub user: Option<String>,
-    /// Group of the key.
-    pub group: Option<String>,
-    /// Permission bits of the key, octal.
-    pub key_mode: Option<String>,
-    /// The common name; empty for none.
-    pub common_name: Option<String>,
-    /// Additional subject alternative names.
-    pub sans: Vec<String>,
-    /// Lifetime as a Go duration.
-    pub certificate_lifetime: Option<String>,
-    /// Whether timers renew it; `true` by default.
-    pub renewal_timers: Option<bool>,
-    /// Whether a destroy revokes it; `false` by default.
-    pub revoke_on_destroy: Option<bool>,
-    /// A change reissues the certificate.
-    pub renew_trigger: Option<String>,
-    /// The trusted roots, if they are not only the issuer's root.
-    pub trusted_roots: Roots,
-    /// Path of the root certificates.
-    pub ca_file: String,
-    /// Path of the certificate.
-    pub certificate_file: String,
-    /// Path of the key.
-    pub key_file: String,
-    /// The unit to reload after a renewal.
-    pub reload_unit: Option<String>,
 }
 
 /// The validated configuration of a client certificate, with defaults applied.
@@ -112,14 +77,6 @@ pub struct Desired {
     pub record: String,
 }
 
-/// Default directory of the files.
-pub(super) const DIRECTORY: &str = "/etc/etcd-client/ssl";
-
-/// Default paths of root certificate, certificate and key.
-pub fn default_paths(cluster: &str) -> [String; 3] {
-    ["ca.crt", "client.crt", "client.key"].map(|end| format!("{DIRECTORY}/etcd-{cluster}-{end}"))
-}
-
 /// The modes that restrict a key to its owner and group.
 const KEY_MODES: [(&str, u32); 4] = [
     ("0400", 0o400),
@@ -134,23 +91,24 @@ impl Desired {
         config: &Config,
         cluster: Cluster,
         issuer: Issuer,
+        trusted_roots: Roots,
         problems: &mut Problems,
     ) -> Option<Self> {
-        let name = Name::parse(&config.name);
+        let name = Name::parse(&config.common.name.or_default());
         if let Err(error) = &name {
-            problems.error(&["name"], "Invalid name", format!("{error}."));
+            problems.error(Common::NAME, "Invalid name", format!("{error}."));
         }
-        let nodes = node::resolve(&config.nodes, problems);
-        if config.nodes.is_empty() {
+        let nodes = node::resolve(&config.common.nodes, problems);
+        if config.common.nodes.is_empty() {
             problems.error(
-                &["nodes"],
+                Common::NODES,
                 "No nodes",
                 "Add the hosts that need the certificate to nodes.",
             );
         }
-        let user = config.user.clone().unwrap_or_else(|| "root".to_owned());
-        let group = config.group.clone().unwrap_or_else(|| user.clone());
-        for (attribute, name) in [("user", &user), ("group", &group)] {
+        let user = config.user.cloned().unwrap_or_else(|| "root".to_owned());
+        let group = config.group.cloned().unwrap_or_else(|| user.clone());
+        for (attribute, name) in [(Config::USER, &user), (Config::GROUP, &group)] {
             if !system_user::is_name(name) {
                 let detail = format!("\"{name}\" is not a valid system {attribute} name.");
                 problems.error(attribute, format!("Invalid {attribute}"), detail);
@@ -158,7 +116,7 @@ impl Desired {
         }
         if issuer.is_external() && config.common_name.as_deref() == Some("") {
             problems.error(
-                &["common_name"],
+                Config::COMMON_NAME,
                 "An external step-ca requires a common name",
                 "Set common_name to a name, or remove it.",
             );
@@ -168,14 +126,16 @@ impl Desired {
         let common_name = common_name::read(config.common_name.as_deref(), &cluster.name, problems);
         check_sans(config, problems);
         let lifetime_s = read_lifetime(config.certificate_lifetime.as_deref(), problems);
-        check_paths(config, problems);
-        if let Some(unit) = &config.reload_unit {
+        let paths = config.paths_or_defaults(cluster.name.as_str());
+        check_paths(&paths, problems);
+        if let Some(unit) = config.reload_unit.known() {
             check_unit(unit, problems);
         }
-        config.trusted_roots.check(&issuer, problems);
+        trusted_roots.check(&issuer, problems);
         if problems.has_errors() {
             return None;
         }
+        let [ca_file, certificate_file, key_file] = paths.map(|(_, path)| path);
         Some(Self {
             name: name.ok()?,
             id: String::new(),
@@ -186,37 +146,37 @@ impl Desired {
             group,
             key_mode: key_mode?,
             common_name,
-            sans: config.sans.clone(),
+            sans: config.sans.to_vec(),
             lifetime_s: lifetime_s?,
-            has_timers: config.renewal_timers.unwrap_or(!is_revocable),
+            has_timers: config.renewal_timers.cloned().unwrap_or(!is_revocable),
             is_revocable,
-            renew_trigger: config.renew_trigger.clone(),
-            trusted_roots: config.trusted_roots.clone(),
+            renew_trigger: config.renew_trigger.cloned(),
+            trusted_roots,
             replaced: Vec::new(),
-            ca_file: config.ca_file.clone(),
-            certificate_file: config.certificate_file.clone(),
-            key_file: config.key_file.clone(),
-            reload_unit: config.reload_unit.clone(),
+            ca_file,
+            certificate_file,
+            key_file,
+            reload_unit: config.reload_unit.cloned(),
             is_changed: false,
             record: String::new(),
         })
     }
 
     /// Its paths, each with the attribute that sets it.
-    pub(super) fn paths(&self) -> [(&'static str, &str); 3] {
+    pub(super) fn paths(&self) -> [(AttributeName, &str); 3] {
         [
-            ("ca_file", &self.ca_file),
-            ("certificate_file", &self.certificate_file),
-            ("key_file", &self.key_file),
+            (Config::CA_FILE, &self.ca_file),
+            (Config::CERTIFICATE_FILE, &self.certificate_file),
+            (Config::KEY_FILE, &self.key_file),
         ]
     }
 }
 
 fn check_sans(config: &Config, problems: &mut Problems) {
-    node::check_sans(&["sans"], &config.sans, problems);
-    for san in config.sans.iter().filter(|san| is_reserved(san)) {
+    node::check_sans(&[Config::SANS.as_str()], &config.sans.to_vec(), problems);
+    for san in config.sans.elements().filter(|san| is_reserved(san)) {
         problems.error(
-            &["sans"],
+            Config::SANS,
             "Reserved name in sans",
             format!(
                 "{san} would let this host impersonate a member, a CA, or a client of another \
@@ -227,19 +187,19 @@ fn check_sans(config: &Config, problems: &mut Problems) {
 }
 
 fn read_revocable(config: &Config, issuer: &Issuer, problems: &mut Problems) -> bool {
-    let is_revocable = config.revoke_on_destroy == Some(true);
+    let is_revocable = config.revoke_on_destroy.is_true();
     let why = "step-ca would renew a stolen copy under a serial number that cannot be revoked.";
     if is_revocable && issuer.is_external() {
         let summary = "revoke_on_destroy requires an etcd_step_ca";
         problems.error(
-            &["revoke_on_destroy"],
+            Config::REVOKE_ON_DESTROY,
             summary,
             format!("The external {why}"),
         );
     }
-    if is_revocable && config.renewal_timers == Some(true) {
+    if is_revocable && config.renewal_timers.is_true() {
         problems.error(
-            &["renewal_timers"],
+            Config::RENEWAL_TIMERS,
             "A revocable certificate cannot have renewal timers",
             format!("Otherwise {why} Remove renewal_timers; an apply reissues it when it is due."),
         );
@@ -255,7 +215,7 @@ fn read_mode(text: Option<&str>, problems: &mut Problems) -> Option<u32> {
         let near = nearest(text, modes);
         let near = near.map_or_else(String::new, |near| format!(" Did you mean {near}?"));
         problems.error(
-            &["key_mode"],
+            Config::KEY_MODE,
             "Invalid key mode",
             format!(
                 "\"{text}\" is not one of {}. Only the owner, and optionally the group, may read \
@@ -267,15 +227,10 @@ fn read_mode(text: Option<&str>, problems: &mut Problems) -> Option<u32> {
     mode.map(|(_, mode)| *mode)
 }
 
-fn check_paths(config: &Config, problems: &mut Problems) {
-    let paths = [
-        ("ca_file", &config.ca_file),
-        ("certificate_file", &config.certificate_file),
-        ("key_file", &config.key_file),
-    ];
+fn check_paths(paths: &[(AttributeName, String)], problems: &mut Problems) {
     for (index, (attribute, path)) in paths.iter().enumerate() {
         let near = format!("{DIRECTORY}/{attribute}");
-        if !paths::check(attribute, path, "Renewal", &near, problems) {
+        if !paths::check(attribute.as_str(), path, "Renewal", &near, problems) {
             continue;
         }
         if paths[..index].iter().any(|(_, other)| other == path) {
@@ -295,7 +250,7 @@ fn check_unit(unit: &str, problems: &mut Problems) {
         let detail = format!(
             "\"{unit}\" is not the name of a systemd service, such as \"haproxy.service\"."
         );
-        problems.error(&["reload_unit"], "Invalid unit", detail);
+        problems.error(Config::RELOAD_UNIT, "Invalid unit", detail);
     }
 }
 
@@ -315,7 +270,7 @@ mod tests {
     fn rejects_unsafe_key_modes_and_unusable_paths() {
         assert_eq!(summaries(|_| {}), Vec::<String>::new());
         for mode in ["0644", "400", "rw"] {
-            let found = summaries(|config| config.key_mode = Some(mode.to_owned()));
+            let found = summaries(|config| config.key_mode = mode.into());
             assert_eq!(found, ["Invalid key mode"]);
         }
         for (path, expected) in [
@@ -325,7 +280,7 @@ mod tests {
             ("/root/etcd.crt", "Unusable directory"),
             ("/etc/etcd-client/ssl/etcd-k8s-ca.crt", "Duplicate path"),
         ] {
-            let found = summaries(|config| path.clone_into(&mut config.certificate_file));
+            let found = summaries(|config| config.certificate_file = path.into());
             assert_eq!(found, [expected], "{path}");
         }
     }
@@ -333,8 +288,8 @@ mod tests {
     #[test]
     fn a_revocable_certificate_has_no_timers() {
         let found = summaries(|config| {
-            config.revoke_on_destroy = Some(true);
-            config.renewal_timers = Some(true);
+            config.revoke_on_destroy = true.into();
+            config.renewal_timers = true.into();
         });
         assert_eq!(
             found,
@@ -344,7 +299,7 @@ mod tests {
 
     #[test]
     fn rejects_reserved_names_in_sans() {
-        let with = |san: &str| summaries(|config| config.sans = vec![san.to_owned()]);
+        let with = |san: &str| summaries(|config| config.sans = [san].into_iter().collect());
         assert_eq!(with("api1.example"), Vec::<String>::new());
         for san in ["events.client.etcd.internal", "main.ca.etcd.internal"] {
             assert_eq!(with(san), ["Reserved name in sans"], "{san}");
@@ -353,7 +308,7 @@ mod tests {
 
     #[test]
     fn reload_unit_must_be_a_plain_service_name() {
-        let with = |unit: &str| summaries(|config| config.reload_unit = Some(unit.to_owned()));
+        let with = |unit: &str| summaries(|config| config.reload_unit = unit.into());
         assert_eq!(with("haproxy@a.service"), Vec::<String>::new());
         for unit in ["haproxy", ".service", "a b.service", "--now.service"] {
             assert_eq!(with(unit), ["Invalid unit"], "{unit}");

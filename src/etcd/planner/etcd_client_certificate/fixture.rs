@@ -3,11 +3,12 @@
 use model::{Problem, Problems};
 
 use super::{
-    Cluster, Config, Desired, Manifest, default_paths,
+    Cluster, Config, Desired, Manifest,
     install::{files, subject, units},
 };
 pub(super) use crate::fixture::bare;
 use crate::{
+    config::common::Common,
     fixture::{issuer, key, node, running, written},
     host::rendered_file::sha256,
     name::Name,
@@ -15,6 +16,7 @@ use crate::{
         facts::{CertificateFact, Fact, HostFacts, OwnerFact},
         observed::Observed,
     },
+    pki::trusted_roots::Roots,
 };
 
 fn name(text: &str) -> Name {
@@ -22,13 +24,12 @@ fn name(text: &str) -> Name {
 }
 
 pub(super) fn config() -> Config {
-    let [ca_file, certificate_file, key_file] = default_paths("k8s");
     Config {
-        name: "apiserver".to_owned(),
-        nodes: [("1".to_owned(), node("10.0.2.11"))].into(),
-        ca_file,
-        certificate_file,
-        key_file,
+        common: Common {
+            name: "apiserver".into(),
+            nodes: [("1".to_owned(), node("10.0.2.11"))].into_iter().collect(),
+            ..Common::default()
+        },
         ..Config::default()
     }
 }
@@ -40,7 +41,7 @@ fn read(config: &Config) -> (Option<Desired>, Problems) {
         client_name: "0123456789abcdef.k8s.client.etcd.internal".to_owned(),
     };
     let mut problems = Problems::default();
-    let desired = Desired::read(config, cluster, issuer(), &mut problems);
+    let desired = Desired::read(config, cluster, issuer(), Roots::default(), &mut problems);
     (desired, problems)
 }
 

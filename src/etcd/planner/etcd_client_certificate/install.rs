@@ -1,6 +1,6 @@
 //! The files and units of a client certificate.
 
-use super::desired::{DIRECTORY, Desired};
+use super::{config::DIRECTORY, desired::Desired};
 use crate::{
     etcd_cluster::{Subject, names, split_sans},
     host::{

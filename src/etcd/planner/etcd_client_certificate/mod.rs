@@ -1,6 +1,7 @@
 //! Client certificates for hosts that use a cluster, such as those of API servers.
 
 mod checks;
+mod config;
 mod desired;
 mod findings;
 #[cfg(test)]
@@ -11,7 +12,8 @@ mod resource;
 mod step;
 
 pub use checks::View;
-pub use desired::{Cluster, Config, Desired, default_paths};
+pub use config::Config;
+pub use desired::{Cluster, Desired};
 pub use install::{installed, observed_paths, reload_stem, subject, units};
 pub use plan::{plan, reloaded, renewing};
 pub use step::{Manifest, Step};

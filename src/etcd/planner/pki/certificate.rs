@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use model::Problems;
+use model::{Path, Problems};
 
 use super::name_constraints::NameConstraints;
 
@@ -37,14 +37,19 @@ pub struct Certificate {
 
 impl Certificate {
     /// Refuses the names that this CA may not certify. step-ca would not sign them, and clients of this CA would reject them.
-    pub fn check_names(&self, attribute: &str, names: &[String], problems: &mut Problems) {
+    pub fn check_names(
+        &self,
+        attribute: impl Into<Path>,
+        names: &[String],
+        problems: &mut Problems,
+    ) {
         let refused: BTreeSet<&str> = names
             .iter()
             .map(String::as_str)
             .filter(|name| !self.name_constraints.allows(name))
             .collect();
         if !refused.is_empty() {
-            problems.error(&[attribute], format!("The name constraints of {} do not permit all names", self.subject), format!("Certificates would contain {}. Nothing was changed.", Vec::from_iter(refused).join(", "))).hint("Have the constraints permit these names. In a new \
+            problems.error(attribute, format!("The name constraints of {} do not permit all names", self.subject), format!("Certificates would contain {}. Nothing was changed.", Vec::from_iter(refused).join(", "))).hint("Have the constraints permit these names. In a new \
                      CA or cluster, certificate_domain moves the generated names below your domain, and omits the loopback names.");
         }
     }

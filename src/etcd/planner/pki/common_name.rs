@@ -1,9 +1,17 @@
 //! The common name of a client certificate, which etcd uses as the user name.
 
 use formats::role::{self, ROOT_USER, Role};
-use model::Problems;
+use model::{AttributeName, Problems};
 
 use crate::name::Name;
+
+/// The attribute, in every resource that has it.
+const ATTRIBUTE: AttributeName = AttributeName::new("common_name");
+
+/// The description that the resource and the ephemeral resource `etcd_client_certificate` share.
+pub const DESCRIPTION: &str = "Common name of the certificate. If [authentication](../guides/rbac.md) is enabled, it is the client's etcd user. \
+    Set it to `\"\"` for a certificate without a common name, for a client that logs in with a password. `root` and other \
+    names under `etcd.internal` are reserved. Default: `<cluster>.client.etcd.internal`.";
 
 /// `ub-common-name` of RFC 5280.
 const MAX_LENGTH: usize = 64;
@@ -14,10 +22,10 @@ pub fn read(given: Option<&str>, cluster: &Name, problems: &mut Problems) -> Str
     let default = role::common_name(cluster, Role::Client);
     match given {
         Some(given) if given != default => {
-            check(given, problems);
+            check(Some(given), problems);
             if role::is_reserved(given) {
                 problems.error(
-                    &["common_name"],
+                    ATTRIBUTE,
                     "Reserved common name",
                     format!(
                         "Names under etcd.internal identify members, CAs and the clients of other clusters, so a \
@@ -32,15 +40,16 @@ pub fn read(given: Option<&str>, cluster: &Name, problems: &mut Problems) -> Str
 }
 
 /// The checks that do not depend on the cluster, which may be unknown at plan time.
-pub fn check(given: &str, problems: &mut Problems) {
+pub fn check(given: Option<&str>, problems: &mut Problems) {
+    let Some(given) = given else { return };
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:@".contains(&byte);
     if given == ROOT_USER {
-        problems.error(&["common_name"], "Reserved common name", "The etcd user root is the provider's own identity, so no client certificate can have this name.").hint("For an administrative client, choose another name and give that user the role root in etcd_rbac.");
+        problems.error(ATTRIBUTE, "Reserved common name", "The etcd user root is the provider's own identity, so no client certificate can have this name.").hint("For an administrative client, choose another name and give that user the role root in etcd_rbac.");
     } else if (given.len() > MAX_LENGTH && !role::is_reserved(given))
         || !given.bytes().all(is_plain)
     {
         problems.error(
-            &["common_name"],
+            ATTRIBUTE,
             "Invalid common name",
             format!(
                 "{given:?} is not a valid common name. Use at most {MAX_LENGTH} ASCII letters, digits and the \

@@ -2,9 +2,12 @@
 
 use std::net::IpAddr;
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
 use crate::config::address;
+
+/// The attribute that clusters and CAs share.
+const DOMAIN: AttributeName = AttributeName::new("certificate_domain");
 
 /// A set of names. Email addresses and URIs are left out, because no certificate of this provider has one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,11 +84,7 @@ pub(crate) fn check_domain(domain: Option<&str>, problems: &mut Problems) {
         let detail = format!(
             "Use a lowercase DNS name of at most 150 characters, such as corp.example, instead of {domain:?}."
         );
-        problems.error(
-            &["certificate_domain"],
-            "Invalid certificate_domain",
-            detail,
-        );
+        problems.error(DOMAIN, "Invalid certificate_domain", detail);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Certificate renewal by systemd timers: their units, their interval, and when a renewal is
 //! overdue.
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
 use crate::{
     config::duration, host::rendered_file::RenderedFile, observation::facts::CertificateFact,
@@ -165,6 +165,9 @@ pub(crate) fn unrenewable(
     })
 }
 
+/// The attribute, in every resource that has it.
+const LIFETIME: AttributeName = AttributeName::new("certificate_lifetime");
+
 /// The default lifetime limits in the CA's claims, in seconds.
 const LIFETIMES: (u64, u64) = (3_600, 26_280 * 3_600);
 
@@ -175,7 +178,7 @@ pub(crate) fn read_lifetime(text: Option<&str>, problems: &mut Problems) -> Opti
     let allowed = seconds.filter(|seconds| (LIFETIMES.0..=LIFETIMES.1).contains(seconds));
     if allowed.is_none() {
         problems.error(
-            &["certificate_lifetime"],
+            LIFETIME,
             "Invalid lifetime",
             format!("\"{text}\" is not a duration between \"1h\" and \"26280h\"."),
         );

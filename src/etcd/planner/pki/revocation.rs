@@ -7,9 +7,20 @@ use formats::{
     quorum::Quorum,
     revocation::{OPTION, list_path},
 };
-use model::Problems;
+use model::{AttributeName, Problems};
 
 use crate::name::Name;
+
+/// The attribute that asks for a revocation, in every resource that has it.
+pub const ATTRIBUTE: AttributeName = AttributeName::new("revoke_on_destroy");
+
+/// The description of [`ATTRIBUTE`], with a `note` before the default.
+pub(crate) fn describe(note: &str) -> String {
+    format!(
+        "Whether destroying this resource [revokes](../guides/revocation.md) every certificate \
+         that it has issued. The cluster must set `certificate_revocation`. {note}Default: `false`."
+    )
+}
 
 /// What a revocation achieved on a member's host.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +50,6 @@ impl Delivery {
 /// The errors and warnings about the deliveries, by host. A majority must have the revocation, so
 /// that it survives every loss that the cluster survives.
 pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery>) -> Problems {
-    let place = ["revoke_on_destroy"];
     let hosts = |expected: &Delivery| -> Vec<&str> {
         let found = deliveries.iter().filter(|(_, found)| *found == expected);
         found.map(|(host, _)| host.as_str()).collect()
@@ -54,7 +64,7 @@ pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery
     let instead = "To destroy it without revoking it, apply revoke_on_destroy = false first.";
     let mut problems = Problems::default();
     if !absent.is_empty() {
-        problems.warning(&place, format!("The revocation found no member of cluster {cluster} on some hosts"), format!("Serial number {serial:016x} was not revoked on {}. If the members have moved to \
+        problems.warning(ATTRIBUTE, format!("The revocation found no member of cluster {cluster} on some hosts"), format!("Serial number {serial:016x} was not revoked on {}. If the members have moved to \
                  other hosts, they may still accept the certificate.", absent.join(", "))).hint(format!("Unless the cluster was \
                  destroyed, add the line {serial:016x} to {} on a current member's host, and apply \
                  the cluster.", list_path(cluster)));
@@ -62,7 +72,7 @@ pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery
     if !ignored.is_empty() {
         problems
             .error(
-                &place,
+                ATTRIBUTE,
                 format!("Cluster {cluster} does not check for revoked certificates"),
                 format!(
                     "The members on {} still accept the certificate, which stays in the \
@@ -79,12 +89,12 @@ pub fn judge(cluster: &Name, serial: u64, deliveries: &BTreeMap<String, Delivery
     } else if !Quorum::of(deliveries.len()).is_met_by(enforced.len()) {
         let no_member = absent.iter().map(|host| format!("{host}: no member"));
         let missed: Vec<String> = failed.iter().cloned().chain(no_member).collect();
-        problems.error(&place, format!("The revocation did not reach a majority of cluster {cluster}"), format!("{}. The certificate stays in the state.", missed.join("; "))).hint(format!("Destroy it again when those \
+        problems.error(ATTRIBUTE, format!("The revocation did not reach a majority of cluster {cluster}"), format!("{}. The certificate stays in the state.", missed.join("; "))).hint(format!("Destroy it again when those \
                  hosts are reachable. If the members have changed, first apply the certificate with \
                  the cluster's current `cluster` value. {instead}"));
     } else if !failed.is_empty() {
         problems.warning(
-            &place,
+            ATTRIBUTE,
             format!("The revocation did not reach every member of cluster {cluster}"),
             format!(
                 "{}. Those members accept the certificate until the next apply of the cluster \

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
 use crate::{host::rendered_file::sha256, name::Name, pki::issuer::Issuer};
+
+/// The attribute, in every resource that has it.
+pub const ATTRIBUTE: AttributeName = AttributeName::new("trusted_roots");
 
 /// The file name suffix of the bundle on a member's host.
 pub const FILE_END: &str = "-trusted-roots.crt";
@@ -39,7 +42,7 @@ impl Roots {
         let root = issuer.fingerprint.as_ref();
         if self.is_set() && root.is_some_and(|root| !self.0.contains_key(root)) {
             problems.error(
-                &["trusted_roots"],
+                ATTRIBUTE,
                 format!(
                     "trusted_roots does not include the root of CA {}",
                     issuer.name

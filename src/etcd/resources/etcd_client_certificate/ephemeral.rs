@@ -5,94 +5,86 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::{Consumer, SignRequest};
-use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
-use planner::{config::duration, pki::common_name};
-use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
-use runtime::{
-    computed, config::attributes::CLUSTER_REFERENCE, diagnostics, setup::ready, values::text,
+use model::{Attr, Model, Problem, Problems, Schema, field::Field as _};
+use planner::{
+    config::{cluster_handle::ClusterHandle, descriptions::CLUSTER_REFERENCE, duration},
+    pki::common_name,
 };
+use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
+use runtime::{diagnostics, setup::ready};
 use tf_plugin::provider::DataSource;
 
-use super::{config::check_common_name, schema};
 use crate::{
-    config::{cluster_handle, cluster_type::handle_type},
-    context::Shared,
-    pki::issuance,
-    remote::hosts::Hosts,
+    config::cluster_handle, context::Shared, pki::issuance, remote::hosts::Hosts,
     x509::root_certificate,
 };
 
 pub(crate) struct EphemeralCertificate(pub(crate) Arc<Shared>);
 
+/// Issues a short-lived client certificate for use by other providers and provisioners in the same run. Neither the
+/// certificate nor its private key is stored in the state or the plan, and the certificate cannot be renewed.
+///
+/// ~> **Note:** Every plan and every apply requests a new certificate, so the CA's active node must be reachable
+/// over SSH.
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+pub(crate) struct Config {
+    #[tf(description = format!("The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"))]
+    cluster: Attr<ClusterHandle>,
+    #[tf(optional, description = common_name::DESCRIPTION)]
+    common_name: Attr<String>,
+    /// Lifetime of the certificate, from `1m` to `24h`. Default: `1h`.
+    #[tf(optional)]
+    lifetime: Attr<String>,
+    /// The PEM-encoded certificate, followed by the intermediate certificate that signed it.
+    #[tf(computed)]
+    certificate: Attr<String>,
+    /// The PEM-encoded private key.
+    #[tf(computed, sensitive)]
+    private_key: Attr<String>,
+    /// The PEM-encoded root certificate of the cluster's CA.
+    #[tf(computed)]
+    root_certificate: Attr<String>,
+}
+
 #[async_trait]
-impl DataSource for EphemeralCertificate {
+impl DataSource<Config> for EphemeralCertificate {
     fn type_name(&self) -> &'static str {
         "etcd_client_certificate"
     }
 
     fn schema(&self) -> Schema {
-        let pem = |name, description| Attribute::computed(name, Type::String, description);
-        let attributes = vec![
-            Attribute::required(
-                "cluster",
-                handle_type(),
-                &format!("The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"),
-            ),
-            schema::common_name(),
-            Attribute::optional(
-                "lifetime",
-                Type::String,
-                "Lifetime of the certificate, from `1m` to `24h`. Default: `1h`.",
-            ),
-            pem(
-                "certificate",
-                "The PEM-encoded certificate, followed by the intermediate certificate that \
-                 signed it.",
-            ),
-            pem("private_key", "The PEM-encoded private key.").sensitive(),
-            pem(
-                "root_certificate",
-                "The PEM-encoded root certificate of the cluster's CA.",
-            ),
-        ];
-        let description = "Issues a short-lived client certificate for use by other providers and provisioners \
-             in the same run. Neither the certificate nor its private key is stored in the state \
-             or the plan, and the certificate cannot be renewed.\n\n~> **Note:** Every plan and \
-             every apply requests a new certificate, so the CA's active node must be reachable \
-             over SSH.";
+        // Only the CA's hosts are contacted, so unknown SSH settings of the members must not defer the certificate.
+        let mut handle = ClusterHandle::block();
+        handle
+            .attributes
+            .retain(|one| one.name != ClusterHandle::SSH.as_str());
         Schema {
             version: 0,
-            block: Block {
-                description: description.to_owned(),
-                attributes,
-                blocks: Vec::new(),
-            },
+            block: Config::block().adjust(Config::CLUSTER, |cluster| cluster.ty = handle.object()),
         }
     }
 
-    async fn validate(&self, config: &Value) -> Problems {
-        let mut diagnostics = check_common_name(config);
-        diagnostics.extend(lifetime_s(config).err().unwrap_or_default());
+    async fn validate(&self, config: &Config) -> Problems {
+        let mut diagnostics = Problems::new();
+        common_name::check(config.common_name.as_deref(), &mut diagnostics);
+        diagnostics.extend(lifetime_s(&config.lifetime).err().unwrap_or_default());
         diagnostics
     }
 
-    async fn read(&self, mut config: Value) -> (Value, Problems) {
-        if !config.is_wholly_known() {
-            computed::unknown(
-                &mut config,
-                &["certificate", "private_key", "root_certificate"],
-            );
-            return (config, Problems::new());
+    async fn read(&self, mut config: Config) -> (Option<Config>, Problems) {
+        if !config.unknown_inputs().is_empty() {
+            config.mark_computed_unknown();
+            return (Some(config), Problems::new());
         }
         let diagnostics = self.issue(&mut config).await.err();
-        (config, diagnostics.unwrap_or_default())
+        (Some(config), diagnostics.unwrap_or_default())
     }
 }
 
 impl EphemeralCertificate {
-    async fn issue(&self, config: &mut Value) -> Result<(), Problems> {
+    async fn issue(&self, config: &mut Config) -> Result<(), Problems> {
         let mut diagnostics = Problems::new();
-        let given = config.get("cluster");
+        let given = &config.cluster.encode();
         let read = cluster_handle::identify(given, &mut diagnostics).and_then(|cluster| {
             Some((
                 cluster,
@@ -107,14 +99,10 @@ impl EphemeralCertificate {
             );
             Problem::error(summary, diagnostics::sentence(why))
                 .with_hint(diagnostics::sentence(hint))
-                .at(Path::attribute("cluster"))
+                .at(Config::CLUSTER)
         };
         let (issuer, mut problems) = (&handle.issuer, Problems::default());
-        let name = common_name::read(
-            config.get("common_name").as_str(),
-            &cluster.name,
-            &mut problems,
-        );
+        let name = common_name::read(config.common_name.as_deref(), &cluster.name, &mut problems);
         if problems.has_errors() {
             return Err(problems);
         }
@@ -125,7 +113,7 @@ impl EphemeralCertificate {
             csr_pem,
             common_name: name,
             dns_names: vec![cluster.client_name.clone()],
-            lifetime_seconds: lifetime_s(config)?,
+            lifetime_seconds: lifetime_s(&config.lifetime)?,
             consumer: Some(Consumer {
                 name: cluster.name.to_string(),
                 ..Consumer::default()
@@ -149,9 +137,9 @@ impl EphemeralCertificate {
             );
             failed(&why, "restore the CA from its backup.")
         })?;
-        config.set("certificate", Value::string(signed.chain_pem));
-        config.set("private_key", Value::string(key.serialize_pem()));
-        config.set("root_certificate", Value::string(root));
+        config.certificate = signed.chain_pem.into();
+        config.private_key = key.serialize_pem().into();
+        config.root_certificate = root.into();
         Ok(())
     }
 }
@@ -170,15 +158,15 @@ fn new_key(common_name: &str, dns_name: &str) -> Result<(KeyPair, String), rcgen
     Ok((key, request))
 }
 
-fn lifetime_s(config: &Value) -> Result<u32, Problems> {
-    let given = text(config, "lifetime").unwrap_or_else(|| "1h".to_owned());
-    let seconds = duration::milliseconds(&given).and_then(|ms| u32::try_from(ms / 1000).ok());
+fn lifetime_s(lifetime: &Attr<String>) -> Result<u32, Problems> {
+    let given = lifetime.as_deref().unwrap_or("1h");
+    let seconds = duration::milliseconds(given).and_then(|ms| u32::try_from(ms / 1000).ok());
     seconds
         .filter(|seconds| (60..=24 * 3600).contains(seconds))
         .ok_or_else(|| {
             let detail = format!("\"{given}\" is not a duration between \"1m\" and \"24h\".");
             Problem::error("Invalid lifetime", detail)
-                .at(Path::attribute("lifetime"))
+                .at(Config::LIFETIME)
                 .into()
         })
 }
@@ -189,7 +177,7 @@ mod tests {
 
     #[test]
     fn lifetime_is_between_a_minute_and_a_day() {
-        let read = |text| lifetime_s(&Value::object([("lifetime", Value::string(text))])).ok();
+        let read = |text: &str| lifetime_s(&text.into()).ok();
         assert_eq!(
             ["59s", "1m", "24h", "25h", "soon"].map(read),
             [None, Some(60), Some(86_400), None, None]

@@ -2,17 +2,16 @@
 
 mod config;
 mod ephemeral;
-mod schema;
 mod work;
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
-use model::{Problems, Schema, Value};
+use model::{AttributeName, Model as _, Problems, Schema, Value};
 use planner::{
     etcd_client_certificate::{
-        Desired, Step, View, observed_paths, plan, reloaded, renewing, units,
+        Config, Desired, Step, View, observed_paths, plan, reloaded, renewing, units,
     },
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
@@ -39,40 +38,47 @@ pub(crate) struct EtcdClientCertificate;
 impl Kind for EtcdClientCertificate {
     type Desired = Desired;
 
-    const DERIVED: &'static [&'static str] = &["apiserver_flags"];
+    const DERIVED: &'static [&'static str] = &[Config::APISERVER_FLAGS.as_str()];
 
     const POSSIBLE_EFFECT: &'static str = "reissue certificates";
 
     fn schema() -> Schema {
-        schema::schema()
+        Config::schema()
     }
 
     fn read(values: &Value, _archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
-        config::read(values, diagnostics)
+        config::read(&Config::from_value(values, diagnostics), diagnostics)
     }
 
     fn unknown(values: &Value) -> Vec<&'static str> {
-        config::unknown(values)
+        let names = Config::of(values).unknown_inputs();
+        names.into_iter().map(AttributeName::as_str).collect()
     }
 
     fn complete(change: &Change, planned: &mut Value, _archives: &Archives) {
-        config::complete(&change.config, planned);
+        let mut config = Config::of(planned);
+        config.complete(&Config::of(&change.config));
+        *planned = config.to_value();
     }
 
     fn check(values: &Value, _archives: &Archives) -> Problems {
-        let mut diagnostics = config::check_roots(values);
-        diagnostics.extend(config::check_sans(values));
-        diagnostics.extend(revocation::check_cluster(values));
+        let config = Config::of(values);
+        let mut diagnostics = config.check_cluster();
+        diagnostics.extend(revocation::check_cluster(
+            &config.revoke_on_destroy,
+            &config.cluster,
+        ));
         diagnostics
     }
 
-    fn reserve(context: &Context, planned: &Value, read: &Read<Desired>) -> Problems {
-        config::reserve_paths(context, planned, &read.nodes)
+    fn reserve(context: &Context, planned: &Value, _read: &Read<Desired>) -> Problems {
+        config::reserve_paths(context, &Config::of(planned))
     }
 
     fn set_derived(state: &mut Value, _desired: &Desired) {
-        let flags = config::apiserver_flags(state);
-        state.set("apiserver_flags", flags);
+        let mut config = Config::of(state);
+        config.set_apiserver_flags();
+        *state = config.to_value();
     }
 
     fn request(desired: &Desired, _key: &NodeKey, _stage: Stage) -> ObserveRequest {
@@ -111,7 +117,7 @@ impl Kind for EtcdClientCertificate {
         diagnostics: &mut Problems,
     ) {
         if stage == Stage::PlanCreation {
-            diagnostics.extend(config::check_password(&view.desired, config));
+            diagnostics.extend(config::check_password(&view.desired, &Config::of(config)));
         }
         check_joining::<Self>(target, view, diagnostics).await;
     }
@@ -144,7 +150,8 @@ impl Kind for EtcdClientCertificate {
     }
 
     fn check_removal(state: &Value) -> Problems {
-        revocation::announce(state)
+        let state = Config::of(state);
+        revocation::announce(&state.revoke_on_destroy, &state.cluster)
     }
 
     /// Revokes first, because a compromised host may no longer be reachable.
@@ -153,11 +160,18 @@ impl Kind for EtcdClientCertificate {
         _target: &Target<Desired>,
         state: &Value,
     ) -> Result<Problems, Problems> {
-        revocation::revoke(context, state).await
+        let state = Config::of(state);
+        revocation::revoke(
+            context,
+            &state.revoke_on_destroy,
+            &state.cluster,
+            &state.common.id,
+        )
+        .await
     }
 
     fn after_failed_removal(state: &Value) -> Problems {
-        revocation::warn_already_revoked(state)
+        revocation::warn_already_revoked(&Config::of(state).revoke_on_destroy)
     }
 }
 
@@ -180,7 +194,7 @@ impl Steps for EtcdClientCertificate {
     async fn take(job: &Job<'_, Desired>, step: &Step) -> Result<Ensure, HostError> {
         match step {
             Step::Install { node } => work::install(job, node).await,
-            Step::Issue { node } => work::issue(job, node).await,
+            Step::Issue { node } => work::issue(job, &Config::of(job.config), node).await,
             Step::ClaimCreation { node } => job.claim(node).await,
         }
     }

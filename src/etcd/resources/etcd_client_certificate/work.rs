@@ -2,7 +2,7 @@
 
 use host::proto::{Consumer, EnsureRequest, control_unit_request::Verb};
 use planner::{
-    etcd_client_certificate::{Desired, Manifest, installed, reload_stem, subject, units},
+    etcd_client_certificate::{Config, Desired, Manifest, installed, reload_stem, subject, units},
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
@@ -53,7 +53,11 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
 }
 
 /// Generates the key and has the CA sign the certificate.
-pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensure, HostError> {
+pub(super) async fn issue(
+    job: &Job<'_, Desired>,
+    config: &Config,
+    key: &NodeKey,
+) -> Result<Ensure, HostError> {
     let desired = job.desired;
     let order = Order {
         owner: (desired.owner(), &desired.id),
@@ -74,8 +78,8 @@ pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensur
         serial: planner::revocation::serial(&desired.id).filter(|_| desired.is_revocable),
         external_ca: Provisioner::of(
             &desired.issuer,
-            job.config.get("cluster").get("issuer"),
-            job.config,
+            &config.cluster.member(|cluster| &cluster.issuer),
+            &config.issuer_password,
         )?,
     };
     issuance::issue(&job.target.hosts, &job.target.ca, key, order).await

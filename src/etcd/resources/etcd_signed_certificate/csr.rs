@@ -1,7 +1,7 @@
 //! Validates the user's certificate signing request.
 
-use model::{Path, Problem};
-use planner::text::normalize_pem;
+use model::Problem;
+use planner::{etcd_signed_certificate::Config, text::normalize_pem};
 use rustls::pki_types::{CertificateSigningRequestDer, pem::PemObject as _};
 use x509_parser::{certification_request::X509CertificationRequest, prelude::FromDer as _};
 
@@ -13,7 +13,7 @@ const MIN_MODULUS_BYTES: usize = 257;
 /// The request in `text`, as PEM without anything else.
 pub(super) fn read(text: &str) -> Result<String, Problem> {
     parse(text).map_err(|detail| {
-        Problem::error("Invalid certificate signing request", detail).at(Path::attribute("csr"))
+        Problem::error("Invalid certificate signing request", detail).at(Config::CSR)
     })
 }
 

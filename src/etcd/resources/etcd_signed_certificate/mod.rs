@@ -1,38 +1,27 @@
 //! The `etcd_signed_certificate` resource: a client certificate for a certificate signing request.
 
 mod csr;
-mod schema;
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::SignRequest;
-use model::{Path, Problem, Problems, Schema, Value};
+use model::{Model as _, Problem, Problems, Schema, Value, field::Field as _};
 use planner::{
-    etcd_signed_certificate::{Config, READY, Schedule},
+    etcd_signed_certificate::{Config, Issued, READY, Schedule},
     name::Name,
 };
-use runtime::{computed, diagnostics, session::new_id, setup::ready, values::text};
+use runtime::{diagnostics, session::new_id, setup::ready};
 use tf_plugin::provider::{Change, Current, Outcome, Plan, Resource};
 
 use crate::{
     clock::now_ms,
     config::{cluster_handle, issuer_handle::Handle},
     context::Shared,
-    lifecycle::outcome::{created, deleted},
     pki::{issuance, revocation},
     remote::hosts::Hosts,
     x509::{ca_certificate, root_certificate},
 };
-
-/// The attributes that change when the certificate is reissued.
-const ISSUED: [&str; 5] = [
-    "certificate",
-    "root_certificate",
-    "expires_at",
-    "renew_at",
-    "status",
-];
 
 pub(crate) struct EtcdSignedCertificate(pub(crate) Arc<Shared>);
 
@@ -43,26 +32,19 @@ struct Order {
     request: SignRequest,
 }
 
-fn config(values: &Value) -> Config {
-    Config {
-        common_name: text(values, "common_name"),
-        certificate_lifetime: text(values, "certificate_lifetime"),
-    }
-}
-
 /// Reads a configuration, which must be known.
-fn order(values: &Value) -> Result<Order, Problems> {
-    let (handle, mut found) = (values.get("cluster"), Problems::new());
+fn order(config: &Config) -> Result<Order, Problems> {
+    let (handle, mut found) = (&config.cluster.encode(), Problems::new());
     let cluster = cluster_handle::identify(handle, &mut found);
     let read = cluster
         .and_then(|cluster| Some((cluster, cluster_handle::read_issuer(handle, &mut found)?)));
     let (cluster, ca) = read.ok_or(found)?;
     let mut problems = Problems::default();
-    let desired = config(values).read(&cluster.name, &ca.issuer, &mut problems);
-    let desired = desired.ok_or_else(|| problems)?;
+    let desired = config.read(&cluster.name, &ca.issuer, &mut problems);
+    let desired = desired.ok_or(problems)?;
     let request = SignRequest {
         ca_directory: ca.issuer.directory.clone(),
-        csr_pem: csr::read(&text(values, "csr").unwrap_or_default())?,
+        csr_pem: csr::read(&config.csr.or_default())?,
         common_name: desired.common_name,
         dns_names: vec![cluster.client_name],
         lifetime_seconds: desired.lifetime_s,
@@ -77,20 +59,7 @@ fn order(values: &Value) -> Result<Order, Problems> {
     })
 }
 
-/// The values that determine the certificate. Other changes of the cluster do not affect it.
-fn inputs(values: &Value) -> [&Value; 6] {
-    let cluster = values.get("cluster");
-    [
-        values.get("csr"),
-        values.get("common_name"),
-        values.get("certificate_lifetime"),
-        values.get("renew_trigger"),
-        cluster.get("client_name"),
-        cluster.get("issuer").get("root_fingerprint"),
-    ]
-}
-
-fn outcome(state: Value, diagnostics: Problems) -> Outcome {
+fn outcome(state: Option<Config>, diagnostics: Problems) -> Outcome<Config> {
     Outcome {
         state,
         private: Vec::new(),
@@ -100,20 +69,20 @@ fn outcome(state: Value, diagnostics: Problems) -> Outcome {
 }
 
 impl EtcdSignedCertificate {
-    async fn issue(&self, mut state: Value) -> Result<Outcome, Problems> {
+    async fn issue(&self, mut state: Config) -> Result<Outcome<Config>, Problems> {
         let Order {
             cluster,
             ca,
             mut request,
         } = order(&state)?;
-        let id = text(&state, "id").unwrap_or_else(new_id);
+        let id = state.id.cloned().unwrap_or_else(new_id);
         request.serial = planner::revocation::serial(&id).unwrap_or_default();
         let failed = |why: &str, hint: &str| {
             let summary = format!("Cannot sign a client certificate for cluster {cluster}");
 
             Problem::error(summary, diagnostics::sentence(why))
                 .with_hint(diagnostics::sentence(hint))
-                .at(Path::attribute("cluster"))
+                .at(Config::CLUSTER)
         };
         let name = &ca.issuer.name;
         let hosts = Hosts::known(&ready(&self.0.get())?, &ca.nodes)?;
@@ -138,92 +107,108 @@ impl EtcdSignedCertificate {
             return Err(failed(&why, hint).into());
         }
         let chain: String = chain.into_iter().map(|one| one.pem).collect();
-        for (attribute, value) in [
-            ("id", id),
-            ("certificate", chain),
-            ("root_certificate", root),
-            ("expires_at", schedule.expires_at),
-            ("renew_at", schedule.renew_at),
-            ("status", READY.to_owned()),
-        ] {
-            state.set(attribute, Value::string(value));
-        }
-        Ok(outcome(state, Problems::new()))
+        state.id = id.into();
+        state.issued = Issued {
+            certificate: chain.into(),
+            root_certificate: root.into(),
+            expires_at: schedule.expires_at.into(),
+            renew_at: schedule.renew_at.into(),
+            status: READY.into(),
+        };
+        Ok(outcome(Some(state), Problems::new()))
     }
 }
 
 #[async_trait]
-impl Resource for EtcdSignedCertificate {
+impl Resource<Config> for EtcdSignedCertificate {
     fn type_name(&self) -> &'static str {
         "etcd_signed_certificate"
     }
 
     fn schema(&self) -> Schema {
-        schema::schema()
+        Config::schema()
     }
 
-    async fn validate(&self, values: &Value) -> Problems {
+    async fn validate(&self, config: &Config) -> Problems {
         let mut problems = Problems::default();
-        config(values).check(&mut problems);
-        let mut found = problems;
-        if let Some(Err(error)) = values.get("csr").as_str().map(csr::read) {
-            found.push(error);
+        config.check(&mut problems);
+        if let Some(Err(error)) = config.csr.as_deref().map(csr::read) {
+            problems.push(error);
         }
-        found
+        problems
     }
 
     /// Only the refresh reads the clock, so that the plan is the same when the apply repeats it.
-    async fn read(&self, mut current: Current) -> Outcome {
+    async fn read(&self, mut current: Current<Config>) -> Outcome<Config> {
+        let issued = &mut current.state.issued;
         let schedule = Schedule {
-            renew_at: text(&current.state, "renew_at").unwrap_or_default(),
-            expires_at: text(&current.state, "expires_at").unwrap_or_default(),
+            renew_at: issued.renew_at.or_default(),
+            expires_at: issued.expires_at.or_default(),
         };
-        let status = Value::string(schedule.status(now_ms()));
-        current.state.set("status", status);
+        issued.status = schedule.status(now_ms()).into();
         Outcome::unchanged(current, Problems::new())
     }
 
-    async fn plan(&self, change: Change) -> Plan {
-        let (prior, mut planned) = (&change.prior, change.planned);
-        if prior.is_null() {
-            computed::unknown(&mut planned, &["id"]);
+    async fn plan(&self, mut change: Change<Config>) -> Plan<Config> {
+        if change.is_creation() {
+            change.planned.mark_computed_unknown();
+        } else if !change.planned.keeps_certificate(&change.prior) {
+            change.planned.issued.mark_computed_unknown();
         }
-        if prior.get("status").as_str() != Some(READY) || inputs(prior) != inputs(&planned) {
-            computed::unknown(&mut planned, &ISSUED);
-        }
-        let is_known = change.config.is_wholly_known();
-        let refused = is_known.then(|| order(&change.config).err()).flatten();
+        let config = &change.config;
+        let is_known = config.unknown_inputs().is_empty();
+        let refused = is_known.then(|| order(config).err()).flatten();
         let mut found = refused.unwrap_or_default();
-        found.extend(revocation::check_cluster(&change.config));
+        found.extend(revocation::check_cluster(
+            &config.revoke_on_destroy,
+            &config.cluster,
+        ));
         Plan {
-            planned,
+            planned: change.planned,
             private: change.private,
             identity: change.identity,
             diagnostics: found,
         }
     }
 
-    async fn create(&self, change: Change) -> Outcome {
-        created(self.issue(change.planned).await)
+    async fn create(&self, change: Change<Config>) -> Outcome<Config> {
+        let result = self.issue(change.planned).await;
+        result.unwrap_or_else(Outcome::failed)
     }
 
-    async fn update(&self, change: Change) -> Outcome {
-        if change.planned.is_wholly_known() {
-            return outcome(change.planned, Problems::new());
+    async fn update(&self, change: Change<Config>) -> Outcome<Config> {
+        if change.planned.to_value().is_wholly_known() {
+            return outcome(Some(change.planned), Problems::new());
         }
         let result = self.issue(change.planned).await;
-        result.unwrap_or_else(|diagnostics| outcome(change.prior, diagnostics))
+        result.unwrap_or_else(|diagnostics| outcome(Some(change.prior), diagnostics))
     }
 
-    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Problems) {
-        (current.private, revocation::announce(&current.state))
+    async fn plan_delete(&self, current: Current<Config>) -> (Vec<u8>, Problems) {
+        let state = current.state;
+        (
+            current.private,
+            revocation::announce(&state.revoke_on_destroy, &state.cluster),
+        )
     }
 
-    async fn delete(&self, current: Current) -> Outcome {
+    async fn delete(&self, current: Current<Config>) -> Outcome<Config> {
+        let state = &current.state;
         let result = match ready(&self.0.get()) {
-            Ok(context) => revocation::revoke(&context, &current.state).await,
+            Ok(context) => {
+                revocation::revoke(
+                    &context,
+                    &state.revoke_on_destroy,
+                    &state.cluster,
+                    &state.id,
+                )
+                .await
+            }
             Err(diagnostics) => Err(diagnostics),
         };
-        deleted(current, result)
+        match result {
+            Ok(warnings) => outcome(None, warnings),
+            Err(errors) => Outcome::unchanged(current, errors),
+        }
     }
 }

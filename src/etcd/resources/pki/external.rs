@@ -7,10 +7,10 @@ use host::{
     Secret,
     proto::{CaQuery, ExternalCa, ObserveRequest, SignRequest},
 };
-use model::Value;
-use planner::{name::NodeKey, pki::issuer::Issuer};
+use model::Attr;
+use planner::{config::issuer_handle::IssuerHandle, name::NodeKey, pki::issuer::Issuer};
 use provisioner::token::{self, Grant, Signer};
-use runtime::{diagnostics::HostError, values::text};
+use runtime::diagnostics::HostError;
 use rustls::pki_types::{CertificateSigningRequestDer, pem::PemObject as _};
 
 use crate::{clock::now_ms, remote::hosts::Hosts, x509::root_certificate};
@@ -29,16 +29,16 @@ pub(crate) struct Provisioner {
 }
 
 impl Provisioner {
-    /// `None` for a managed CA. `handle` is the `issuer` object, and `config` has the write-only password.
+    /// `None` for a managed CA.
     pub(crate) fn of(
         issuer: &Issuer,
-        handle: &Value,
-        config: &Value,
+        handle: &Attr<IssuerHandle>,
+        password: &Attr<String>,
     ) -> Result<Option<Self>, HostError> {
         if !issuer.is_external() {
             return Ok(None);
         }
-        let password = text(config, "issuer_password").ok_or_else(|| {
+        let password = password.cloned().ok_or_else(|| {
             HostError::refused(
                 format!(
                     "the CA {} requires its provisioner password to sign certificates",
@@ -54,7 +54,7 @@ impl Provisioner {
                 .map(|url| url.trim_end_matches('/').to_owned())
                 .collect(),
             root_fingerprint: issuer.fingerprint.clone().unwrap_or_default(),
-            name: text(handle, "provisioner").unwrap_or_default(),
+            name: handle.member(|handle| &handle.provisioner).or_default(),
             password: Secret::new(password),
         }))
     }

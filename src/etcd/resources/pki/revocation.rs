@@ -4,16 +4,17 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use host::proto::{EnsureRequest, FileQuery, ObserveRequest};
-use model::{Attribute, Path, Problem, Problems, Type, Value};
+use model::{Attr, Path, Problem, Problems, field::Field as _};
 use planner::{
+    config::cluster_handle::ClusterHandle,
     etcd_backup_schedule::Cluster,
     etcd_cluster::names,
     host::item::Item,
     name::NodeKey,
-    pki::revocation::{Delivery, judge},
+    pki::revocation::{ATTRIBUTE, Delivery, judge},
     revocation,
 };
-use runtime::{diagnostics::HostError, values::text};
+use runtime::diagnostics::HostError;
 
 use crate::{
     backup::access,
@@ -24,21 +25,13 @@ use crate::{
 
 const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// `revoke_on_destroy`, whose description ends with `note`.
-pub(crate) fn attribute(note: &str) -> Attribute {
-    let description = format!(
-        "Whether destroying this resource [revokes](../guides/revocation.md) every certificate \
-         that it has issued. The cluster must set `certificate_revocation`. {note}Default: `false`."
-    );
-    Attribute::optional("revoke_on_destroy", Type::Bool, &description)
-}
-
 /// Warns if the cluster would not enforce a revocation. This is not an error, because an existing
 /// certificate cannot become revocable, so it may have to be created before the members can restart.
-pub(crate) fn check_cluster(values: &Value) -> Problems {
-    let cluster = values.get("cluster");
-    let is_off = cluster.as_map().is_some() && cluster.get("certificate_revocation").is_null();
-    if !is_off || values.get("revoke_on_destroy").as_bool() != Some(true) {
+pub(crate) fn check_cluster(on_destroy: &Attr<bool>, cluster: &Attr<ClusterHandle>) -> Problems {
+    let is_off = cluster
+        .known()
+        .is_some_and(|cluster| cluster.certificate_revocation.is_null());
+    if !is_off || !on_destroy.is_true() {
         return Problems::new();
     }
     let detail = "The members do not check for revoked certificates, so destroying or replacing this \
@@ -47,16 +40,16 @@ pub(crate) fn check_cluster(values: &Value) -> Problems {
          restarts its members one at a time.";
     Problem::warning("revoke_on_destroy requires certificate_revocation", detail)
         .with_hint(hint)
-        .at(Path::attribute("revoke_on_destroy"))
+        .at(ATTRIBUTE)
         .into()
 }
 
-/// Announces the revocation in the plan that destroys the resource in `state`.
-pub(crate) fn announce(state: &Value) -> Problems {
-    if state.get("revoke_on_destroy").as_bool() != Some(true) {
+/// Announces the revocation in the plan that destroys a resource.
+pub(crate) fn announce(on_destroy: &Attr<bool>, cluster: &Attr<ClusterHandle>) -> Problems {
+    if !on_destroy.is_true() {
         return Problems::new();
     }
-    let cluster = text(state.get("cluster"), "name").unwrap_or_default();
+    let cluster = cluster.member(|cluster| &cluster.name).or_default();
     let detail = format!(
         "The members of cluster {cluster} will reject every certificate that this resource has issued, \
          including copies. This cannot be undone."
@@ -68,20 +61,25 @@ pub(crate) fn announce(state: &Value) -> Problems {
         .into()
 }
 
-/// Revokes the certificates of the resource in `state`, if it asks for that. Returns warnings.
+/// Revokes the certificates of a resource, if it asks for that. Returns warnings.
 ///
 /// # Errors
 /// The revocation is not in effect, so the resource must stay in the state.
-pub(crate) async fn revoke(context: &Arc<Context>, state: &Value) -> Result<Problems, Problems> {
-    if state.get("revoke_on_destroy").as_bool() != Some(true) {
+pub(crate) async fn revoke(
+    context: &Arc<Context>,
+    on_destroy: &Attr<bool>,
+    cluster: &Attr<ClusterHandle>,
+    id: &Attr<String>,
+) -> Result<Problems, Problems> {
+    if !on_destroy.is_true() {
         return Ok(Problems::new());
     }
-    let id = text(state, "id").unwrap_or_default();
+    let id = id.or_default();
     let serial = revocation::serial(&id).ok_or_else(|| {
         let detail = format!("The ID \"{id}\" in the state is not a serial number.");
         Problem::error("Cannot revoke the certificate", detail)
     })?;
-    let (handle, mut invalid) = (state.get("cluster"), Problems::new());
+    let (handle, mut invalid) = (&cluster.encode(), Problems::new());
     let cluster = cluster_handle::identify(handle, &mut invalid).ok_or(invalid)?;
     let hosts = Hosts::known(context, &ssh::member_nodes(&context.logins, handle)?)?;
     let (hosts, cluster) = (&hosts, &cluster);
@@ -126,8 +124,8 @@ pub(crate) async fn revoke(context: &Arc<Context>, state: &Value) -> Result<Prob
 }
 
 /// The warning for a destroy that failed after [`revoke`] had succeeded.
-pub(crate) fn warn_already_revoked(state: &Value) -> Problems {
-    if state.get("revoke_on_destroy").as_bool() != Some(true) {
+pub(crate) fn warn_already_revoked(on_destroy: &Attr<bool>) -> Problems {
+    if !on_destroy.is_true() {
         return Problems::new();
     }
     let detail = "The revocation preceded the failed removal, and applies on all members except those \

@@ -8,7 +8,7 @@ mod resource;
 pub(crate) use runtime::ssh::{Logins, Settings};
 
 pub(crate) use self::{
-    cluster_handle::{extend_type as extend_cluster_type, member_nodes},
+    cluster_handle::member_nodes,
     host_keys::{apply_stored as apply_stored_host_keys, enforce_all as enforce_pinned_host_keys},
     resource::{Role, WithSsh},
 };

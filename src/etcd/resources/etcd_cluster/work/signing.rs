@@ -67,8 +67,11 @@ impl ClusterWork<'_> {
         let order = Order {
             external_ca: Provisioner::of(
                 &self.desired.issuer,
-                self.config.get("issuer"),
-                self.config,
+                &model::field::Field::decode(
+                    self.config.get("issuer"),
+                    &mut model::Problems::new(),
+                ),
+                &self.config.get("issuer_password").as_str().into(),
             )?,
             ..order(&desired, key, role, &sources)
         };
