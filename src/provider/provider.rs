@@ -5,13 +5,13 @@ use std::sync::{Arc, Mutex};
 use async_trait::async_trait;
 use etcd_resources::Etcd;
 use host::{Dial, HelperSource};
-use model::{Block, Path, Problems, Schema, Value};
+use model::{Block, Model, Path, Problems, Schema, Value};
 use runtime::{
     mutex::held,
     session::Session,
     ssh::{self, Logins},
 };
-use talos_resources::Talos;
+use talos_resources::{Talos, TalosConfig};
 use tf_plugin::provider::{Action, DataSource, Function, ListResource, Provider, Resource};
 
 use crate::helper;
@@ -80,7 +80,7 @@ impl Provider for EtcdProvider {
 
     fn schema(&self) -> Schema {
         let mut blocks = ssh::blocks();
-        blocks.extend(Talos::blocks());
+        blocks.extend(TalosConfig::block().blocks);
         blocks.push(Etcd::block());
         Schema {
             version: 0,
@@ -121,7 +121,7 @@ impl Provider for EtcdProvider {
         if config.is_wholly_known() {
             Logins::read(config, &mut diagnostics);
             Etcd::validate(config, &mut diagnostics);
-            Talos::validate(config, &mut diagnostics);
+            Talos::validate(&TalosConfig::of(config), &mut diagnostics);
         }
         diagnostics
     }
@@ -134,7 +134,7 @@ impl Provider for EtcdProvider {
         self.etcd
             .configure(session.clone(), &config, &mut diagnostics);
         self.talos
-            .configure(session.clone(), &config, &mut diagnostics);
+            .configure(session.clone(), &TalosConfig::of(&config), &mut diagnostics);
         *held(&self.session) = session;
         diagnostics
     }

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use model::{Path, Problem, Problems};
+use model::{Path, Problem, Problems, State};
 use tf_plugin::provider::{Current, Outcome};
 
 use crate::mutex::held;
@@ -59,7 +59,7 @@ pub fn ready<C>(setup: &Setup<C>) -> Result<Arc<C>, Problems> {
 }
 
 /// The unchanged object, with a warning if the provider configuration is unknown.
-pub fn not_read<C>(setup: &Setup<C>, current: Current) -> Outcome {
+pub fn not_read<C, M: State>(setup: &Setup<C>, current: Current<M>) -> Outcome<M> {
     let mut diagnostics = Problems::new();
     if matches!(setup, Setup::Unknown) {
         diagnostics.warning(

@@ -144,9 +144,11 @@ fn moves(step: &Step) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use model::{Attr, List};
+
     use crate::{
         Config, Desired, InstallerConfig, Observed, first_unapproved_step,
-        fixture::{World, config, proxmox, read},
+        fixture::{World, changed, config, proxmox, push, read, target},
         plan,
     };
 
@@ -169,7 +171,10 @@ mod tests {
         let mut world = applied(&config(), &[]);
         let before = world.observe(&read(&config()));
         let mut fewer = config();
-        fewer.proxmox[0].nodes.pop();
+        target(&mut fewer.common, 0)
+            .nodes
+            .known_mut()
+            .and_then(Vec::pop);
         let fewer = read(&fewer);
         assert_eq!(unapproved(&fewer, &before, &world), None);
         world.files.retain(|(_, node, _), _| node != "pve01");
@@ -200,10 +205,9 @@ mod tests {
             step_text.ends_with("replacing the existing one"),
             "{step_text}"
         );
-        let overwriting = read(&Config {
-            overwrite: true,
-            ..config()
-        });
+        let overwriting = read(&changed(config(), |config| {
+            config.common.overwrite = true.into();
+        }));
         assert_eq!(unapproved(&overwriting, &before, &world), None);
     }
 
@@ -213,7 +217,10 @@ mod tests {
             let world = applied(&config(), shared);
             let before = world.observe(&read(&config()));
             let mut more = config();
-            more.proxmox.push(proxmox("local", &["pve04", "pve05"]));
+            push(
+                &mut more.common.proxmox,
+                proxmox("local", &["pve04", "pve05"]),
+            );
             assert_eq!(unapproved(&read(&more), &before, &world), None);
         }
     }
@@ -222,7 +229,7 @@ mod tests {
     fn rejects_a_removal_that_was_not_planned() {
         let mut world = applied(&config(), &["resources"]);
         let mut moved = config();
-        moved.proxmox = vec![proxmox("local", &["pve01"])];
+        moved.common.proxmox = List::from_iter([proxmox("local", &["pve01"])]);
         let moved = read(&moved);
         world.down = ["pve01", "pve02", "pve03"].map(str::to_owned).into();
         let mut before = world.observe(&moved);
@@ -238,8 +245,8 @@ mod tests {
     #[test]
     fn rejects_restoring_a_tag_changed_since_the_plan() {
         let installed = Config {
-            installer: Some(InstallerConfig {
-                repository: "ghcr.io/x/installer".to_owned(),
+            installer: Attr::Known(InstallerConfig {
+                repository: "ghcr.io/x/installer".into(),
                 ..InstallerConfig::default()
             }),
             ..config()

@@ -3,6 +3,7 @@
 use model::Path;
 
 use super::{
+    config::{BuilderConfig, Common, Config, CopyConfig, InstallerConfig, ProxmoxConfig},
     desired::{Desired, Source, Tagged},
     step::{Origin, Step},
 };
@@ -11,25 +12,25 @@ use super::{
 pub fn attribute(desired: &Desired, step: &Step) -> Path {
     let is_copy = matches!(desired.source, Source::Copy(_));
     match step {
-        Step::FetchImage { .. } if is_copy => at(&["source"]),
+        Step::FetchImage { .. } if is_copy => CopyConfig::SOURCE.into(),
         Step::EnsureSchematic { .. }
         | Step::ResolveInstallerDigest { .. }
         | Step::FetchImage {
             origin: Origin::Factory(_) | Origin::Handle,
             ..
-        } => at(&["factory_url"]),
+        } => Config::FACTORY_URL.into(),
         Step::FetchImage {
             origin: Origin::Artifact(_),
             ..
-        } => at(&["artifact_repository"]),
+        } => Config::ARTIFACT_REPOSITORY.into(),
         Step::FetchImage {
             origin: Origin::Path(_),
             ..
         }
         | Step::WriteLocal { .. }
         | Step::AdoptLocal { .. }
-        | Step::RemoveLocal { .. } => at(&["local_file"]),
-        Step::Build { .. } => at(&["builder", "imager"]),
+        | Step::RemoveLocal { .. } => Common::LOCAL_FILE.into(),
+        Step::Build { .. } => Config::BUILDER.member(BuilderConfig::IMAGER),
         Step::AdoptFile(place)
         | Step::Upload { place, .. }
         | Step::DownloadByNode { place, .. } => storage(desired, &place.storage, &place.nodes),
@@ -50,36 +51,33 @@ fn storage(desired: &Desired, id: &str, nodes: &[String]) -> Path {
     let index = desired.targets.iter().position(|target| {
         target.storage == id && nodes.iter().any(|node| target.nodes.contains(node))
     });
-    at(&["proxmox", &index.unwrap_or_default().to_string(), "storage"])
+    ProxmoxConfig::path(index.unwrap_or_default(), ProxmoxConfig::STORAGE)
 }
 
 fn repository(desired: &Desired, place: &Tagged) -> Path {
     if desired.artifact.as_ref() == Some(place) {
-        at(&["artifact_repository"])
+        Config::ARTIFACT_REPOSITORY.into()
     } else {
-        at(&["installer", "repository"])
+        Config::INSTALLER.member(InstallerConfig::REPOSITORY)
     }
-}
-
-fn at(parts: &[&str]) -> Path {
-    parts.into()
 }
 
 #[cfg(test)]
 mod tests {
+    use model::List;
+
     use super::*;
     use crate::{
-        config::Config,
-        fixture::{World, config, proxmox, read},
+        fixture::{World, changed, config, proxmox, read},
         plan,
     };
 
     #[test]
     fn points_to_the_block_that_lists_the_node() {
-        let desired = read(&Config {
-            proxmox: vec![proxmox("local", &["pve01"]), proxmox("local", &["pve02"])],
-            ..config()
-        });
+        let desired = read(&changed(config(), |config| {
+            config.common.proxmox =
+                List::from_iter([proxmox("local", &["pve01"]), proxmox("local", &["pve02"])]);
+        }));
         let mut world = World::new(&[]);
         world.run(&desired);
         world.files.clear();

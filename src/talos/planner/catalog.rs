@@ -6,7 +6,7 @@ use model::Problems;
 use planning::fact::Fact;
 
 use super::{
-    config::Config,
+    config::{Config, OverlayConfig},
     desired::{Desired, Source},
     extension::{Lookup, look_up},
     release::{TalosVersion, missing_version},
@@ -38,14 +38,13 @@ pub fn check_catalog(
     if !check_version(url, version, &catalog.versions, problems) {
         return;
     }
-    let is_raw = config.schematic.is_some();
+    let is_raw = !config.schematic.is_null();
     if let Some(Fact::Known(offered)) = &catalog.extensions {
         for (index, name) in schematic.extensions.iter().enumerate() {
-            let index = index.to_string();
-            let place: &[&str] = if is_raw {
-                &["schematic"]
+            let place = if is_raw {
+                Config::SCHEMATIC.into()
             } else {
-                &["extensions", &index]
+                Config::EXTENSIONS.index(index)
             };
             match look_up(name, offered) {
                 Lookup::Offered => {}
@@ -76,10 +75,10 @@ pub fn check_catalog(
     {
         let near =
             planning::config::suggestion::nearest(overlay, offered.iter().map(String::as_str));
-        let place: &[&str] = if is_raw {
-            &["schematic"]
+        let place = if is_raw {
+            Config::SCHEMATIC.into()
         } else {
-            &["overlay", "name"]
+            Config::OVERLAY.member(OverlayConfig::NAME)
         };
         problems.error(
             place,
@@ -93,7 +92,7 @@ pub fn check_catalog(
     ] {
         if let Some(Fact::Unknown(reason)) = fact {
             problems.warning(
-                &["talos_version"],
+                Config::TALOS_VERSION,
                 format!("Cannot verify the names of {what}"),
                 format!("{url} is unreachable: {reason}. An invalid name will fail during apply."),
             );
@@ -112,7 +111,7 @@ fn check_version(
         Fact::Known(versions) => {
             if let Some(instead) = missing_version(version, versions) {
                 problems.error(
-                    &["talos_version"],
+                    Config::TALOS_VERSION,
                     format!("The factory does not offer Talos {version}"),
                     format!("{url}: {instead}."),
                 );
@@ -121,7 +120,7 @@ fn check_version(
         }
         Fact::Unknown(reason) => {
             problems.warning(
-                &["talos_version"],
+                Config::TALOS_VERSION,
                 "Cannot verify the Talos version and extensions",
                 format!("{url} is unreachable: {reason}. An invalid version or extension will fail during \
                  apply."),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use model::Attr;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -91,6 +92,17 @@ pub enum Transfer {
     Download,
 }
 
+impl Source {
+    /// See [`Desired::artifact_id`].
+    pub(super) fn id(&self) -> String {
+        match self {
+            Self::Factory { id, .. } => id.to_string(),
+            Self::Imager(inputs) => inputs.id(),
+            Self::Copy(handle) => handle.artifact_id.or_default(),
+        }
+    }
+}
+
 impl Desired {
     /// Whether there is a boot image, as opposed to only an installer.
     pub fn has_image(&self) -> bool {
@@ -99,11 +111,7 @@ impl Desired {
 
     /// The schematic ID, or the hash of the imager's inputs.
     pub fn artifact_id(&self) -> String {
-        match &self.source {
-            Source::Factory { id, .. } => id.to_string(),
-            Source::Imager(inputs) => inputs.id(),
-            Source::Copy(handle) => handle.artifact_id.clone(),
-        }
+        self.source.id()
     }
 
     /// `None` unless the source is a factory.
@@ -120,9 +128,10 @@ impl Desired {
         let Variant { version, .. } = &self.variant;
         let name = match &self.source {
             // A handle has no Secure Boot flag, but the file name in its URL shows it.
-            Source::Copy(Handle { url: Some(url), .. }) => {
-                url.rsplit('/').next().unwrap_or_default().to_owned()
-            }
+            Source::Copy(Handle {
+                url: Attr::Known(url),
+                ..
+            }) => url.rsplit('/').next().unwrap_or_default().to_owned(),
             _ => self.variant.fetched_name(self.format),
         };
         format!("{}/{version}/{name}", self.artifact_id())
@@ -176,7 +185,7 @@ impl Desired {
                 Some(format!("{}{path}", url.as_str()))
             }
             Source::Imager(_) => None,
-            Source::Copy(handle) => handle.url.clone(),
+            Source::Copy(handle) => handle.url.cloned(),
         }
     }
 
@@ -202,7 +211,7 @@ impl Desired {
     pub fn installer_image(&self) -> Option<String> {
         match (&self.installer, &self.source) {
             (Some(installer), _) => Some(installer.place.to_string()),
-            (None, Source::Copy(handle)) => handle.installer_image.clone(),
+            (None, Source::Copy(handle)) => handle.installer_image.cloned(),
             (None, _) => self.factory_installer(),
         }
     }
@@ -220,11 +229,11 @@ impl Desired {
     pub fn only_source_path(&self) -> Option<&String> {
         match &self.source {
             Source::Copy(Handle {
-                url: None,
-                oci: None,
+                url: Attr::Null | Attr::Unknown(_),
+                oci: Attr::Null,
                 path,
                 ..
-            }) => path.as_ref(),
+            }) => path.known(),
             _ => None,
         }
     }

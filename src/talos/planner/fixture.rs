@@ -3,30 +3,49 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use formats::digest::sha256;
-use model::{Problem, Problems};
+use model::{Attr, List, Problem, Problems};
 use planning::fact::Fact;
 
 use super::{
-    Absent, BuilderConfig, Bytes, Config, CopyConfig, Desired, Handle, ImagerOutput,
-    InstallerConfig, Observed, ObservedLocalFile, ObservedStorage, ObservedTag, Origin,
-    ProxmoxConfig, Recorded, Source, Step, StepOutcome, VolumeKey, drift, findings::findings,
-    first_unapproved_step, plan, queries, schematic_at, status, tags, wave,
+    Absent, BuilderConfig, Bytes, Common, Config, CopyConfig, Desired, FactoryInputs, Handle,
+    ImagerOutput, InstallerConfig, Observed, ObservedLocalFile, ObservedStorage, ObservedTag,
+    Origin, ProxmoxConfig, Recorded, Source, Step, StepOutcome, VolumeKey, drift,
+    findings::findings, first_unapproved_step, plan, queries, schematic_at, status, tags, wave,
 };
 
 pub(super) fn proxmox(storage: &str, nodes: &[&str]) -> ProxmoxConfig {
     ProxmoxConfig {
-        storage: storage.to_owned(),
-        nodes: nodes.iter().map(|node| (*node).to_owned()).collect(),
-        transfer: None,
+        storage: storage.into(),
+        nodes: nodes.iter().copied().collect(),
+        transfer: Attr::Null,
     }
+}
+
+pub(super) fn changed(mut config: Config, change: impl FnOnce(&mut Config)) -> Config {
+    change(&mut config);
+    config
+}
+
+/// The `proxmox` block at `index`.
+pub(super) fn target(common: &mut Common, index: usize) -> &mut ProxmoxConfig {
+    let blocks = common.proxmox.known_mut().expect("proxmox blocks");
+    blocks[index].known_mut().expect("a known block")
+}
+
+pub(super) fn push<T: Clone>(list: &mut List<T>, element: T) {
+    *list = list.to_vec().into_iter().chain([element]).collect();
 }
 
 /// A factory ISO on three nodes.
 pub(super) fn config() -> Config {
     Config {
-        talos_version: "v1.11.5".to_owned(),
-        extensions: vec!["siderolabs/qemu-guest-agent".to_owned()],
-        proxmox: vec![proxmox("resources", &["pve01", "pve02", "pve03"])],
+        talos_version: "v1.11.5".into(),
+        extensions: List::from_iter(["siderolabs/qemu-guest-agent"]),
+        common: Common {
+            proxmox: List::from_iter([proxmox("resources", &["pve01", "pve02", "pve03"])]),
+            keep_previous: false.into(),
+            ..Common::default()
+        },
         ..Config::default()
     }
 }
@@ -34,19 +53,25 @@ pub(super) fn config() -> Config {
 /// An ISO and an installer from the imager, both in a registry. The ISO is also on one node.
 pub(super) fn imager_config() -> Config {
     Config {
-        talos_version: "v1.11.5".to_owned(),
-        mode: Some("imager".to_owned()),
-        extension_images: vec!["registry.example.org/infra/talos-frr-extension:v1.0.18".to_owned()],
-        builder: Some(BuilderConfig {
-            host: "10.0.0.5".to_owned(),
+        talos_version: "v1.11.5".into(),
+        mode: "imager".into(),
+        extension_images: List::from_iter([
+            "registry.example.org/infra/talos-frr-extension:v1.0.18",
+        ]),
+        builder: Attr::Known(BuilderConfig {
+            host: "10.0.0.5".into(),
             ..BuilderConfig::default()
         }),
-        proxmox: vec![proxmox("local", &["pve01"])],
-        artifact_repository: Some("registry.example.org/infra/talos-images".to_owned()),
-        installer: Some(InstallerConfig {
-            repository: "registry.example.org/infra/talos-frr-installer".to_owned(),
+        artifact_repository: "registry.example.org/infra/talos-images".into(),
+        installer: Attr::Known(InstallerConfig {
+            repository: "registry.example.org/infra/talos-frr-installer".into(),
             ..InstallerConfig::default()
         }),
+        common: Common {
+            proxmox: List::from_iter([proxmox("local", &["pve01"])]),
+            keep_previous: false.into(),
+            ..Common::default()
+        },
         ..Config::default()
     }
 }
@@ -54,7 +79,7 @@ pub(super) fn imager_config() -> Config {
 /// A configuration's diagnostics, one per line: `E` or `W`, attribute, summary and detail.
 pub(super) fn problems(config: &Config) -> String {
     let mut problems = Problems::default();
-    let desired = Desired::read(config, &mut problems);
+    let desired = Desired::read(config, &FactoryInputs::default(), &mut problems);
     assert_eq!(desired.is_none(), problems.has_errors(), "{problems:?}");
     lines(&problems.0)
 }
@@ -77,33 +102,40 @@ pub(super) fn lines(problems: &[Problem]) -> String {
 
 pub(super) fn read(config: &Config) -> Desired {
     let mut problems = Problems::default();
-    Desired::read(config, &mut problems).unwrap_or_else(|| panic!("{}", lines(&problems.0)))
+    Desired::read(config, &FactoryInputs::default(), &mut problems)
+        .unwrap_or_else(|| panic!("{}", lines(&problems.0)))
 }
 
 /// The `image` output of the artifact in `world`.
 pub(super) fn handle(desired: &Desired, world: &World) -> Handle {
     let bytes = world.observe(desired).bytes(desired);
     Handle {
-        artifact_id: desired.artifact_id(),
-        talos_version: desired.variant.version.to_string(),
-        kubernetes_version: None,
-        platform: desired.variant.platform.clone(),
-        architecture: desired.variant.architecture.to_string(),
-        format: desired.format.to_string(),
-        file_name: Some(desired.file_name.clone()),
-        url: desired.image_url(),
-        path: desired.local_file.clone(),
-        sha256: bytes.as_ref().map(|bytes| bytes.sha256.clone()),
-        size_bytes: bytes.map(|bytes| bytes.size_bytes),
-        installer_image: desired.installer_image(),
+        artifact_id: desired.artifact_id().into(),
+        talos_version: desired.variant.version.to_string().into(),
+        kubernetes_version: Attr::Null,
+        platform: desired.variant.platform.clone().into(),
+        architecture: desired.variant.architecture.to_string().into(),
+        format: desired.format.to_string().into(),
+        file_name: desired.file_name.clone().into(),
+        url: desired.image_url().into(),
+        path: desired.local_file.clone().into(),
+        sha256: bytes.as_ref().map(|bytes| bytes.sha256.clone()).into(),
+        size_bytes: bytes
+            .and_then(|bytes| i64::try_from(bytes.size_bytes).ok())
+            .into(),
+        installer_image: desired.installer_image().into(),
         ..Handle::default()
     }
 }
 
 pub(super) fn copy_config(source: Handle) -> CopyConfig {
     CopyConfig {
-        source,
-        proxmox: vec![proxmox("local", &["pve04"])],
+        source: source.into(),
+        common: Common {
+            proxmox: List::from_iter([proxmox("local", &["pve04"])]),
+            keep_previous: false.into(),
+            ..Common::default()
+        },
         ..CopyConfig::default()
     }
 }

@@ -5,7 +5,7 @@
 
 use model::Problems;
 
-use super::{desired::Desired, observed::Observed};
+use super::{config::Common, desired::Desired, observed::Observed};
 
 /// Rejects a configuration that does not describe the imported files. Its apply would write another
 /// image beside them, and leave them unmanaged.
@@ -17,7 +17,7 @@ pub fn check_imported(desired: &Desired, observed: &Observed, problems: &mut Pro
             continue;
         }
         problems.error(
-            &["file_name"],
+            Common::FILE_NAME,
             "The configuration does not match the imported file",
             format!(
                 "{file} was imported, but the configuration puts {} on {}. Restore the arguments \

@@ -34,7 +34,8 @@ pub use approval::first_unapproved_step;
 pub use attribute::attribute;
 pub use catalog::{FactoryCatalog, check_catalog};
 pub use config::{
-    BuilderConfig, Config, CopyConfig, Handle, InstallerConfig, OverlayConfig, ProxmoxConfig,
+    BuilderConfig, Common, Config, CopyConfig, Handle, InstallerConfig, OverlayConfig,
+    ProxmoxConfig,
 };
 pub use desired::{Desired, Installer, Source, Tagged, Target, Transfer};
 pub use extension::{Lookup, look_up};
@@ -55,6 +56,7 @@ pub use plan::{
     sentences, status, tags,
 };
 pub use platform::{Architecture, PLATFORMS, Platform};
+pub use read::FactoryInputs;
 pub use recorded::{
     Recorded, RecordedFile, RecordedImage, RecordedInstaller, RecordedLocal, RecordedTag,
 };

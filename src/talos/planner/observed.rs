@@ -191,7 +191,9 @@ impl Observed {
     /// registry or the record.
     pub fn bytes(&self, desired: &Desired) -> Option<Bytes> {
         if let Source::Copy(handle) = &desired.source
-            && let (Some(sha256), Some(size_bytes)) = (&handle.sha256, handle.size_bytes)
+            && let (Some(sha256), Some(size_bytes)) =
+                (handle.sha256.known(), handle.size_bytes.known())
+            && let Ok(size_bytes) = u64::try_from(*size_bytes)
         {
             return Some(Bytes {
                 sha256: sha256.clone(),

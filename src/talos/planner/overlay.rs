@@ -3,6 +3,7 @@
 use model::Problems;
 
 use super::{
+    config::Config,
     desired::{Desired, Source},
     file::Format,
     platform::Architecture,
@@ -30,7 +31,7 @@ pub fn check_overlay(desired: &Desired, problems: &mut Problems) {
     let architecture = desired.variant.architecture;
     if image.contains(OFFICIAL) && architecture != Architecture::Arm64 {
         problems.error(
-            &["architecture"],
+            Config::ARCHITECTURE,
             "The overlay requires arm64",
             format!(
                 "Overlay {name} is for an arm64 board, which cannot boot an image for \
@@ -45,7 +46,7 @@ pub fn check_overlay(desired: &Desired, problems: &mut Problems) {
         Format::Raw | Format::None => return,
     };
     problems.error(
-        &["image_format"],
+        Config::IMAGE_FORMAT,
         "The overlay requires a raw image",
         format!(
             "{reason}. For overlay {name}, set image_format = \"raw\", or \"none\" to build only \
@@ -56,20 +57,21 @@ pub fn check_overlay(desired: &Desired, problems: &mut Problems) {
 
 #[cfg(test)]
 mod tests {
+    use model::Attr;
+
     use super::*;
     use crate::{
         Config, OverlayConfig,
-        fixture::{config, imager_config, read},
+        fixture::{changed, config, imager_config, read},
     };
 
     /// The attributes that the check rejects.
     fn rejected(base: Config, architecture: &str, format: &str) -> Vec<String> {
-        let desired = read(&Config {
-            architecture: Some(architecture.to_owned()),
-            image_format: Some(format.to_owned()),
-            file_name: None,
-            ..base
-        });
+        let desired = read(&changed(base, |config| {
+            config.architecture = architecture.into();
+            config.image_format = format.into();
+            config.common.file_name = Attr::Null;
+        }));
         let mut problems = Problems::default();
         check_overlay(&desired, &mut problems);
         problems.0.iter().map(|found| found.path.dotted()).collect()
@@ -78,10 +80,11 @@ mod tests {
     #[test]
     fn an_official_overlay_needs_a_raw_image_for_arm64() {
         let board = || Config {
-            extensions: Vec::new(),
+            extensions: Attr::Null,
             schematic: Some(
                 "overlay: {image: siderolabs/sbc-raspberrypi, name: rpi_generic}".to_owned(),
-            ),
+            )
+            .into(),
             ..config()
         };
         let both = ["architecture", "image_format"];
@@ -95,10 +98,10 @@ mod tests {
     #[test]
     fn a_custom_overlay_may_have_any_architecture() {
         let board = || Config {
-            overlay: Some(OverlayConfig {
-                image: "registry.example.org/boards:v1".to_owned(),
-                name: "board".to_owned(),
-                options: std::collections::BTreeMap::new(),
+            overlay: Attr::Known(OverlayConfig {
+                image: "registry.example.org/boards:v1".into(),
+                name: "board".into(),
+                options: Attr::Null,
             }),
             ..imager_config()
         };

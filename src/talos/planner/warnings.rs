@@ -3,7 +3,7 @@
 use model::Problems;
 
 use super::{
-    config::Config,
+    config::{BuilderConfig, Config, InstallerConfig},
     desired::{Desired, Source},
     file::Format,
     release,
@@ -16,7 +16,7 @@ pub(super) fn config(config: &Config, desired: &Desired, problems: &mut Problems
         && let Some(mismatch) = release::mismatch(&desired.variant.version, kubernetes)
     {
         problems.warning(
-            &["kubernetes_version"],
+            Config::KUBERNETES_VERSION,
             "Incompatible Talos and Kubernetes versions",
             mismatch,
         );
@@ -33,7 +33,7 @@ fn unpublished_build(desired: &Desired, problems: &mut Problems) {
     let is_kept = desired.artifact.is_some() || desired.local_file.is_some();
     if matches!(desired.source, Source::Imager(_)) && !desired.targets.is_empty() && !is_kept {
         problems.warning(
-            &["artifact_repository"],
+            Config::ARTIFACT_REPOSITORY,
             "The image is kept on Proxmox storages only",
             "An image cannot be downloaded from a storage, and no two builds have the same bytes. If a file is \
              lost or a node is added, the image is rebuilt and replaced on every storage. Set artifact_repository \
@@ -42,42 +42,32 @@ fn unpublished_build(desired: &Desired, problems: &mut Problems) {
     }
 }
 
-/// The kernel arguments, each with its attribute path.
-fn arguments<'a>(config: &'a Config, desired: &'a Desired) -> Vec<([String; 2], &'a String)> {
-    match &desired.source {
-        Source::Factory { schematic, .. } if config.schematic.is_some() => schematic
-            .kernel_args
-            .iter()
-            .map(|argument| (["schematic".to_owned(), String::new()], argument))
-            .collect(),
-        _ => config
-            .kernel_args
-            .iter()
-            .enumerate()
-            .map(|(index, argument)| (["kernel_args".to_owned(), index.to_string()], argument))
-            .collect(),
-    }
-}
-
 fn kernel_args(config: &Config, desired: &Desired, problems: &mut Problems) {
     let platform = &desired.variant.platform;
-    for ([attribute, index], argument) in arguments(config, desired) {
-        let whole = [attribute.as_str(), index.as_str()];
-        let place = if index.is_empty() {
-            &whole[..1]
-        } else {
-            &whole[..]
+    let (arguments, is_raw) = match &desired.source {
+        Source::Factory { schematic, .. } if !config.schematic.is_null() => {
+            (schematic.kernel_args.clone(), true)
+        }
+        _ => (config.kernel_args.to_vec(), false),
+    };
+    for (index, argument) in arguments.iter().enumerate() {
+        let place = || {
+            if is_raw {
+                Config::SCHEMATIC.into()
+            } else {
+                Config::KERNEL_ARGS.index(index)
+            }
         };
         if let Some(other) = argument.strip_prefix("talos.platform=") {
             if other == platform {
                 problems.warning(
-                    place,
+                    place(),
                     "Redundant talos.platform argument",
                     format!("Images for platform {platform} already set this argument. Remove {argument}."),
                 );
             } else {
                 problems.error(
-                    place,
+                    place(),
                     "talos.platform conflicts with platform",
                     format!(
                         "{argument} would override the image's platform, {platform}, so the \
@@ -91,7 +81,7 @@ fn kernel_args(config: &Config, desired: &Desired, problems: &mut Problems) {
         if argument == "talos.unified_cgroup_hierarchy=0" && desired.variant.version.at_least(1, 11)
         {
             problems.warning(
-                place,
+                place(),
                 "Kernel argument has no effect",
                 "Talos 1.11 and later always use the unified cgroup hierarchy, and only log \
                  this argument. Removing it still changes the image ID.",
@@ -108,7 +98,7 @@ fn bootloader(desired: &Desired, problems: &mut Problems) {
     let is_grub = matches!(chosen, Bootloader::Grub | Bootloader::DualBoot);
     if desired.variant.secure_boot && is_grub {
         problems.error(
-            &["bootloader"],
+            Config::BOOTLOADER,
             "Secure Boot requires sd-boot",
             format!(
                 "Secure Boot images boot with sd-boot, because {} cannot be verified. Set \
@@ -125,7 +115,7 @@ fn bootloader(desired: &Desired, problems: &mut Problems) {
     };
     if chosen != Bootloader::Automatic && !has_effect {
         problems.warning(
-            &["bootloader"],
+            Config::BOOTLOADER,
             "bootloader has no effect",
             "It applies only to disk images, and to ISOs since Talos 1.12. It still changes the \
              schematic ID.",
@@ -135,7 +125,7 @@ fn bootloader(desired: &Desired, problems: &mut Problems) {
         return;
     }
     problems.error(
-        &["overlay"],
+        Config::OVERLAY,
         "Overlays not supported",
         "Overlays require Talos 1.7 or later.",
     );
@@ -152,10 +142,10 @@ fn ineffective_content(config: &Config, desired: &Desired, problems: &mut Proble
         Source::Copy(_) => return,
     };
     let at = |attribute| {
-        if config.schematic.is_some() {
-            ["schematic"]
+        if config.schematic.is_null() {
+            attribute
         } else {
-            [attribute]
+            Config::SCHEMATIC
         }
     };
     let in_installer = desired.variant.secure_boot || desired.variant.version.at_least(1, 10);
@@ -166,7 +156,7 @@ fn ineffective_content(config: &Config, desired: &Desired, problems: &mut Proble
             "The arguments have no effect"
         };
         problems.warning(
-            &at("kernel_args"),
+            at(Config::KERNEL_ARGS),
             "The installer ignores kernel arguments",
             format!(
                 "{effect}. Before Talos 1.10, the installer reads them from \
@@ -176,7 +166,7 @@ fn ineffective_content(config: &Config, desired: &Desired, problems: &mut Proble
     }
     if has_meta && !desired.has_image() {
         problems.warning(
-            &at("meta"),
+            at(Config::META),
             "meta has no effect",
             "Only boot images contain META values, and image_format is \"none\".",
         );
@@ -195,7 +185,7 @@ fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
         && version.at_least(1, 10)
     {
         problems.warning(
-            &["installer", "platform"],
+            Config::INSTALLER.member(InstallerConfig::PLATFORM),
             "Image and installer have different platforms",
             format!(
                 "Since Talos 1.10, the installer sets the platform. A node that boots the \
@@ -209,11 +199,11 @@ fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
     let Source::Imager(inputs) = &desired.source else {
         return;
     };
-    let builder = config.builder.as_ref();
-    let has_base = builder.is_some_and(|builder| builder.base_installer.is_some());
+    let builder = config.builder.known();
+    let has_base = builder.is_some_and(|builder| !builder.base_installer.is_null());
     if has_base && desired.installer.is_none() {
         problems.warning(
-            &["builder", "base_installer"],
+            Config::BUILDER.member(BuilderConfig::BASE_INSTALLER),
             "base_installer has no effect",
             "It is used only to build an installer, and there is no installer block.",
         );
@@ -223,7 +213,7 @@ fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
     let is_other = release::TalosVersion::parse(tag).is_ok_and(|tagged| tagged != *version);
     if is_other {
         problems.warning(
-            &["builder", "imager"],
+            Config::BUILDER.member(BuilderConfig::IMAGER),
             "Imager version differs from talos_version",
             format!(
                 "The imager determines the kernel in the image. {} builds Talos {tag}, but \

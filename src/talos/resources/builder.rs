@@ -7,16 +7,16 @@ use host::proto::{
     BuildImageEvent, BuildImageRequest, OciLayout, ProbeEngineRequest,
     build_image_event::{Event, Phase},
 };
-use model::{Path as Place, Problems};
+use model::Problems;
+use planning::config::node::NodeConfig;
 use runtime::{diagnostics::HostError, executor::Retry, hosts::Hosts};
 use sha2::{Digest, Sha256};
-use talos_planner::{ImagerInputs, ImagerOutput};
+use talos_planner::{BuilderConfig, Config, ImagerInputs, ImagerOutput};
 use tokio::{fs::File, io::AsyncWriteExt};
 use tonic::{Response, Status};
 
 use super::{
     cache::{self, Fetched, IMAGE_LIMIT_BYTES},
-    config::BuildHost,
     error::ArtifactError,
     progress::Progress,
 };
@@ -31,13 +31,21 @@ pub(super) struct Builder {
 
 impl Builder {
     /// Fails with diagnostics at `builder.host` if the block's connection settings are invalid.
-    pub(super) fn new(context: &Arc<Context>, host: BuildHost) -> Result<Self, Problems> {
+    pub(super) fn new(context: &Arc<Context>, config: &BuilderConfig) -> Result<Self, Problems> {
         let name = "builder";
-        let nodes = BTreeMap::from([(name.to_owned(), host.node)]);
+        let node = NodeConfig {
+            host: config.host.or_default(),
+            port: config.port.cloned(),
+            user: config.user.cloned(),
+            ssh_profile: config.ssh_profile.cloned(),
+            host_key: config.host_key.cloned(),
+            ..NodeConfig::default()
+        };
+        let nodes = BTreeMap::from([(name.to_owned(), node)]);
         let hosts = Hosts::known(context, &nodes).map_err(|found| {
             let mut diagnostics = Problems::new();
             for diagnostic in found.iter() {
-                let host = Place::attribute("builder").member("host");
+                let host = Config::BUILDER.member(BuilderConfig::HOST);
                 diagnostics.push(diagnostic.clone().at(host));
             }
             diagnostics
@@ -45,7 +53,7 @@ impl Builder {
         Ok(Self {
             hosts,
             key: NodeKey::parse(name).expect("it is a node key"),
-            engine: host.engine.unwrap_or_default(),
+            engine: config.engine.or_default(),
         })
     }
 

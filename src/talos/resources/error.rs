@@ -3,12 +3,15 @@
 use std::sync::Arc;
 
 use host::proto::{Failure, failure::Kind};
-use model::{Path, Problem};
+use model::{AttributeName, Path, Problem};
 use runtime::{
     diagnostics::{self, HostError, ToProblem, sentence},
     executor::Retry,
 };
-use talos_planner::{Desired, Refused, Source, Step, attribute as attribute_of_step};
+use talos_planner::{
+    BuilderConfig, Common, Config, CopyConfig, Desired, InstallerConfig, ProxmoxConfig, Refused,
+    Source, Step, attribute as attribute_of_step,
+};
 
 use super::{cache, factory};
 
@@ -38,7 +41,7 @@ pub(crate) enum ArtifactError {
         /// What the user should do next.
         hint: String,
         /// The attribute to change.
-        place: Option<&'static str>,
+        place: Option<AttributeName>,
     },
     /// A temporary condition. The step is retried.
     #[error("{0}")]
@@ -163,10 +166,10 @@ impl ArtifactError {
     /// needs them is used.
     fn place(&self) -> Option<Path> {
         match self {
-            Self::Factory(_) => Some(Path::attribute("factory_url")),
+            Self::Factory(_) => Some(Config::FACTORY_URL.into()),
             Self::Proxmox(_) | Self::NoProxmox => Some(storage()),
             Self::Builder(error) => Some(builder_place(error)),
-            Self::Refused { place, .. } => place.map(Path::attribute),
+            Self::Refused { place, .. } => place.map(Path::from),
             Self::Registry(_) | Self::Image(_) | Self::Wait(_) => None,
         }
     }
@@ -176,14 +179,14 @@ impl ArtifactError {
         let of_step = || Some(attribute_of_step(desired, step));
         match self {
             Self::Factory(error) if error.is_configuration_error() => {
-                Some(Path::attribute(match step {
-                    Step::EnsureSchematic { .. } => "schematic",
+                Some(Path::from(match step {
+                    Step::EnsureSchematic { .. } => Config::SCHEMATIC,
                     Step::FetchImage { .. } if matches!(desired.source, Source::Copy(_)) => {
-                        "source"
+                        CopyConfig::SOURCE
                     }
                     // The usual cause is that the factory has no Secure Boot signing keys.
-                    _ if desired.variant.secure_boot => "secure_boot",
-                    _ => "talos_version",
+                    _ if desired.variant.secure_boot => Config::SECURE_BOOT,
+                    _ => Config::TALOS_VERSION,
                 }))
             }
             Self::Factory(factory::Error::Write { .. }) => None,
@@ -192,15 +195,15 @@ impl ArtifactError {
             | Self::Image(cache::Error::Local { .. }) => of_step(),
             Self::Proxmox(error) => match error.kind() {
                 proxmox::Kind::Name { .. } | proxmox::Kind::Exists { .. } => {
-                    Some(Path::attribute("file_name"))
+                    Some(Common::FILE_NAME.into())
                 }
                 proxmox::Kind::Source { .. } => None,
                 _ => of_step(),
             },
             Self::Registry(error) => registry_place(error, desired, step),
             Self::Image(cache::Error::Checksum { .. }) => match desired.source {
-                Source::Copy(_) => Some(Path::attribute("source")),
-                _ => Some(Path::attribute("talos_version")),
+                Source::Copy(_) => Some(CopyConfig::SOURCE.into()),
+                _ => Some(Config::TALOS_VERSION.into()),
             },
             _ => self.place(),
         }
@@ -210,7 +213,7 @@ impl ArtifactError {
 /// The attribute for errors that concern the whole Proxmox cluster. Core cannot resolve the source
 /// line of a block, so this is the first block's `storage`.
 pub(super) fn storage() -> Path {
-    Path::attribute("proxmox").index(0).member("storage")
+    ProxmoxConfig::path(0, ProxmoxConfig::STORAGE)
 }
 
 /// The attribute that names the failing registry or tag. When an installer is copied, that registry
@@ -220,20 +223,23 @@ fn registry_place(error: &registry::Error, desired: &Desired, step: &Step) -> Op
     if let (Source::Factory { url, .. }, Some(host)) = (&desired.source, error.host())
         && url.host() == host
     {
-        return Some(Path::attribute("factory_url"));
+        return Some(Config::FACTORY_URL.into());
     }
     let place = attribute_of_step(desired, step);
-    if !place.dotted().starts_with("installer") {
+    if !place.is_in(Config::INSTALLER) {
         return Some(place);
     }
     let is_tag = matches!(error, Error::OtherContent { .. } | Error::Immutable { .. });
-    let member = if is_tag { "tag" } else { "repository" };
-    Some(Path::attribute("installer").member(member))
+    let member = if is_tag {
+        InstallerConfig::TAG
+    } else {
+        InstallerConfig::REPOSITORY
+    };
+    Some(Config::INSTALLER.member(member))
 }
 
 /// `builder.host` for a problem with the host, and `builder.imager` for a failed build.
 fn builder_place(error: &HostError) -> Path {
-    let builder = Path::attribute("builder");
     let is_host = match error {
         HostError::Connect { .. } => true,
         HostError::Call { source, .. } => {
@@ -242,7 +248,11 @@ fn builder_place(error: &HostError) -> Path {
         }
         _ => false,
     };
-    builder.member(if is_host { "host" } else { "imager" })
+    Config::BUILDER.member(if is_host {
+        BuilderConfig::HOST
+    } else {
+        BuilderConfig::IMAGER
+    })
 }
 
 impl ToProblem for ArtifactError {
@@ -262,25 +272,28 @@ impl ToProblem for ArtifactError {
 
 #[cfg(test)]
 mod tests {
-    use model::Problems;
+    use model::{Attr, Problems};
     use reqwest::StatusCode;
-    use talos_planner::{Config, InstallerConfig, Origin, Tagged};
+    use talos_planner::{FactoryInputs, Origin, Tagged};
 
     use super::*;
 
     /// An image and an installer in registries.
     fn desired() -> Desired {
         let config = Config {
-            talos_version: "v1.11.5".to_owned(),
-            default_factory_url: Some("https://factory.example".to_owned()),
-            artifact_repository: Some("ghcr.io/x/images".to_owned()),
-            installer: Some(InstallerConfig {
-                repository: "ghcr.io/x/installer".to_owned(),
+            talos_version: "v1.11.5".into(),
+            artifact_repository: "ghcr.io/x/images".into(),
+            installer: Attr::Known(InstallerConfig {
+                repository: "ghcr.io/x/installer".into(),
                 ..InstallerConfig::default()
             }),
             ..Config::default()
         };
-        Desired::read(&config, &mut Problems::default()).expect("a valid configuration")
+        let inputs = FactoryInputs {
+            default_url: Some("https://factory.example".to_owned()),
+            server_id: None,
+        };
+        Desired::read(&config, &inputs, &mut Problems::default()).expect("a valid configuration")
     }
 
     fn denied(host: &str) -> ArtifactError {

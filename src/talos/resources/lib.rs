@@ -6,29 +6,31 @@ mod cache;
 mod claims;
 mod config;
 mod context;
-mod copy;
 mod error;
 mod factory;
 mod function;
-mod handle;
+mod kind;
 mod lifecycle;
 mod local_file;
 mod observe;
 mod progress;
 mod publish;
 mod resource;
-mod schema;
 mod services;
-mod shared;
 mod state;
 mod work;
 
 use std::sync::Arc;
 
-use model::{NestedBlock, Problems, Value};
+use model::Problems;
 use runtime::session::Session;
-use tf_plugin::provider::{Function, Resource};
+use talos_planner::{Config, CopyConfig};
+use tf_plugin::{
+    Typed,
+    provider::{Function, Resource},
+};
 
+pub use crate::config::TalosConfig;
 use crate::{
     claims::Claims,
     context::{Context, Shared},
@@ -45,11 +47,7 @@ pub struct Talos(Arc<Shared>);
     reason = "the methods have the names of those of `Provider`"
 )]
 impl Talos {
-    pub fn blocks() -> impl IntoIterator<Item = NestedBlock> {
-        services::blocks()
-    }
-
-    pub fn validate(config: &Value, diagnostics: &mut Problems) {
+    pub fn validate(config: &TalosConfig, diagnostics: &mut Problems) {
         services::read(config, diagnostics);
     }
 
@@ -57,7 +55,7 @@ impl Talos {
     pub fn configure(
         &self,
         session: Option<Arc<Session>>,
-        config: &Value,
+        config: &TalosConfig,
         diagnostics: &mut Problems,
     ) {
         self.0.configure(session.map(|session| Context {
@@ -69,8 +67,10 @@ impl Talos {
 
     pub fn resources(&self) -> Vec<Arc<dyn Resource>> {
         vec![
-            Arc::new(TalosArtifact::new(Arc::clone(&self.0))),
-            Arc::new(TalosArtifact::copy(Arc::clone(&self.0))),
+            Arc::new(Typed::<_, Config>::new(TalosArtifact(Arc::clone(&self.0)))),
+            Arc::new(Typed::<_, CopyConfig>::new(TalosArtifact(Arc::clone(
+                &self.0,
+            )))),
         ]
     }
 

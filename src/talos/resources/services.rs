@@ -1,5 +1,4 @@
-//! The provider's `proxmox`, `factory` and `registry` blocks: the sources and destinations of Talos
-//! images.
+//! The sources and destinations of Talos images, as the provider's blocks configure them.
 
 use std::{
     env,
@@ -8,12 +7,15 @@ use std::{
 };
 
 use formats::text::{decode, normalize_pem};
-use model::{Attribute, NestedBlock, Path, Problem, Problems, Type, Value};
+use model::{Attr, AttributeName, Problems};
 use proxmox::{Fingerprint, Trust};
-use runtime::{diagnostics::sentence, ssh, values::text_map};
+use runtime::{diagnostics::sentence, ssh};
 use talos_planner::{FactoryUrl, PUBLIC_FACTORY};
 
-use crate::factory::{Credentials, Settings};
+use crate::{
+    config::{FactoryBlock, ProxmoxBlock, RegistryBlock, TalosConfig},
+    factory::{Credentials, Settings},
+};
 
 /// The configured services. Their clients are created on first use.
 #[derive(Debug)]
@@ -26,119 +28,12 @@ pub(crate) struct Services {
     pub(crate) factory: Settings,
 }
 
-/// The blocks of the provider's configuration.
-pub(crate) fn blocks() -> Vec<NestedBlock> {
-    let text = |name, description: &str| Attribute::optional(name, Type::String, description);
-    vec![
-        NestedBlock::single(
-            "proxmox",
-            "The Proxmox VE cluster to upload Talos images to.",
-            vec![
-                text(
-                    "endpoint",
-                    "API URL of any node, such as `https://pve01.example:8006`. Default: the \
-                     `PROXMOX_VE_ENDPOINT` environment variable.",
-                ),
-                text(
-                    "api_token",
-                    "API token, in the form `USER@REALM!TOKENID=UUID`. It needs \
-                     `Datastore.AllocateTemplate` and `Datastore.Audit` on the storage to upload \
-                     images, and `Datastore.Allocate` to delete them. Default: the \
-                     `PROXMOX_VE_API_TOKEN` environment variable.",
-                )
-                .sensitive(),
-                text(
-                    "username",
-                    "User name with its realm, such as `root@pam`. Used only if there is no API \
-                     token. Default: the `PROXMOX_VE_USERNAME` environment variable.",
-                ),
-                text(
-                    "password",
-                    "Password for `username`. Default: the `PROXMOX_VE_PASSWORD` environment \
-                     variable.",
-                )
-                .sensitive(),
-                text(
-                    "ca_file",
-                    "Path of the PEM-encoded CA certificate that signed the nodes' certificates, \
-                     such as a copy of a node's `/etc/pve/pve-root-ca.pem`.",
-                ),
-                text(
-                    "fingerprint",
-                    "SHA-256 fingerprint of the node's TLS certificate, as an alternative to \
-                     `ca_file`. With `node_endpoints`, list the fingerprints of all nodes, \
-                     separated by commas.",
-                ),
-                Attribute::optional(
-                    "insecure",
-                    Type::Bool,
-                    "Whether to skip TLS certificate verification. An attacker on the network \
-                     path can then read and change all traffic. Default: `false`.",
-                ),
-                Attribute::optional(
-                    "node_endpoints",
-                    Type::map(Type::String),
-                    "API URLs by node name, for uploading directly to a node. Otherwise an upload \
-                     goes to `endpoint` and is copied from there to the target node.",
-                ),
-            ],
-        ),
-        NestedBlock::single(
-            "factory",
-            "The Talos Image Factory that builds images.",
-            vec![
-                text(
-                    "url",
-                    &format!("URL of the Image Factory. Default: `{PUBLIC_FACTORY}`."),
-                ),
-                text(
-                    "username",
-                    "User name for HTTP basic authentication. It is also used to pull installer \
-                     images from the factory.",
-                ),
-                text("password", "Password for `username`.").sensitive(),
-                text(
-                    "token",
-                    "Bearer token, as an alternative to `username` and `password`.",
-                )
-                .sensitive(),
-                text(
-                    "ca_file",
-                    "Path of PEM-encoded CA certificates to trust in addition to the system's. \
-                     They are also used to pull installer images from the factory.",
-                ),
-            ],
-        ),
-        NestedBlock::single(
-            "registry",
-            "Settings for the OCI registries that hold installer images and artifacts.",
-            vec![
-                text(
-                    "config_file",
-                    "Path of a credentials file as written by `docker login` or `podman login`. \
-                     Default: the standard locations of those tools.",
-                ),
-                Attribute::optional(
-                    "insecure",
-                    Type::list(Type::String),
-                    "Registries, as `host:port`, to connect to over plain HTTP. Plain HTTP is \
-                     always allowed for localhost.",
-                ),
-                text(
-                    "ca_file",
-                    "Path of PEM-encoded CA certificates to trust in addition to the system's.",
-                ),
-            ],
-        ),
-    ]
-}
-
 /// Parses and validates the blocks.
-pub(crate) fn read(config: &Value, diagnostics: &mut Problems) -> Services {
-    let factory = read_factory(config.get("factory"), diagnostics);
-    let registry = read_registry(config.get("registry"), diagnostics);
+pub(crate) fn read(config: &TalosConfig, diagnostics: &mut Problems) -> Services {
+    let factory = read_factory(&config.factory.or_default(), diagnostics);
+    let registry = read_registry(&config.registry.or_default(), diagnostics);
     Services {
-        proxmox: read_proxmox(config.get("proxmox"), diagnostics),
+        proxmox: read_proxmox(&config.proxmox, diagnostics),
         client: OnceLock::new(),
         registry: with_factory(registry, &factory),
         registries: OnceLock::new(),
@@ -172,25 +67,30 @@ fn with_factory(mut settings: registry::Settings, factory: &Settings) -> registr
 }
 
 /// A string attribute, or else an environment variable.
-fn given(block: &Value, name: &str, variable: &str) -> Option<String> {
-    let text = block.get(name).as_str().map(str::to_owned);
-    text.or_else(|| env::var(variable).ok())
+fn given(attribute: &Attr<String>, variable: &str) -> Option<String> {
+    attribute
+        .cloned()
+        .or_else(|| env::var(variable).ok())
         .filter(|text| !text.is_empty())
 }
 
-fn report_invalid(place: &Path, name: &'static str, detail: String, diagnostics: &mut Problems) {
-    diagnostics
-        .push(Problem::error(format!("Invalid {name}"), detail).at(place.clone().member(name)));
+fn report_invalid(
+    block: AttributeName,
+    name: AttributeName,
+    detail: String,
+    diagnostics: &mut Problems,
+) {
+    diagnostics.error(block.member(name), format!("Invalid {name}"), detail);
 }
 
 /// Reads the PEM file that an attribute names.
 fn file(
-    block: &Value,
-    name: &'static str,
-    place: &Path,
+    path: &Attr<String>,
+    place: AttributeName,
+    name: AttributeName,
     diagnostics: &mut Problems,
 ) -> Option<String> {
-    let path = ssh::at_home(block.get(name).as_str()?);
+    let path = ssh::at_home(path.as_deref()?);
     input::read(&path, input::TEXT_FILE_BYTES)
         .map(|bytes| normalize_pem(&decode(bytes)))
         .map_err(|error| {
@@ -200,21 +100,29 @@ fn file(
         .ok()
 }
 
-fn read_proxmox(block: &Value, diagnostics: &mut Problems) -> Option<proxmox::Settings> {
-    let place = Path::attribute("proxmox");
-    let endpoint = given(block, "endpoint", "PROXMOX_VE_ENDPOINT");
-    if block.is_null() && endpoint.is_none() {
+fn read_proxmox(
+    configured: &Attr<ProxmoxBlock>,
+    diagnostics: &mut Problems,
+) -> Option<proxmox::Settings> {
+    let (place, block) = (TalosConfig::PROXMOX, configured.or_default());
+    let endpoint = given(&block.endpoint, "PROXMOX_VE_ENDPOINT");
+    if configured.is_null() && endpoint.is_none() {
         return None;
     }
     let Some(endpoint) = endpoint else {
         let detail = "Set endpoint to the URL of a node, such as \"https://pve01.example:8006\", or set \
              PROXMOX_VE_ENDPOINT.";
-        report_invalid(&place, "endpoint", detail.to_owned(), diagnostics);
+        report_invalid(
+            place,
+            ProxmoxBlock::ENDPOINT,
+            detail.to_owned(),
+            diagnostics,
+        );
         return None;
     };
-    let token = given(block, "api_token", "PROXMOX_VE_API_TOKEN");
-    let user = given(block, "username", "PROXMOX_VE_USERNAME");
-    let password = given(block, "password", "PROXMOX_VE_PASSWORD");
+    let token = given(&block.api_token, "PROXMOX_VE_API_TOKEN");
+    let user = given(&block.username, "PROXMOX_VE_USERNAME");
+    let password = given(&block.password, "PROXMOX_VE_PASSWORD");
     let credentials = match (token, user, password) {
         (Some(token), _, _) => proxmox::Credentials::Token(host::Secret::new(token)),
         (None, Some(user), Some(password)) => proxmox::Credentials::UserPassword {
@@ -223,36 +131,42 @@ fn read_proxmox(block: &Value, diagnostics: &mut Problems) -> Option<proxmox::Se
         },
         // An endpoint in the environment without credentials is not an error until a resource needs
         // Proxmox.
-        _ if block.is_null() => return None,
+        _ if configured.is_null() => return None,
         _ => {
             let detail = "Set api_token, or username and password, or the PROXMOX_VE_API_TOKEN environment \
                  variable.";
-            report_invalid(&place, "api_token", detail.to_owned(), diagnostics);
+            report_invalid(
+                place,
+                ProxmoxBlock::API_TOKEN,
+                detail.to_owned(),
+                diagnostics,
+            );
             return None;
         }
     };
-    let trust = trust(block, &place, diagnostics);
+    let trust = trust(&block, diagnostics);
     let mut settings = proxmox::Settings::new(endpoint, credentials, trust);
     concat!("terraform-provider-etcd/", env!("CARGO_PKG_VERSION"))
         .clone_into(&mut settings.user_agent);
-    settings.node_endpoints = text_map(block, "node_endpoints");
+    settings.node_endpoints = block.node_endpoints.to_map();
     // Report the errors that need no network access before anything is planned.
-    if let (false, Err(error)) = (block.is_null(), proxmox::Client::new(settings.clone()))
+    if let (false, Err(error)) = (configured.is_null(), proxmox::Client::new(settings.clone()))
         && let proxmox::Kind::Settings { setting, message } = error.kind()
     {
         let name = match setting {
-            proxmox::Setting::Endpoint => "endpoint",
-            proxmox::Setting::Credentials => "api_token",
-            proxmox::Setting::Trust => "ca_file",
+            proxmox::Setting::Endpoint => ProxmoxBlock::ENDPOINT,
+            proxmox::Setting::Credentials => ProxmoxBlock::API_TOKEN,
+            proxmox::Setting::Trust => ProxmoxBlock::CA_FILE,
         };
-        report_invalid(&place, name, sentence(message), diagnostics);
+        report_invalid(place, name, sentence(message), diagnostics);
     }
     Some(settings)
 }
 
-fn trust(block: &Value, place: &Path, diagnostics: &mut Problems) -> Trust {
+fn trust(block: &ProxmoxBlock, diagnostics: &mut Problems) -> Trust {
+    let place = TalosConfig::PROXMOX;
     let mut fingerprints: Vec<Fingerprint> = Vec::new();
-    let given = block.get("fingerprint").as_str().unwrap_or_default();
+    let given = block.fingerprint.or_default();
     for text in given
         .split(',')
         .map(str::trim)
@@ -262,7 +176,7 @@ fn trust(block: &Value, place: &Path, diagnostics: &mut Problems) -> Trust {
             Ok(fingerprint) => fingerprints.push(fingerprint),
             Err(_) => report_invalid(
                 place,
-                "fingerprint",
+                ProxmoxBlock::FINGERPRINT,
                 format!(
                     "\"{text}\" is not a SHA-256 fingerprint. Expected 32 bytes in hexadecimal, \
                      with or without colons."
@@ -271,55 +185,60 @@ fn trust(block: &Value, place: &Path, diagnostics: &mut Problems) -> Trust {
             ),
         }
     }
-    let ca = file(block, "ca_file", place, diagnostics);
-    match (block.get("insecure").as_bool(), fingerprints, ca) {
-        (Some(true), _, _) => Trust::Insecure,
+    let ca = file(&block.ca_file, place, ProxmoxBlock::CA_FILE, diagnostics);
+    match (block.insecure.is_true(), fingerprints, ca) {
+        (true, _, _) => Trust::Insecure,
         (_, fingerprints, _) if !fingerprints.is_empty() => Trust::Fingerprints(fingerprints),
         (_, _, Some(pem)) => Trust::CaPem(pem),
         _ => Trust::SystemRoots,
     }
 }
 
-fn read_factory(block: &Value, diagnostics: &mut Problems) -> Settings {
-    let place = Path::attribute("factory");
-    let text = |name: &str| block.get(name).as_str().map(str::to_owned);
-    let url = text("url").unwrap_or_else(|| PUBLIC_FACTORY.to_owned());
-    let url = FactoryUrl::parse(&url).unwrap_or_else(|| {
+fn read_factory(block: &FactoryBlock, diagnostics: &mut Problems) -> Settings {
+    let place = TalosConfig::FACTORY;
+    let url = block.url.as_deref().unwrap_or(PUBLIC_FACTORY);
+    let url = FactoryUrl::parse(url).unwrap_or_else(|| {
         let detail = format!("\"{url}\" is not a URL such as {PUBLIC_FACTORY}.");
-        report_invalid(&place, "url", detail, diagnostics);
+        report_invalid(place, FactoryBlock::URL, detail, diagnostics);
         FactoryUrl::parse(PUBLIC_FACTORY).expect("the public factory has a URL")
     });
-    let secret = |name: &str| text(name).map(host::Secret::new);
-    let credentials = match (secret("token"), text("username"), secret("password")) {
+    let secret = |text: &Attr<String>| text.cloned().map(host::Secret::new);
+    let credentials = match (
+        secret(&block.token),
+        block.username.cloned(),
+        secret(&block.password),
+    ) {
         (Some(token), _, _) => Some(Credentials::Token(token)),
         (None, Some(user), Some(password)) => Some(Credentials::Basic { user, password }),
         (None, None, None) => None,
         _ => {
             let detail = "Set both username and password, or neither.";
-            report_invalid(&place, "username", detail.to_owned(), diagnostics);
+            report_invalid(
+                place,
+                FactoryBlock::USERNAME,
+                detail.to_owned(),
+                diagnostics,
+            );
             None
         }
     };
     Settings {
         url,
         credentials,
-        ca: file(block, "ca_file", &place, diagnostics),
+        ca: file(&block.ca_file, place, FactoryBlock::CA_FILE, diagnostics),
     }
 }
 
-fn read_registry(block: &Value, diagnostics: &mut Problems) -> registry::Settings {
-    let place = Path::attribute("registry");
-    let hosts = block.get("insecure").as_list().unwrap_or_default();
-    let keychain = match block.get("config_file").as_str() {
+fn read_registry(block: &RegistryBlock, diagnostics: &mut Problems) -> registry::Settings {
+    let place = TalosConfig::REGISTRY;
+    let keychain = match block.config_file.as_deref() {
         Some(path) => registry::Keychain::file(ssh::at_home(path)),
         None => registry::Keychain::from_default_files(),
     };
     registry::Settings {
-        insecure: hosts
-            .iter()
-            .filter_map(|host| host.as_str().map(str::to_owned))
-            .collect(),
-        ca_pem: file(block, "ca_file", &place, diagnostics).map(String::into_bytes),
+        insecure: block.insecure.to_vec(),
+        ca_pem: file(&block.ca_file, place, RegistryBlock::CA_FILE, diagnostics)
+            .map(String::into_bytes),
         keychain,
         // A factory builds an installer image on demand.
         timeout: BUILD_TIMEOUT,

@@ -1,4 +1,5 @@
 use expect_test::{Expect, expect};
+use model::{Attr, List};
 
 use super::*;
 use crate::fixture::{config, lines, read};
@@ -25,7 +26,7 @@ fn accepts_what_the_factory_offers() {
 #[test]
 fn suggests_a_version_for_an_unknown_one() {
     check(
-        |config, _| config.talos_version = "v1.11.6".to_owned(),
+        |config, _| config.talos_version = "v1.11.6".into(),
         &expect![
             "E talos_version: The factory does not offer Talos v1.11.6: https://factory.talos.dev: the latest available patch release is v1.11.5."
         ],
@@ -36,13 +37,11 @@ fn suggests_a_version_for_an_unknown_one() {
 fn reports_unknown_and_renamed_extensions() {
     check(
         |config, _| {
-            config.extensions = [
+            config.extensions = List::from_iter([
                 "siderolabs/qemu-guest-agnt",
                 "siderolabs/i915-ucode",
                 "x/zzzzzzzz",
-            ]
-            .map(str::to_owned)
-            .to_vec();
+            ]);
         },
         &expect![[r#"
             E extensions.0: Extension siderolabs/qemu-guest-agnt does not exist for Talos v1.11.5: https://factory.talos.dev offers siderolabs/qemu-guest-agent. Did you mean that?
@@ -51,9 +50,9 @@ fn reports_unknown_and_renamed_extensions() {
     );
     check(
         |config, _| {
-            config.extensions.clear();
+            config.extensions = Attr::Null;
             let yaml = "customization: {systemExtensions: {officialExtensions: [siderolabs/i916]}}";
-            config.schematic = Some(yaml.to_owned());
+            config.schematic = yaml.into();
         },
         &expect![
             "E schematic: Extension siderolabs/i916 does not exist for Talos v1.11.5: https://factory.talos.dev offers siderolabs/i915. Did you mean that?"
@@ -66,8 +65,8 @@ fn reports_unknown_overlays() {
     check(
         |config, catalog| {
             catalog.overlays = Some(Fact::Known(vec!["rpi_generic".to_owned()]));
-            config.extensions.clear();
-            config.schematic = Some("overlay: {image: a, name: rpi_genric}".to_owned());
+            config.extensions = Attr::Null;
+            config.schematic = "overlay: {image: a, name: rpi_genric}".into();
         },
         &expect![
             "E schematic: Overlay rpi_genric does not exist for Talos v1.11.5: https://factory.talos.dev offers rpi_generic. Did you mean that?"

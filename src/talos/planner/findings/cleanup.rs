@@ -3,7 +3,9 @@
 use planning::fact::Fact;
 
 use super::{Finding, problem};
-use crate::{desired::Desired, observed::Observed, recorded::RecordedFile, step::Step};
+use crate::{
+    config::Common, desired::Desired, observed::Observed, recorded::RecordedFile, step::Step,
+};
 
 /// Removes obsolete owned files, but only if nothing blocks the desired ones.
 pub(super) fn obsolete_files(desired: &Desired, observed: &Observed, found: &mut Vec<Finding>) {
@@ -18,7 +20,7 @@ pub(super) fn obsolete_files(desired: &Desired, observed: &Observed, found: &mut
         if !desired.includes(file) && file.is_owned && !is_kept {
             found.extend(remove(observed, file).map(Finding::step));
             found.extend(modified_file(observed, file).map(|detail| Finding {
-                warning: Some(problem(false, &["proxmox"], MODIFIED_FILE, detail)),
+                warning: Some(problem(false, Common::PROXMOX, MODIFIED_FILE, detail)),
                 ..Finding::default()
             }));
         }

@@ -6,6 +6,7 @@ use planning::fact::Fact;
 
 use super::{Finding, other_build, problem};
 use crate::{
+    config::{Common, ProxmoxConfig},
     desired::{Desired, Target, Transfer},
     file::Bytes,
     observed::{Absent, Observed, ObservedStorage},
@@ -21,13 +22,12 @@ pub(super) fn files(
     target: &Target,
     found: &mut Vec<Finding>,
 ) {
-    let index = index.to_string();
     let facts = |node: &String| observed.storage(&target.storage, node);
     let absent = |node: &String| facts(node).and_then(|fact| fact.known()?.absent);
     let missing: Vec<Finding> = target
         .nodes
         .iter()
-        .filter_map(|node| Some(not_found(&index, target, node, absent(node)?)))
+        .filter_map(|node| Some(not_found(index, target, node, absent(node)?)))
         .collect();
     if !missing.is_empty() {
         found.extend(missing);
@@ -49,7 +49,7 @@ pub(super) fn files(
         let others = target.nodes.iter().filter(|node| *node != first);
         let nodes = std::iter::once(first).chain(others).cloned().collect();
         let at = place(nodes, true);
-        found.extend(file(desired, observed, &index, target, &at, actual));
+        found.extend(file(desired, observed, index, target, &at, actual));
         let known = recorded(desired, observed, &target.storage, first);
         let known = known.filter(|file| is_current(desired, observed, file));
         let mut unreachable = Unreachable::default();
@@ -60,7 +60,7 @@ pub(super) fn files(
                 unreachable.add(true, reason, node);
             }
         }
-        found.extend(unreachable.findings(&index, target));
+        found.extend(unreachable.findings(index, target));
         return;
     }
     let mut unobserved = Vec::new();
@@ -69,7 +69,7 @@ pub(super) fn files(
         match facts(node) {
             Some(Fact::Known(actual)) => {
                 let at = place(vec![node.clone()], false);
-                found.extend(file(desired, observed, &index, target, &at, actual));
+                found.extend(file(desired, observed, index, target, &at, actual));
             }
             Some(Fact::Unknown(reason)) => {
                 let has_image = recorded(desired, observed, &target.storage, node)
@@ -77,7 +77,7 @@ pub(super) fn files(
                 // A missing privilege is not an outage, so waiting would not help.
                 match observed.missing_privileges(&target.storage, node) {
                     Some(missing_privileges) if !has_image => {
-                        found.push(missing_privilege(&index, target, missing_privileges));
+                        found.push(missing_privilege(index, target, missing_privileges));
                     }
                     _ => unreachable.add(has_image, reason, node),
                 }
@@ -85,7 +85,7 @@ pub(super) fn files(
             None => unobserved.push(node.clone()),
         }
     }
-    found.extend(unreachable.findings(&index, target));
+    found.extend(unreachable.findings(index, target));
     found.extend(from_record(
         desired,
         observed,
@@ -137,24 +137,24 @@ impl<'a> Unreachable<'a> {
         nodes.push(node.to_owned());
     }
 
-    fn findings(self, index: &str, target: &Target) -> Vec<Finding> {
+    fn findings(self, index: usize, target: &Target) -> Vec<Finding> {
         let groups = self.0.into_iter().map(|((has_image, reason), nodes)| {
             let (storage, nodes) = (&target.storage, listed(&nodes));
             let sentence = format!("storage {storage} on {nodes} is unreachable: {reason}");
             if has_image {
                 Finding::outage(sentence).affecting_status()
             } else {
-                Finding::waits(&["proxmox", index, "storage"], sentence)
+                Finding::waits(ProxmoxConfig::path(index, ProxmoxConfig::STORAGE), sentence)
             }
         });
         groups.collect()
     }
 }
 
-fn missing_privilege(index: &str, target: &Target, missing_privileges: &str) -> Finding {
+fn missing_privilege(index: usize, target: &Target, missing_privileges: &str) -> Finding {
     let storage = &target.storage;
     Finding::error(
-        &["proxmox", index, "storage"],
+        ProxmoxConfig::path(index, ProxmoxConfig::STORAGE),
         "Missing Proxmox privilege",
         format!(
             "Cannot write the image to storage {storage}: the provider's Proxmox user lacks \
@@ -165,11 +165,11 @@ fn missing_privilege(index: &str, target: &Target, missing_privileges: &str) -> 
     )
 }
 
-fn not_found(index: &str, target: &Target, node: &str, absent: Absent) -> Finding {
+fn not_found(index: usize, target: &Target, node: &str, absent: Absent) -> Finding {
     let storage = &target.storage;
     match absent {
         Absent::Storage => Finding::error(
-            &["proxmox", index, "storage"],
+            ProxmoxConfig::path(index, ProxmoxConfig::STORAGE),
             "Storage not found",
             format!(
                 "The Proxmox cluster has no storage {storage}. Run pvesm status to list its \
@@ -178,12 +178,12 @@ fn not_found(index: &str, target: &Target, node: &str, absent: Absent) -> Findin
             ),
         ),
         Absent::Node => Finding::error(
-            &["proxmox", index, "nodes"],
+            ProxmoxConfig::path(index, ProxmoxConfig::NODES),
             "Node not found",
             format!("The Proxmox cluster has no node {node}. Run pvecm nodes to list its nodes."),
         ),
         Absent::StorageOnNode => Finding::error(
-            &["proxmox", index, "nodes"],
+            ProxmoxConfig::path(index, ProxmoxConfig::NODES),
             "Storage not available on the node",
             format!(
                 "Storage {storage} is disabled or restricted to nodes other than {node}, so \
@@ -212,7 +212,7 @@ fn transfer(target: &Target, place: FilePlace, replaces: bool) -> Step {
 
 fn name_conflict(desired: &Desired, target: &Target, node: &str) -> Finding {
     Finding::error(
-        &["file_name"],
+        Common::FILE_NAME,
         "File name already in use",
         format!(
             "{node} already has {}:{} with different content, and VMs may boot from it. Remove \
@@ -228,7 +228,7 @@ fn name_conflict(desired: &Desired, target: &Target, node: &str) -> Finding {
 fn file(
     desired: &Desired,
     observed: &Observed,
-    index: &str,
+    index: usize,
     target: &Target,
     place: &FilePlace,
     actual: &ObservedStorage,
@@ -326,7 +326,7 @@ fn unmanaged(
         steps: vec![Step::AdoptFile(place.clone())],
         warning: Some(problem(
             false,
-            &["file_name"],
+            Common::FILE_NAME,
             "File already exists",
             detail,
         )),
@@ -349,12 +349,12 @@ const DISKS_ONLY: [&str; 7] = [
 fn check_writable(
     desired: &Desired,
     observed: &Observed,
-    (index, target): (&str, &Target),
+    (index, target): (usize, &Target),
     place: &FilePlace,
     actual: &ObservedStorage,
 ) -> Option<Finding> {
     let kind = desired.content_kind();
-    let at = ["proxmox", index, "storage"];
+    let at = ProxmoxConfig::path(index, ProxmoxConfig::STORAGE);
     let on = if place.is_shared {
         String::new()
     } else {
@@ -362,7 +362,7 @@ fn check_writable(
     };
     if !actual.content.is_empty() && !actual.content.iter().any(|known| known == kind.as_str()) {
         return Some(Finding::error(
-            &at,
+            at,
             "Storage does not support this content type",
             format!(
                 "Storage {}{on} allows content {}, but {} needs \"{kind}\". {}",
@@ -393,7 +393,7 @@ fn check_writable(
     let available = actual.available_bytes?.saturating_add(freed);
     (available < needed).then(|| {
         Finding::error(
-            &at,
+            at,
             "Not enough space on the storage",
             format!(
                 "Storage {}{on} has {available} bytes free, but the image needs {needed}.",

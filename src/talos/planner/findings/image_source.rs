@@ -4,6 +4,7 @@ use planning::fact::Fact;
 
 use super::{Finding, Wait};
 use crate::{
+    config::Config,
     desired::{Desired, Source},
     imager::ImagerOutput,
     observed::Observed,
@@ -68,7 +69,7 @@ fn origin(desired: &Desired, observed: &Observed) -> Result<Step, Wait> {
             Err(waits) if observed.bytes(desired).is_none() => Err(waits),
             _ => match observed.schematic(url, id) {
                 Some(Fact::Unknown(reason)) => Err(Wait::new(
-                    &["factory_url"],
+                    Config::FACTORY_URL,
                     format!(
                         "the Image Factory {} is unreachable: {reason}",
                         url.as_str()
@@ -129,7 +130,7 @@ fn in_registry(desired: &Desired, observed: &Observed) -> Result<Option<Origin>,
     }
     match observed.tags.get(&place.to_string()) {
         Some(Fact::Unknown(reason)) => Err(Wait::new(
-            &["artifact_repository"],
+            Config::ARTIFACT_REPOSITORY,
             format!(
                 "the registry of {place} is unreachable and may already have the image: {reason}"
             ),

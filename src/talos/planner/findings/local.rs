@@ -4,13 +4,12 @@ use planning::fact::Fact;
 
 use super::{Finding, other_build, problem};
 use crate::{
+    config::{Common, CopyConfig},
     desired::{Desired, Source},
     observed::{Observed, ObservedLocalFile},
     recorded::RecordedLocal,
     step::Step,
 };
-
-const AT: &[&str] = &["local_file"];
 
 /// Compares `local_file` with the configured image.
 pub(super) fn local_file(desired: &Desired, observed: &Observed) -> Option<Finding> {
@@ -28,12 +27,12 @@ pub(super) fn local_file(desired: &Desired, observed: &Observed) -> Option<Findi
             format!("{path} is not accessible on this machine: {reason}."),
         )),
         (Some(Fact::Unknown(reason)), None) => Some(Finding::error(
-            AT,
+            Common::LOCAL_FILE,
             "The local file cannot be written",
             format!("{path} is not accessible: {reason}. Fix the path or its permissions."),
         )),
         (Some(Fact::Known(Some(actual))), _) if actual.is_directory => Some(Finding::error(
-            AT,
+            Common::LOCAL_FILE,
             "The local file is a directory",
             format!("{path} is a directory. Set local_file to the path of the file itself."),
         )),
@@ -59,7 +58,7 @@ fn write(path: &str) -> Finding {
 
 fn warning(summary: &str, detail: String) -> Finding {
     Finding {
-        warning: Some(problem(false, AT, summary, detail)),
+        warning: Some(problem(false, Common::LOCAL_FILE, summary, detail)),
         ..Finding::default()
     }
 }
@@ -124,7 +123,7 @@ fn unmanaged(
             )
         },
         _ => Finding::error(
-            AT,
+            Common::LOCAL_FILE,
             "File name already in use",
             format!("{path} is not this image, and this resource did not write it. {advice}"),
         ),
@@ -150,7 +149,7 @@ pub(super) fn missing_source(
     (is_needed && is_built && is_missing).then(|| Finding {
         warning: Some(problem(
             false,
-            &["source"],
+            CopyConfig::SOURCE,
             "The source image is not on this machine",
             detail,
         )),

@@ -11,6 +11,7 @@ use model::{Path, Problem};
 use planning::fact::Fact;
 
 use super::{
+    config::Config,
     desired::{Desired, Source},
     file::Bytes,
     observed::Observed,
@@ -48,7 +49,7 @@ impl Finding {
         }
     }
 
-    fn waits(place: &[&str], sentence: String) -> Self {
+    fn waits(place: impl Into<Path>, sentence: String) -> Self {
         Wait::new(place, sentence).into()
     }
 
@@ -67,7 +68,7 @@ impl Finding {
         }
     }
 
-    fn error(place: &[&str], summary: &str, detail: String) -> Self {
+    fn error(place: impl Into<Path>, summary: &str, detail: String) -> Self {
         Self {
             refusal: Some(problem(true, place, summary, detail)),
             ..Self::default()
@@ -91,7 +92,7 @@ pub struct Wait {
 }
 
 impl Wait {
-    fn new(place: &[&str], reason: String) -> Self {
+    fn new(place: impl Into<Path>, reason: String) -> Self {
         Self {
             place: place.into(),
             reason,
@@ -118,7 +119,7 @@ fn other_build(place: &str, has: &Bytes, expected: Option<&Bytes>) -> String {
     )
 }
 
-fn problem(is_error: bool, place: &[&str], summary: &str, detail: String) -> Problem {
+fn problem(is_error: bool, place: impl Into<Path>, summary: &str, detail: String) -> Problem {
     let new = if is_error {
         Problem::error
     } else {
@@ -171,7 +172,7 @@ fn schematic(desired: &Desired, observed: &Observed) -> Option<Finding> {
             Some(if was_registered {
                 Finding::outage(sentence)
             } else {
-                Finding::waits(&["factory_url"], sentence)
+                Finding::waits(Config::FACTORY_URL, sentence)
             })
         }
         Some(Fact::Known(false)) if was_registered => Some(ensure.with_drift(format!(

@@ -1,9 +1,11 @@
 //! Findings about the registry tags of the installer and of the OCI artifact.
 
+use model::Path;
 use planning::fact::Fact;
 
 use super::Finding;
 use crate::{
+    config::{Config, InstallerConfig},
     desired::{Desired, Installer, Source, Tagged},
     file::Bytes,
     imager::ImagerOutput,
@@ -22,7 +24,7 @@ pub(super) fn artifact(desired: &Desired, observed: &Observed) -> Option<Finding
     };
     let refuse = |digest: &str| {
         Finding::error(
-            &["artifact_repository"],
+            Config::ARTIFACT_REPOSITORY,
             "Tag points to a different image",
             format!(
                 "{place} points to {digest}, which is not this image. Delete the tag from the \
@@ -33,7 +35,7 @@ pub(super) fn artifact(desired: &Desired, observed: &Observed) -> Option<Finding
     let bytes = observed.bytes(desired);
     tag(
         observed,
-        (&["artifact_repository"], place),
+        (Config::ARTIFACT_REPOSITORY.into(), place),
         (&content, bytes.as_ref()),
         false,
         publish,
@@ -59,7 +61,7 @@ pub(super) fn installer(desired: &Desired, observed: &Observed) -> Option<Findin
     };
     let refuse = |digest: &str| {
         Finding::error(
-            &["installer", "tag"],
+            Config::INSTALLER.member(InstallerConfig::TAG),
             "Tag points to a different image",
             format!(
                 "{place} points to a different installer, {digest}. Overwriting the tag would \
@@ -81,7 +83,7 @@ pub(super) fn installer(desired: &Desired, observed: &Observed) -> Option<Findin
         });
     }
     let expected = (&*content, None);
-    let named = (&["installer", "repository"][..], place);
+    let named = (Config::INSTALLER.member(InstallerConfig::REPOSITORY), place);
     tag(observed, named, expected, *overwrite_tag, write, refuse)
 }
 
@@ -124,7 +126,7 @@ fn push(expected: &Installer, observed: &Observed, content: &str, replaces: bool
 /// different bytes.
 fn other_build(place: &Tagged, actual: &ObservedTag, bytes: Option<&Bytes>) -> Finding {
     Finding::error(
-        &["artifact_repository"],
+        Config::ARTIFACT_REPOSITORY,
         "Tag points to a different build of the image",
         format!(
             "{place} points to {}, a build of the same image with SHA-256 {}, but this resource \
@@ -140,7 +142,7 @@ fn other_build(place: &Tagged, actual: &ObservedTag, bytes: Option<&Bytes>) -> F
 /// Compares a tag with the record, and decides whether to write, adopt, restore or reject it.
 fn tag(
     observed: &Observed,
-    (named_at, place): (&[&str], &Tagged),
+    (named_at, place): (Path, &Tagged),
     (content, bytes): (&str, Option<&Bytes>),
     overwrites: bool,
     write: impl Fn(bool) -> Finding,

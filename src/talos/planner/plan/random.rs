@@ -1,9 +1,11 @@
 //! Property test with random configurations and faults: an apply that is not blocked leaves an
 //! empty plan.
 
+use model::Attr;
+
 use crate::{
     Config, Desired, InstallerConfig, Observed, ObservedTag, Recorded, Step, VolumeKey,
-    fixture::{File, World, bytes, config, imager_config, outage, proxmox, read},
+    fixture::{File, World, bytes, config, imager_config, outage, proxmox, push, read},
     plan, status,
 };
 
@@ -27,11 +29,11 @@ impl Rng {
 fn random_config(rng: &mut Rng) -> Config {
     let is_imager = rng.once_in(2);
     let mut config = if is_imager { imager_config() } else { config() };
-    config.talos_version = format!("v1.11.{}", rng.below(3));
-    config.file_name = rng.once_in(4).then(|| "talos.iso".to_owned());
-    config.overwrite = rng.once_in(2);
-    config.keep_previous = rng.once_in(4);
-    config.proxmox = Vec::new();
+    config.talos_version = format!("v1.11.{}", rng.below(3)).into();
+    config.common.file_name = rng.once_in(4).then(|| "talos.iso".to_owned()).into();
+    config.common.overwrite = rng.once_in(2).into();
+    config.common.keep_previous = rng.once_in(4).into();
+    config.common.proxmox = Attr::Null;
     for (storage, nodes) in [
         ("resources", vec!["pve01", "pve02"]),
         ("local", vec!["pve03", "pve04"]),
@@ -39,29 +41,34 @@ fn random_config(rng: &mut Rng) -> Config {
         if !rng.once_in(4) {
             let mut block = proxmox(storage, &nodes);
             if rng.once_in(3) {
-                block.nodes.pop();
+                block.nodes.known_mut().and_then(Vec::pop);
             }
             if !is_imager && rng.once_in(4) {
-                block.transfer = Some("download".to_owned());
+                block.transfer = "download".into();
             }
-            config.proxmox.push(block);
+            push(&mut config.common.proxmox, block);
         }
     }
     let has_image = !is_imager || !rng.once_in(8);
-    config.local_file = (has_image && rng.once_in(2)).then(|| format!("/srv/{}.iso", rng.below(2)));
-    let needs_registry = is_imager && config.proxmox.is_empty() && config.local_file.is_none();
+    config.common.local_file = (has_image && rng.once_in(2))
+        .then(|| format!("/srv/{}.iso", rng.below(2)))
+        .into();
+    let needs_registry =
+        is_imager && config.common.proxmox.is_null() && config.common.local_file.is_null();
     let is_registered = has_image && (needs_registry || !rng.once_in(3));
-    config.artifact_repository = is_registered.then(|| "ghcr.io/x/images".to_owned());
-    config.installer = (is_imager || rng.once_in(2)).then(|| InstallerConfig {
-        repository: "ghcr.io/x/installer".to_owned(),
-        tag: rng.once_in(4).then(|| "latest".to_owned()),
-        platform: None,
-        overwrite_tag: rng.once_in(2),
-    });
+    config.artifact_repository = is_registered.then(|| "ghcr.io/x/images".to_owned()).into();
+    config.installer = (is_imager || rng.once_in(2))
+        .then(|| InstallerConfig {
+            repository: "ghcr.io/x/installer".into(),
+            tag: rng.once_in(4).then(|| "latest".to_owned()).into(),
+            platform: Attr::Null,
+            overwrite_tag: rng.once_in(2).into(),
+        })
+        .into();
     if !has_image {
-        config.image_format = Some("none".to_owned());
-        config.file_name = None;
-        config.proxmox.clear();
+        config.image_format = "none".into();
+        config.common.file_name = Attr::Null;
+        config.common.proxmox = Attr::Null;
     }
     config
 }

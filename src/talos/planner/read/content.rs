@@ -6,42 +6,56 @@ use model::Problems;
 
 use super::one_of;
 use crate::{
-    config::Config,
+    config::{Config, OverlayConfig},
     desired::Source,
     extension,
     platform::{Architecture, PLATFORMS, Platform},
     reference::{FactoryUrl, PUBLIC_FACTORY, Variant},
     release::TalosVersion,
-    schematic::{Bootloader, Meta, Overlay, Schematic, SchematicId},
+    schematic::{Bootloader, Meta, Overlay, Schematic, SchematicId, Value},
 };
 
+/// What an image depends on besides the resource's configuration.
+#[derive(Clone, Debug, Default)]
+pub struct FactoryInputs {
+    /// The factory URL from the provider block.
+    pub default_url: Option<String>,
+    /// The schematic ID that the factory returned. A factory with accounts assigns a different ID than the one computed
+    /// locally.
+    pub server_id: Option<String>,
+}
+
 pub(super) fn variant(config: &Config, problems: &mut Problems) -> Option<Variant> {
-    let version = TalosVersion::parse(&config.talos_version)
+    let version = TalosVersion::parse(&config.talos_version.or_default())
         .map_err(|error| {
-            problems.error(&["talos_version"], "Invalid version", format!("{error}."));
+            problems.error(
+                Config::TALOS_VERSION,
+                "Invalid version",
+                format!("{error}."),
+            );
         })
         .ok();
     let platforms = PLATFORMS.map(|known| known.name);
     let platform = config.platform.as_deref().unwrap_or("nocloud");
-    let platform = one_of("platform", platform, &platforms, problems);
+    let platform = one_of(Config::PLATFORM, platform, &platforms, problems);
     let architectures = Architecture::ALL.map(Architecture::as_str);
     let architecture = config.architecture.as_deref().unwrap_or("amd64");
-    let architecture = one_of("architecture", architecture, &architectures, problems);
+    let architecture = one_of(Config::ARCHITECTURE, architecture, &architectures, problems);
     let variant = Variant {
         version: version?,
         platform: platform?.to_owned(),
         architecture: Architecture::parse(architecture?)?,
-        secure_boot: config.secure_boot,
+        secure_boot: config.secure_boot.is_true(),
     };
     let known = Platform::find(&variant.platform)?;
     if let Some(fault) =
-        known.unsupported_reason(&variant.version, variant.architecture, config.secure_boot)
+        known.unsupported_reason(&variant.version, variant.architecture, variant.secure_boot)
     {
-        problems.error(&["platform"], "Unsupported platform", fault);
+        problems.error(Config::PLATFORM, "Unsupported platform", fault);
     }
-    if config.secure_boot && !variant.version.at_least(1, 5) {
+    if variant.secure_boot && !variant.version.at_least(1, 5) {
         problems.error(
-            &["secure_boot"],
+            Config::SECURE_BOOT,
             "Secure Boot not supported",
             "Secure Boot requires Talos 1.5 or later.",
         );
@@ -49,14 +63,21 @@ pub(super) fn variant(config: &Config, problems: &mut Problems) -> Option<Varian
     Some(variant)
 }
 
-pub(super) fn factory(config: &Config, problems: &mut Problems) -> Option<Source> {
+pub(super) fn factory(
+    config: &Config,
+    inputs: &FactoryInputs,
+    problems: &mut Problems,
+) -> Option<Source> {
     for (attribute, is_set) in [
-        ("extension_images", !config.extension_images.is_empty()),
-        ("builder", config.builder.is_some()),
+        (
+            Config::EXTENSION_IMAGES,
+            !config.extension_images.to_vec().is_empty(),
+        ),
+        (Config::BUILDER, !config.builder.is_null()),
     ] {
         if is_set {
             problems.error(
-                &[attribute],
+                attribute,
                 format!("{attribute} requires mode \"imager\""),
                 "An Image Factory runs the build itself and supports only official extensions. \
                  Set mode = \"imager\", or remove this setting.",
@@ -66,14 +87,14 @@ pub(super) fn factory(config: &Config, problems: &mut Problems) -> Option<Source
     let text = config
         .factory_url
         .as_deref()
-        .or(config.default_factory_url.as_deref())
+        .or(inputs.default_url.as_deref())
         .unwrap_or(PUBLIC_FACTORY);
     let url = FactoryUrl::parse(text);
     if url.is_none() {
         // The URL may contain a password.
         let shown = text.rsplit_once('@').map_or(text, |(_, host)| host);
         problems.error(
-            &["factory_url"],
+            Config::FACTORY_URL,
             "Invalid URL",
             format!(
                 "\"{shown}\" must consist of only a scheme and a host, such as \
@@ -81,11 +102,11 @@ pub(super) fn factory(config: &Config, problems: &mut Problems) -> Option<Source
             ),
         );
     }
-    let schematic = match &config.schematic {
+    let schematic = match config.schematic.known() {
         Some(yaml) => raw_schematic(config, yaml, problems),
         None => written_schematic(config, problems),
     }?;
-    let id = config
+    let id = inputs
         .server_id
         .as_deref()
         .and_then(SchematicId::parse)
@@ -99,15 +120,15 @@ pub(super) fn factory(config: &Config, problems: &mut Problems) -> Option<Source
 
 fn raw_schematic(config: &Config, yaml: &str, problems: &mut Problems) -> Option<Schematic> {
     for (attribute, is_set) in [
-        ("extensions", !config.extensions.is_empty()),
-        ("kernel_args", !config.kernel_args.is_empty()),
-        ("meta", !config.meta.is_empty()),
-        ("bootloader", config.bootloader.is_some()),
-        ("overlay", config.overlay.is_some()),
+        (Config::EXTENSIONS, !config.extensions.to_vec().is_empty()),
+        (Config::KERNEL_ARGS, !config.kernel_args.to_vec().is_empty()),
+        (Config::META, !config.meta.to_map().is_empty()),
+        (Config::BOOTLOADER, !config.bootloader.is_null()),
+        (Config::OVERLAY, !config.overlay.is_null()),
     ] {
         if is_set {
             problems.error(
-                &[attribute],
+                attribute,
                 format!("{attribute} conflicts with schematic"),
                 format!(
                     "The schematic defines the entire image. Move {attribute} into the schematic, \
@@ -126,7 +147,7 @@ fn raw_schematic(config: &Config, yaml: &str, problems: &mut Problems) -> Option
                     "."
                 };
                 let detail = format!("{fault}{end}");
-                problems.error(&["schematic"], "Invalid schematic", detail);
+                problems.error(Config::SCHEMATIC, "Invalid schematic", detail);
             }
             None
         }
@@ -134,11 +155,11 @@ fn raw_schematic(config: &Config, yaml: &str, problems: &mut Problems) -> Option
 }
 
 fn written_schematic(config: &Config, problems: &mut Problems) -> Option<Schematic> {
-    for (index, name) in config.extensions.iter().enumerate() {
-        let place = ["extensions", &index.to_string()];
+    let extensions = config.extensions.to_vec();
+    for (index, name) in extensions.iter().enumerate() {
         if !extension::is_name(name) {
             problems.error(
-                &place,
+                Config::EXTENSIONS.index(index),
                 "Invalid extension name",
                 format!(
                     "\"{name}\" is not an extension name such as siderolabs/qemu-guest-agent. \
@@ -147,9 +168,9 @@ fn written_schematic(config: &Config, problems: &mut Problems) -> Option<Schemat
                 ),
             );
         }
-        if config.extensions[..index].contains(name) {
+        if extensions[..index].contains(name) {
             problems.error(
-                &place,
+                Config::EXTENSIONS.index(index),
                 "Duplicate extension",
                 format!(
                     "\"{name}\" is listed more than once, which would give the same image a \
@@ -160,30 +181,38 @@ fn written_schematic(config: &Config, problems: &mut Problems) -> Option<Schemat
     }
     kernel_args(config, problems);
     let meta = meta(config, problems);
-    let overlay = config.overlay.as_ref().map(|overlay| {
-        for (member, text) in [("image", &overlay.image), ("name", &overlay.name)] {
-            if text.is_empty() {
+    let overlay = config.overlay.known().map(|overlay| {
+        for (member, text) in [
+            (OverlayConfig::IMAGE, &overlay.image),
+            (OverlayConfig::NAME, &overlay.name),
+        ] {
+            if text.or_default().is_empty() {
                 problems.error(
-                    &["overlay", member],
+                    Config::OVERLAY.member(member),
                     "Incomplete overlay",
                     "An overlay requires both image and name.",
                 );
             }
         }
         Overlay {
-            image: overlay.image.clone(),
-            name: overlay.name.clone(),
-            options: overlay.options.clone().into_iter().collect(),
+            image: overlay.image.or_default(),
+            name: overlay.name.or_default(),
+            options: overlay
+                .options
+                .to_map()
+                .into_iter()
+                .map(|(name, text)| (name, Value::Text(text)))
+                .collect(),
         }
     });
     Some(Schematic {
         overlay: overlay.unwrap_or_default(),
-        kernel_args: config.kernel_args.clone(),
+        kernel_args: config.kernel_args.to_vec(),
         meta: meta?
             .into_iter()
             .map(|(key, value)| Meta { key, value })
             .collect(),
-        extensions: config.extensions.clone(),
+        extensions,
         bootloader: bootloader(config, problems)?,
         ..Schematic::default()
     })
@@ -197,17 +226,17 @@ fn bootloader(config: &Config, problems: &mut Problems) -> Option<Bootloader> {
         .iter()
         .map(|known| known.as_str())
         .collect();
-    let found = one_of("bootloader", text, &known, problems)?;
+    let found = one_of(Config::BOOTLOADER, text, &known, problems)?;
     Bootloader::ALL
         .into_iter()
         .find(|known| known.as_str() == found)
 }
 
 pub(super) fn kernel_args(config: &Config, problems: &mut Problems) {
-    for (index, argument) in config.kernel_args.iter().enumerate() {
+    for (index, argument) in config.kernel_args.elements().enumerate() {
         if argument.is_empty() || argument.contains(char::is_whitespace) {
             problems.error(
-                &["kernel_args", &index.to_string()],
+                Config::KERNEL_ARGS.index(index),
                 "Invalid kernel argument",
                 "A kernel argument must not be empty or contain whitespace. Use one list \
                  element for each argument.",
@@ -219,19 +248,19 @@ pub(super) fn kernel_args(config: &Config, problems: &mut Problems) {
 /// Sorts META values by numeric key, so that 9 precedes 10 in the schematic.
 pub(super) fn meta(config: &Config, problems: &mut Problems) -> Option<Vec<(u8, String)>> {
     let mut found = BTreeMap::new();
-    for (key, value) in &config.meta {
+    for (key, value) in config.meta.entries() {
         match key.parse::<u8>() {
             Ok(number) if number.to_string() == *key => {
                 found.insert(number, value.clone());
             }
             _ => {
                 problems.error(
-                    &["meta", key],
+                    Config::META.key(key),
                     "Invalid META key",
                     format!("\"{key}\" is not a number from 0 to 255, such as \"10\"."),
                 );
             }
         }
     }
-    (found.len() == config.meta.len()).then(|| found.into_iter().collect())
+    (found.len() == config.meta.entries().count()).then(|| found.into_iter().collect())
 }

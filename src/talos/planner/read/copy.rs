@@ -1,10 +1,10 @@
 //! Validates the configuration of `talos_artifact_copy`.
 
-use model::Problems;
+use model::{AttributeName, Model, Problems};
 
 use super::{
     destinations::{check_destinations, file_name, targets},
-    kubernetes,
+    kubernetes, nulls,
 };
 use crate::{
     config::{CopyConfig, Handle},
@@ -16,54 +16,75 @@ use crate::{
 };
 
 impl Desired {
-    /// Validates the configuration of a copy. Returns `None` if `problems` has errors.
+    /// Validates the configuration of a copy. Returns `None` if it is not known well enough, or if `problems` has errors.
     pub fn read_copy(config: &CopyConfig, problems: &mut Problems) -> Option<Self> {
-        let Handle {
-            talos_version,
-            platform,
-            architecture,
-            ..
-        } = &config.source;
+        // Attributes of the source that are unknown until its apply do not affect the desired state.
+        let id = config.source.member(|source| &source.artifact_id);
+        if id.is_unknown() || !config.unknown_inputs().is_empty() {
+            return None;
+        }
+        let (source, common) = (config.source.or_default(), &config.common);
+        nulls::check_nodes(common, problems);
+        if problems.has_errors() {
+            return None;
+        }
         let variant = Variant {
-            version: TalosVersion::parse(talos_version)
-                .map_err(|error| problems.error(&["source"], "Invalid source", format!("{error}.")))
+            version: TalosVersion::parse(&source.talos_version.or_default())
+                .map_err(|error| {
+                    problems.error(CopyConfig::SOURCE, "Invalid source", format!("{error}."))
+                })
                 .ok()?,
-            platform: platform.clone(),
-            architecture: parse_enum("architecture", architecture, Architecture::parse, problems)
-                .unwrap_or_default(),
+            platform: source.platform.or_default(),
+            architecture: parse_enum(
+                Handle::ARCHITECTURE,
+                &source.architecture.or_default(),
+                Architecture::parse,
+                problems,
+            )
+            .unwrap_or_default(),
             secure_boot: false,
         };
-        let format = parse_enum("format", &config.source.format, Format::parse, problems);
+        let format = parse_enum(
+            Handle::FORMAT,
+            &source.format.or_default(),
+            Format::parse,
+            problems,
+        );
         let is_none = format == Some(Format::None);
         let format = format.unwrap_or(Format::None);
         if is_none {
             problems.error(
-                &["source"],
+                CopyConfig::SOURCE,
                 "The source has no image",
                 "The source has image_format = \"none\", so there is nothing to copy.",
             );
         }
-        let name = file_name(config.file_name.as_deref(), format, problems)
-            .or_else(|| source_name(&config.source, format, problems));
+        let name = file_name(common.file_name.as_deref(), format, problems)
+            .or_else(|| source_name(&source, format, problems));
         let desired = Self {
             variant,
-            kubernetes: kubernetes(config.source.kubernetes_version.as_deref(), problems),
-            source: Source::Copy(config.source.clone()),
+            kubernetes: kubernetes(source.kubernetes_version.as_deref(), problems),
+            source: Source::Copy(source.clone()),
             format,
             file_name: name.unwrap_or_default(),
-            local_file: config.local_file.clone(),
+            local_file: common.local_file.cloned(),
             artifact: None,
             installer: None,
-            targets: targets(&config.proxmox, problems)?,
-            overwrite: config.overwrite,
-            keep_previous: config.keep_previous,
+            targets: targets(&common.proxmox, problems)?,
+            overwrite: common.overwrite.is_true(),
+            keep_previous: common.keeps_previous(),
         };
         check_destinations(&desired, problems);
-        members(&config.source, problems);
-        let Handle { url, oci, path, .. } = &config.source;
-        if url.is_none() && oci.is_none() && path.is_none() && format != Format::None {
+        members(&source, problems);
+        // The plan knows that the image will be in a registry before it knows the digest.
+        let Handle { url, oci, path, .. } = &source;
+        if url.known().is_none()
+            && oci.is_null()
+            && path.known().is_none()
+            && format != Format::None
+        {
             problems.error(
-                &["source"],
+                CopyConfig::SOURCE,
                 "The source has no location",
                 "The source has no url, oci or path. Set artifact_repository or local_file on \
                  the talos_artifact that builds it.",
@@ -75,42 +96,41 @@ impl Desired {
 
 /// Validates the remaining attributes of `source`, which the user may have written by hand.
 fn members(source: &Handle, problems: &mut Problems) {
-    let is_known = |place: &&String| *place != Handle::UNKNOWN;
-    let mut wrong = |member: &str, given: &str, fault: &str| {
+    let mut wrong = |member: AttributeName, given: &str, fault: &str| {
         problems.error(
-            &["source"],
+            CopyConfig::SOURCE,
             "Invalid source",
             format!("source.{member} is \"{given}\". {fault}"),
         );
     };
-    if let Some(url) = source.url.as_ref().filter(is_known)
+    if let Some(url) = source.url.known()
         && !is_url(url)
     {
         wrong(
-            "url",
+            Handle::URL,
             url,
             "It must start with https:// or http:// and a host, and must not contain whitespace.",
         );
     }
-    if let Some(oci) = source.oci.as_ref().filter(is_known)
+    if let Some(oci) = source.oci.known()
         && let Some(fault) = reference::image_error(oci)
     {
-        wrong("oci", oci, &fault);
+        wrong(Handle::OCI, oci, &fault);
     }
-    if let Some(path) = source.path.as_ref().filter(|path| path.trim().is_empty()) {
-        wrong("path", path, "It must not be empty.");
+    if let Some(path) = source.path.known().filter(|path| path.trim().is_empty()) {
+        wrong(Handle::PATH, path, "It must not be empty.");
     }
-    if let Some(sha256) = &source.sha256
+    if let Some(sha256) = source.sha256.known()
         && !reference::is_digest(&format!("sha256:{sha256}"))
     {
         wrong(
-            "sha256",
+            Handle::SHA256,
             sha256,
             "It must be 64 lowercase hexadecimal digits.",
         );
     }
-    if source.size_bytes == Some(0) {
-        wrong("size_bytes", "0", "It must be greater than 0.");
+    if source.size_bytes.known() == Some(&0) {
+        wrong(Handle::SIZE_BYTES, "0", "It must be greater than 0.");
     }
 }
 
@@ -128,7 +148,7 @@ fn is_url(text: &str) -> bool {
 /// Parses an enumerated attribute of `source`. An unknown value was written by hand or by a newer
 /// provider.
 fn parse_enum<T>(
-    member: &str,
+    member: AttributeName,
     text: &str,
     parse: impl Fn(&str) -> Option<T>,
     problems: &mut Problems,
@@ -136,7 +156,7 @@ fn parse_enum<T>(
     let found = parse(text);
     if found.is_none() {
         problems.error(
-            &["source"],
+            CopyConfig::SOURCE,
             "Invalid source",
             format!(
                 "\"{text}\" is not a valid {member}. Set source to the image attribute of a \
@@ -152,10 +172,10 @@ fn source_name(source: &Handle, format: Format, problems: &mut Problems) -> Opti
     if format == Format::None {
         return None;
     }
-    let name = source.file_name.clone().unwrap_or_default();
+    let name = source.file_name.or_default();
     if let Some(fault) = file::name_error(&name, format) {
         problems.error(
-            &["source"],
+            CopyConfig::SOURCE,
             "Invalid source",
             format!("source.file_name is \"{name}\". {fault} Set file_name on the copy."),
         );

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::{List, Problems};
 use planning::config::suggestion::nearest;
 
 use crate::{
-    config::{InstallerConfig, ProxmoxConfig},
+    config::{Common, Config, InstallerConfig, ProxmoxConfig},
     desired::{Desired, Installer, Source, Tagged, Target, Transfer},
     file::{self, Format},
     platform::{PLATFORMS, Platform},
@@ -21,12 +21,12 @@ pub(super) fn file_name(
     let name = name?;
     if format == Format::None {
         problems.error(
-            &["file_name"],
+            Common::FILE_NAME,
             "No image to name",
             "With image_format = \"none\" there is no image file. Remove file_name.",
         );
     } else if let Some(fault) = file::name_error(name, format) {
-        problems.error(&["file_name"], "Invalid file name", fault);
+        problems.error(Common::FILE_NAME, "Invalid file name", fault);
     }
     Some(name.to_owned())
 }
@@ -37,8 +37,13 @@ pub(super) fn installer(
     short: &str,
     problems: &mut Problems,
 ) -> Option<Installer> {
-    if let Some(fault) = reference::repository_error(&config.repository) {
-        problems.error(&["installer", "repository"], "Invalid repository", fault);
+    let repository = config.repository.or_default();
+    if let Some(fault) = reference::repository_error(&repository) {
+        problems.error(
+            Config::INSTALLER.member(InstallerConfig::REPOSITORY),
+            "Invalid repository",
+            fault,
+        );
     }
     let platform = config.platform.as_deref().unwrap_or(&variant.platform);
     if Platform::find(platform).is_none() {
@@ -46,7 +51,7 @@ pub(super) fn installer(
             .map(|near| format!(" Did you mean \"{near}\"?"))
             .unwrap_or_default();
         problems.error(
-            &["installer", "platform"],
+            Config::INSTALLER.member(InstallerConfig::PLATFORM),
             "Invalid platform",
             format!("\"{platform}\" is not a Talos platform.{near}"),
         );
@@ -54,50 +59,51 @@ pub(super) fn installer(
     }
     let tag = config
         .tag
-        .clone()
+        .cloned()
         .unwrap_or_else(|| reference::default_tag(variant, platform, short));
     if let Some(fault) = reference::tag_error(&tag) {
-        problems.error(&["installer", "tag"], "Invalid tag", fault);
+        problems.error(
+            Config::INSTALLER.member(InstallerConfig::TAG),
+            "Invalid tag",
+            fault,
+        );
     }
     Some(Installer {
-        place: Tagged {
-            repository: config.repository.clone(),
-            tag,
-        },
+        place: Tagged { repository, tag },
         platform: platform.to_owned(),
-        overwrite_tag: config.overwrite_tag,
+        overwrite_tag: config.overwrite_tag.is_true(),
     })
 }
 
-pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Option<Vec<Target>> {
+pub(super) fn targets(
+    blocks: &List<ProxmoxConfig>,
+    problems: &mut Problems,
+) -> Option<Vec<Target>> {
     let before = problems.0.len();
-    let mut nodes: BTreeMap<&str, &str> = BTreeMap::new();
-    let mut targets = Vec::new();
-    for (index_of, config) in blocks.iter().enumerate() {
-        let index = index_of.to_string();
-        if !file::is_storage(&config.storage) {
+    let mut nodes: BTreeMap<&str, String> = BTreeMap::new();
+    let mut targets: Vec<Target> = Vec::new();
+    for (index, config) in blocks.elements().enumerate() {
+        let at = |name| ProxmoxConfig::path(index, name);
+        let storage = config.storage.or_default();
+        if !file::is_storage(&storage) {
             problems.error(
-                &["proxmox", &index, "storage"],
+                at(ProxmoxConfig::STORAGE),
                 "Invalid storage",
-                format!(
-                    "\"{}\" is not a valid storage ID, such as local.",
-                    config.storage
-                ),
+                format!("\"{storage}\" is not a valid storage ID, such as local."),
             );
         }
-        if config.nodes.is_empty() {
+        if config.nodes.to_vec().is_empty() {
             problems.error(
-                &["proxmox", &index, "nodes"],
+                at(ProxmoxConfig::NODES),
                 "No nodes listed",
                 "List the nodes that use the image, even for a shared storage. Each node gets \
                  an entry in talos_image_file_ids.",
             );
         }
-        for node in &config.nodes {
-            let place = ["proxmox", &index, "nodes"];
+        for node in config.nodes.elements() {
             if !file::is_node(node) {
                 problems.error(
-                    &place,
+                    at(ProxmoxConfig::NODES),
                     "Invalid node",
                     format!(
                         "\"{node}\" is not a valid node name. Use the name without a domain, such \
@@ -105,11 +111,8 @@ pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Opti
                     ),
                 );
             }
-            if let Some(storage) = nodes.insert(node, &config.storage) {
-                let detail = if blocks[..index_of]
-                    .iter()
-                    .any(|other| other.nodes.contains(node))
-                {
+            if let Some(storage) = nodes.insert(node, storage.clone()) {
+                let detail = if targets.iter().any(|other| other.nodes.contains(node)) {
                     format!(
                         "{node} already receives the image on storage {storage}. A node may \
                          appear in only one proxmox block, because talos_image_file_ids has one \
@@ -118,7 +121,7 @@ pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Opti
                 } else {
                     format!("{node} is listed more than once.")
                 };
-                problems.error(&place, "Duplicate node", detail);
+                problems.error(at(ProxmoxConfig::NODES), "Duplicate node", detail);
             }
         }
         let transfer = config.transfer.as_deref().unwrap_or("upload");
@@ -127,7 +130,7 @@ pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Opti
             "download" => Transfer::Download,
             other => {
                 problems.error(
-                    &["proxmox", &index, "transfer"],
+                    at(ProxmoxConfig::TRANSFER),
                     "Invalid transfer",
                     format!("\"{other}\" is not one of upload, download."),
                 );
@@ -135,8 +138,8 @@ pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Opti
             }
         };
         targets.push(Target {
-            storage: config.storage.clone(),
-            nodes: config.nodes.clone(),
+            storage,
+            nodes: config.nodes.to_vec(),
             transfer,
         });
     }
@@ -148,13 +151,13 @@ pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Opti
 pub(super) fn check_destinations(desired: &Desired, problems: &mut Problems) {
     let is_imager = matches!(desired.source, Source::Imager(_));
     for (attribute, is_set) in [
-        ("proxmox", !desired.targets.is_empty()),
-        ("local_file", desired.local_file.is_some()),
-        ("artifact_repository", desired.artifact.is_some()),
+        (Common::PROXMOX, !desired.targets.is_empty()),
+        (Common::LOCAL_FILE, desired.local_file.is_some()),
+        (Config::ARTIFACT_REPOSITORY, desired.artifact.is_some()),
     ] {
         if is_set && !desired.has_image() {
             problems.error(
-                &[attribute],
+                attribute,
                 "No image to store",
                 format!("With image_format = \"none\" there is no image file. Remove {attribute}."),
             );
@@ -167,13 +170,12 @@ pub(super) fn check_destinations(desired: &Desired, problems: &mut Problems) {
         imager_destinations(desired, problems);
     }
     for (index, target) in desired.targets.iter().enumerate() {
-        let place = ["proxmox", &index.to_string(), "transfer"];
         if target.transfer != Transfer::Download {
             continue;
         }
         if desired.image_url().is_none() {
             problems.error(
-                &place,
+                ProxmoxConfig::path(index, ProxmoxConfig::TRANSFER),
                 "No URL to download from",
                 "A node can download only images from an Image Factory. Remove transfer to \
                  upload the image instead.",
@@ -181,7 +183,7 @@ pub(super) fn check_destinations(desired: &Desired, problems: &mut Problems) {
         }
         if desired.format == Format::Raw {
             problems.error(
-                &place,
+                ProxmoxConfig::path(index, ProxmoxConfig::TRANSFER),
                 "Nodes cannot download raw images",
                 "The factory serves raw images compressed. Set transfer = \"upload\", which \
                  decompresses the image first, or use image_format = \"qcow2\".",
@@ -194,13 +196,13 @@ fn local_file(path: &str, problems: &mut Problems) {
     let name = path.rsplit('/').next().unwrap_or_default();
     if ["", ".", ".."].contains(&name.trim()) {
         problems.error(
-            &["local_file"],
+            Common::LOCAL_FILE,
             "Invalid path",
             format!("\"{path}\" does not end with a file name."),
         );
     } else if !path.starts_with('/') {
         problems.warning(
-            &["local_file"],
+            Common::LOCAL_FILE,
             "The path is relative",
             format!(
                 "{path} is resolved in the working directory, which Terragrunt deletes with its cache, and ~ is not \
@@ -213,14 +215,14 @@ fn local_file(path: &str, problems: &mut Problems) {
 fn imager_destinations(desired: &Desired, problems: &mut Problems) {
     if desired.format == Format::Qcow2 {
         problems.error(
-            &["image_format"],
+            Config::IMAGE_FORMAT,
             "The imager cannot build qcow2 images",
             "Set image_format to \"iso\" or \"raw\", or set mode = \"factory\".",
         );
     }
     if desired.format == Format::Raw && !desired.variant.version.at_least(1, 8) {
         problems.error(
-            &["image_format"],
+            Config::IMAGE_FORMAT,
             "Raw images require Talos 1.8 or later in mode \"imager\"",
             "Older imagers compress raw images with xz, which Proxmox cannot use. Set \
              image_format = \"iso\", set mode = \"factory\", or upgrade Talos.",
@@ -230,7 +232,7 @@ fn imager_destinations(desired: &Desired, problems: &mut Problems) {
         desired.artifact.is_some() || desired.local_file.is_some() || !desired.targets.is_empty();
     if desired.has_image() && !has_destination {
         problems.error(
-            &["artifact_repository"],
+            Config::ARTIFACT_REPOSITORY,
             "The image has no destination",
             "The build host does not keep what it builds. Set artifact_repository, local_file or a proxmox block, or \
              set image_format = \"none\" to build only an installer.",
@@ -238,7 +240,7 @@ fn imager_destinations(desired: &Desired, problems: &mut Problems) {
     }
     if !desired.has_image() && desired.installer.is_none() {
         problems.error(
-            &["installer"],
+            Config::INSTALLER,
             "Nothing to build",
             "Add an installer block, or set image_format to a value other than \"none\".",
         );

@@ -7,7 +7,6 @@ use crate::{
     config::{BuilderConfig, Config, OverlayConfig},
     imager::{self, ImagerInputs, ImagerOverlay, default_base_installer, default_imager},
     reference::{self, Variant},
-    schematic::Value,
 };
 
 pub(super) fn imager(
@@ -18,11 +17,11 @@ pub(super) fn imager(
     reject_factory_settings(config, problems);
     let Some(builder) = config
         .builder
-        .as_ref()
-        .filter(|builder| !builder.host.is_empty())
+        .known()
+        .filter(|builder| !builder.host.or_default().is_empty())
     else {
         problems.error(
-            &["builder"],
+            Config::BUILDER,
             "Missing builder block",
             "The imager runs in a container on a host that the provider reaches over SSH. Add \
              builder { host = \"…\" }.",
@@ -38,18 +37,18 @@ pub(super) fn imager(
         secure_boot: variant.secure_boot,
         imager: builder
             .imager
-            .clone()
+            .cloned()
             .unwrap_or_else(|| default_imager(&version)),
         base_installer: builder
             .base_installer
-            .clone()
+            .cloned()
             .unwrap_or_else(|| default_base_installer(&version)),
-        extension_images: config.extension_images.clone(),
-        kernel_args: config.kernel_args.clone(),
+        extension_images: config.extension_images.to_vec(),
+        kernel_args: config.kernel_args.to_vec(),
         meta: meta(config, problems)?,
         overlay: config
             .overlay
-            .as_ref()
+            .known()
             .map(|overlay| imager_overlay(overlay, problems)),
         version,
     })
@@ -59,32 +58,32 @@ pub(super) fn imager(
 fn reject_factory_settings(config: &Config, problems: &mut Problems) {
     let content = "Use kernel_args, meta, overlay and extension_images instead.";
     for (attribute, is_set, instead) in [
-        ("schematic", config.schematic.is_some(), content),
+        (Config::SCHEMATIC, !config.schematic.is_null(), content),
         (
-            "extensions",
-            !config.extensions.is_empty(),
+            Config::EXTENSIONS,
+            !config.extensions.to_vec().is_empty(),
             "Only an Image Factory can resolve extension names. List the container images in \
              extension_images instead.",
         ),
         (
-            "factory_url",
-            config.factory_url.is_some(),
+            Config::FACTORY_URL,
+            !config.factory_url.is_null(),
             "The imager runs on the build host and uses no factory. Remove factory_url.",
         ),
         (
-            "bootloader",
-            config.bootloader.is_some(),
+            Config::BOOTLOADER,
+            !config.bootloader.is_null(),
             "The imager has no flag that selects the bootloader. Remove bootloader.",
         ),
     ] {
         if is_set {
             let summary = format!("{attribute} requires mode \"factory\"");
-            problems.error(&[attribute], summary, instead);
+            problems.error(attribute, summary, instead);
         }
     }
-    if config.secure_boot {
+    if config.secure_boot.is_true() {
         problems.error(
-            &["secure_boot"],
+            Config::SECURE_BOOT,
             "Secure Boot requires mode \"factory\"",
             "This resource cannot pass signing keys to the imager. Set mode = \"factory\" to \
              have the image signed with the factory's keys.",
@@ -94,75 +93,68 @@ fn reject_factory_settings(config: &Config, problems: &mut Problems) {
 
 /// Checks the syntax of every container image reference.
 fn check_images(config: &Config, builder: &BuilderConfig, problems: &mut Problems) {
-    let mut images = vec![];
-    for (index, image) in config.extension_images.iter().enumerate() {
-        images.push((["extension_images".to_owned(), index.to_string()], image));
-    }
-    for (member, image) in [
-        ("imager", &builder.imager),
-        ("base_installer", &builder.base_installer),
-    ] {
-        if let Some(image) = image {
-            images.push((["builder".to_owned(), member.to_owned()], image));
+    let mut check = |path, image: &str, find_fault: fn(&str) -> Option<String>| {
+        if let Some(fault) = find_fault(image) {
+            problems.error(path, "Invalid image", format!("\"{image}\": {fault}"));
         }
+    };
+    for (index, image) in config.extension_images.elements().enumerate() {
+        check(Config::EXTENSION_IMAGES.index(index), image, input_error);
     }
-    for ([attribute, member], image) in &images {
-        // The container engine runs the imager from its own image store, so the imager cannot be a
-        // layout.
-        let is_imager = member == "imager";
-        let fault = if !is_imager && image.starts_with(imager::LAYOUT) {
-            imager::layout_error(image)
-        } else {
-            reference::image_error(image)
-        };
-        if let Some(fault) = fault {
-            problems.error(
-                &[attribute.as_str(), member.as_str()],
-                "Invalid image",
-                format!("\"{image}\": {fault}"),
-            );
-        }
+    // The container engine runs the imager from its own image store, so the imager cannot be a layout.
+    if let Some(image) = builder.imager.known() {
+        check(
+            Config::BUILDER.member(BuilderConfig::IMAGER),
+            image,
+            reference::image_error,
+        );
+    }
+    if let Some(image) = builder.base_installer.known() {
+        check(
+            Config::BUILDER.member(BuilderConfig::BASE_INSTALLER),
+            image,
+            input_error,
+        );
     }
 }
 
-/// Converts the overlay to imager flags. Options must be strings, and the imager reads a value that
-/// starts with `@` as a file name.
-fn imager_overlay(overlay: &OverlayConfig, problems: &mut Problems) -> ImagerOverlay {
-    let fault = if overlay.image.starts_with(imager::LAYOUT) {
-        imager::layout_error(&overlay.image)
+/// Why the imager cannot read `image`, which is a reference or an OCI layout.
+fn input_error(image: &str) -> Option<String> {
+    if image.starts_with(imager::LAYOUT) {
+        imager::layout_error(image)
     } else {
-        reference::image_error(&overlay.image)
-    };
-    if let Some(fault) = fault {
-        problems.error(&["overlay", "image"], "Invalid image", fault);
+        reference::image_error(image)
+    }
+}
+
+/// Converts the overlay to imager flags. The imager reads a value that starts with `@` as a file name.
+fn imager_overlay(overlay: &OverlayConfig, problems: &mut Problems) -> ImagerOverlay {
+    let image = overlay.image.or_default();
+    if let Some(fault) = input_error(&image) {
+        problems.error(
+            Config::OVERLAY.member(OverlayConfig::IMAGE),
+            "Invalid image",
+            fault,
+        );
     }
     let mut options = Vec::new();
-    for (name, value) in &overlay.options {
-        let text = match value {
-            Value::Text(text) => Some(text.clone()),
-            Value::Bool(value) => Some(value.to_string()),
-            Value::Int(number) => Some(number.to_string()),
-            Value::Uint(number) => Some(number.to_string()),
-            _ => None,
-        };
-        let text = text.filter(|text| !text.starts_with('@') && !name.starts_with('@'));
-        match text {
-            Some(text) => options.push((name.clone(), text)),
-            None => {
-                problems.error(
-                &["overlay", "options"],
+    for (name, text) in overlay.options.to_map() {
+        if text.starts_with('@') || name.starts_with('@') {
+            problems.error(
+                Config::OVERLAY.member(OverlayConfig::OPTIONS),
                 "Invalid overlay option",
                 format!(
                     "Option {name} must be a single string, and neither its name nor its value may \
-                 start with \"@\"."
+                     start with \"@\"."
                 ),
             );
-            }
+        } else {
+            options.push((name, text));
         }
     }
     ImagerOverlay {
-        image: overlay.image.clone(),
-        name: overlay.name.clone(),
+        image,
+        name: overlay.name.or_default(),
         options,
     }
 }

@@ -4,6 +4,7 @@ mod content;
 mod copy;
 mod destinations;
 mod imager;
+mod nulls;
 
 use crate::{
     config::Config,
@@ -14,19 +15,28 @@ use crate::{
     warnings,
 };
 
+pub use content::FactoryInputs;
 use content::{factory, variant};
 use destinations::{check_destinations, file_name, installer, targets};
 use imager::imager;
-use model::Problems;
+use model::{AttributeName, Model, Problems};
 use planning::config::suggestion::nearest;
 
 impl Desired {
-    /// Validates the configuration of an artifact. Returns `None` if `problems` has errors.
-    pub fn read(config: &Config, problems: &mut Problems) -> Option<Self> {
+    /// Validates the configuration of an artifact. Returns `None` if it is not fully known, or if `problems` has errors.
+    pub fn read(config: &Config, inputs: &FactoryInputs, problems: &mut Problems) -> Option<Self> {
+        if !config.unknown_inputs().is_empty() {
+            return None;
+        }
+        nulls::check_artifact(config, problems);
+        if problems.has_errors() {
+            return None;
+        }
+        let common = &config.common;
         let variant = variant(config, problems);
         let kubernetes = kubernetes(config.kubernetes_version.as_deref(), problems);
         let mode = one_of(
-            "mode",
+            Config::MODE,
             config.mode.as_deref().unwrap_or("factory"),
             &["factory", "imager"],
             problems,
@@ -36,15 +46,15 @@ impl Desired {
             (Some("imager"), Some(variant)) => {
                 imager(config, variant, problems).map(Source::Imager)
             }
-            (Some(_), _) => factory(config, problems),
+            (Some(_), _) => factory(config, inputs, problems),
             (None, _) => None,
         };
-        let targets = targets(&config.proxmox, problems);
+        let targets = targets(&common.proxmox, problems);
         let (variant, format) = (variant?, format?);
         let short = source.as_ref().map(short).unwrap_or_default();
-        let file_name = file_name(config.file_name.as_deref(), format, problems)
+        let file_name = file_name(common.file_name.as_deref(), format, problems)
             .unwrap_or_else(|| variant.file_name(&short, format));
-        let installer = match &config.installer {
+        let installer = match config.installer.known() {
             None => None,
             Some(config) => Some(installer(config, &variant, &short, problems)?),
         };
@@ -53,13 +63,9 @@ impl Desired {
             .as_deref()
             .and_then(|repository| {
                 if let Some(fault) = reference::repository_error(repository) {
-                    problems.error(&["artifact_repository"], "Invalid repository", fault);
+                    problems.error(Config::ARTIFACT_REPOSITORY, "Invalid repository", fault);
                 }
-                let id = match source.as_ref()? {
-                    Source::Imager(inputs) => inputs.id(),
-                    Source::Factory { id, .. } => id.to_string(),
-                    Source::Copy(handle) => handle.artifact_id.clone(),
-                };
+                let id = source.as_ref()?.id();
                 Some(Tagged {
                     repository: repository.to_owned(),
                     tag: reference::artifact_tag(&variant, &id, format),
@@ -75,12 +81,12 @@ impl Desired {
             kubernetes,
             source: source?,
             format,
-            local_file: config.local_file.clone(),
+            local_file: common.local_file.cloned(),
             artifact,
             installer,
             targets: targets?,
-            overwrite: config.overwrite,
-            keep_previous: config.keep_previous,
+            overwrite: common.overwrite.is_true(),
+            keep_previous: common.keeps_previous(),
         };
         check_destinations(&desired, problems);
         warnings::config(config, &desired, problems);
@@ -90,7 +96,7 @@ impl Desired {
 
 /// Checks that `text` is one of `known`. The error suggests the closest match.
 fn one_of<'a>(
-    attribute: &str,
+    attribute: AttributeName,
     text: &str,
     known: &[&'a str],
     problems: &mut Problems,
@@ -101,7 +107,7 @@ fn one_of<'a>(
             .map(|near| format!(" Did you mean \"{near}\"?"))
             .unwrap_or_default();
         problems.error(
-            &[attribute],
+            attribute,
             format!("Invalid {attribute}"),
             format!("\"{text}\" is not one of {}.{near}", known.join(", ")),
         );
@@ -113,7 +119,7 @@ fn kubernetes(text: Option<&str>, problems: &mut Problems) -> Option<KubernetesV
     KubernetesVersion::parse(text?)
         .map_err(|error| {
             problems.error(
-                &["kubernetes_version"],
+                Config::KUBERNETES_VERSION,
                 "Invalid version",
                 format!("{error}."),
             );
@@ -123,14 +129,14 @@ fn kubernetes(text: Option<&str>, problems: &mut Problems) -> Option<KubernetesV
 
 fn format(text: &str, problems: &mut Problems) -> Option<Format> {
     let words = Format::ALL.map(Format::as_str);
-    one_of("image_format", text, &words, problems).and_then(Format::parse)
+    one_of(Config::IMAGE_FORMAT, text, &words, problems).and_then(Format::parse)
 }
 
 fn short(source: &Source) -> String {
     match source {
         Source::Factory { id, .. } => id.short().to_owned(),
         Source::Imager(inputs) => inputs.id()[..8].to_owned(),
-        Source::Copy(handle) => handle.artifact_id.chars().take(8).collect(),
+        Source::Copy(handle) => handle.artifact_id.or_default().chars().take(8).collect(),
     }
 }
 

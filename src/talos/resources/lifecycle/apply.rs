@@ -2,23 +2,18 @@
 
 use std::sync::Arc;
 
-use model::{Path, Problem, Problems, Value};
+use model::{Path, Problem, Problems, Value, field::Field};
+use planning::config::timeouts::Operation;
 use runtime::{
-    config::{
-        change_plan::{self, CHANGE_PLAN},
-        settings::with_settings,
-        timeouts::limits,
-    },
     diagnostics::{self, ToProblem},
     executor, session,
     setup::ready,
-    values::text,
 };
 use talos_planner::{self as planner_artifact, Desired, Observed, Source, Step};
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
-    Kind, Target, assigns_own_ids, at_attribute, cluster_error, display_name, outcome,
+    assigns_own_ids, at_attribute, cluster_error, display_name, outcome,
     plan::{claim_files, creation_owner},
     server_id, stored, target,
 };
@@ -27,30 +22,30 @@ use crate::{
     context::{Context, Setup},
     error::ArtifactError,
     factory::Factory,
+    kind::Kind,
     observe::{self, Depth},
     state,
     work::ArtifactWork,
 };
 
-pub(crate) async fn create(kind: Kind, setup: &Setup, change: Change) -> Outcome {
-    match try_create(kind, setup, &change).await {
+pub(crate) async fn create<K: Kind>(setup: &Setup, change: Change<K>) -> Outcome<K> {
+    match try_create(setup, &change).await {
         Ok(outcome) => outcome,
         Err(diagnostics) => Outcome::failed(diagnostics),
     }
 }
 
 /// The schematic ID from the factory, if the factory assigns its own IDs.
-async fn factory_assigned_id(
-    kind: Kind,
+async fn factory_assigned_id<K: Kind>(
     context: &Context,
-    values: &Value,
-    prior: &Value,
+    values: &K,
+    prior: &K,
 ) -> Result<Option<String>, Problems> {
     let services = Some(&context.services);
-    if let Some(known) = server_id(kind, values, prior, services) {
+    if let Some(known) = server_id(values, prior, services) {
         return Ok(Some(known));
     }
-    let Target { desired, .. } = target(kind, context, values, None)?;
+    let desired = target(context, values, None)?;
     let Source::Factory { url, schematic, .. } = &desired.source else {
         return Ok(None);
     };
@@ -68,13 +63,18 @@ async fn factory_assigned_id(
     })
 }
 
-async fn try_create(kind: Kind, setup: &Setup, change: &Change) -> Result<Outcome, Problems> {
+async fn try_create<K: Kind>(setup: &Setup, change: &Change<K>) -> Result<Outcome<K>, Problems> {
     let context = ready(setup)?;
     let id = session::new_id();
-    let (observed, mut diagnostics, desired, failed) =
-        run(kind, &context, change, (&id, Observed::default()), "create").await?;
+    let (observed, mut diagnostics, desired, failed) = run(
+        &context,
+        change,
+        (&id, Observed::default()),
+        Operation::Create,
+    )
+    .await?;
     let mut values = change.planned.clone();
-    values.set("id", Value::string(id));
+    values.common_mut().id = id.into();
     if let Some(mut diagnostic) = failed {
         let recorded = &observed.recorded;
         if recorded.files.is_empty() && recorded.tags.is_empty() && recorded.local.is_empty() {
@@ -86,17 +86,18 @@ async fn try_create(kind: Kind, setup: &Setup, change: &Change) -> Result<Outcom
         diagnostic.severity = model::Severity::Warning;
         diagnostics.push(diagnostic);
     }
-    state::set_observed(&mut values, kind, &desired, &observed);
+    state::set_observed(&mut values, &desired, &observed);
     set_applied(&mut values, &desired, &change.prior);
     Ok(outcome(values, &observed, diagnostics))
 }
 
 /// Drift is empty after an apply. Whatever remains is pending work.
-fn set_applied(values: &mut Value, desired: &Desired, prior: &Value) {
-    values.set("drift", Value::List(Vec::new()));
-    if values.get(CHANGE_PLAN).is_unknown() {
+fn set_applied<K: Kind>(values: &mut K, desired: &Desired, prior: &K) {
+    let reports = &mut values.common_mut().reports;
+    reports.clear_drift();
+    if reports.change_plan.is_unknown() {
         let steps = planner_artifact::describe_creation(desired);
-        change_plan::announce(values, prior, steps);
+        reports.announce(&prior.common().reports, steps);
     }
 }
 
@@ -104,18 +105,21 @@ fn set_applied(values: &mut Value, desired: &Desired, prior: &Value) {
 /// stopped it.
 type RunResult = (Observed, Problems, Desired, Option<Problem>);
 
-async fn run(
-    kind: Kind,
+async fn run<K: Kind>(
     context: &Arc<Context>,
-    change: &Change,
+    change: &Change<K>,
     (id, before): (&str, Observed),
-    operation: &str,
+    operation: Operation,
 ) -> Result<RunResult, Problems> {
-    let server_id = factory_assigned_id(kind, context, &change.planned, &change.prior).await?;
-    let Target { desired, host } = target(kind, context, &change.planned, server_id)?;
+    let server_id = factory_assigned_id(context, &change.planned, &change.prior).await?;
+    let desired = target(context, &change.planned, server_id)?;
+    let host = change
+        .planned
+        .artifact()
+        .and_then(|config| config.builder.known());
     let builder = host.map(|host| Builder::new(context, host)).transpose()?;
     let what = display_name(&desired);
-    let limits = limits(context, &change.planned, operation);
+    let limits = context.limits(change.planned.common().timeouts.limit(operation));
     // Report errors that the user must resolve before starting anything slow.
     let actual = observe::all(context, &desired, &before, Depth::Apply).await;
     if let Some(error) = cluster_error(&actual) {
@@ -125,7 +129,7 @@ async fn run(
     if !refusals.is_empty() {
         return Err(Problems(refusals));
     }
-    let owner = if change.prior.is_null() {
+    let owner = if change.is_creation() {
         creation_owner(&desired)
     } else {
         id.to_owned()
@@ -148,21 +152,22 @@ async fn run(
 }
 
 /// Recomputes the steps of an update's plan from the observation that the plan used.
-fn approved(change: &Change, desired: &Desired, before: &Observed) -> Option<Vec<Step>> {
-    let is_planned = !change.prior.is_null() && change.planned.get(CHANGE_PLAN).is_wholly_known();
+fn approved(change: &Change<impl Kind>, desired: &Desired, before: &Observed) -> Option<Vec<Step>> {
+    let steps = &change.planned.common().reports.change_plan;
+    let is_planned = !change.is_creation() && steps.is_wholly_known();
     is_planned.then(|| planner_artifact::plan(desired, before).steps)
 }
 
-pub(crate) async fn update(kind: Kind, setup: &Setup, change: Change) -> Outcome {
+pub(crate) async fn update<K: Kind>(setup: &Setup, change: Change<K>) -> Outcome<K> {
     let unchanged = |private: Vec<u8>, diagnostics| Outcome {
-        state: change.prior.clone(),
+        state: Some(change.prior.clone()),
         private,
         identity: Value::Null,
         diagnostics,
     };
-    if change.planned.is_wholly_known() {
+    if change.planned.to_value().is_wholly_known() {
         return Outcome {
-            state: change.planned,
+            state: Some(change.planned),
             private: change.private,
             identity: Value::Null,
             diagnostics: Problems::new(),
@@ -171,14 +176,14 @@ pub(crate) async fn update(kind: Kind, setup: &Setup, change: Change) -> Outcome
     let ended = async {
         let context = ready(setup)?;
         let before = stored(&change.private)?;
-        let id = text(&change.prior, "id").unwrap_or_default();
-        run(kind, &context, &change, (&id, before), "update").await
+        let id = change.prior.common().id.or_default();
+        run(&context, &change, (&id, before), Operation::Update).await
     };
     let (mut observed, mut diagnostics, desired, failed) = match ended.await {
         Ok(ended) => ended,
         Err(diagnostics) => return unchanged(change.private.clone(), diagnostics),
     };
-    if change.planned.get("forget_unreachable").as_bool() == Some(true) {
+    if change.planned.common().forget_unreachable.is_true() {
         for place in planner_artifact::forget_unreachable(&desired, &mut observed) {
             diagnostics.warning(
                 Path::NONE,
@@ -191,11 +196,15 @@ pub(crate) async fn update(kind: Kind, setup: &Setup, change: Change) -> Outcome
     if let Some(diagnostic) = failed {
         diagnostics.push(diagnostic);
         // Save the progress, so that no step is repeated and written files stay owned.
-        let state = with_settings(&change.prior, &change.planned);
+        let mut state = change.prior.clone();
+        // These affect only later runs, and are needed to delete a resource whose storage is permanently lost.
+        let (kept, planned) = (state.common_mut(), change.planned.common());
+        kept.forget_unreachable = planned.forget_unreachable.clone();
+        kept.timeouts = planned.timeouts.clone();
         return outcome(state, &observed, diagnostics);
     }
     let mut values = change.planned.clone();
-    state::set_observed(&mut values, kind, &desired, &observed);
+    state::set_observed(&mut values, &desired, &observed);
     set_applied(&mut values, &desired, &change.prior);
     if let Some(name) = state::changed_output(&change.planned, &values) {
         // Core would report the difference as a bug in the provider.

@@ -1,25 +1,21 @@
 //! Destroy, which removes only the files that the resource wrote.
 
 use model::{Path, Problem, Problems, Value};
-use planning::fact::Fact;
+use planning::{config::timeouts::Operation, fact::Fact};
 use runtime::{
-    config::timeouts::limits,
     diagnostics::{self, sentence},
     executor,
     setup::ready,
-    values::text,
 };
 use talos_planner::{self as planner_artifact, Observed, Recorded};
 use tf_plugin::provider::{Current, Outcome};
 
-use super::{
-    Kind, Target, at_attribute, cluster_error, display_name, import::is_unapplied, server_id,
-    stored, target,
-};
+use super::{at_attribute, cluster_error, display_name, server_id, stored, target};
 use crate::{
     claims::Place,
     context::{Context, Setup},
     error,
+    kind::Kind,
     observe::{self, Depth},
     work::ArtifactWork,
 };
@@ -39,8 +35,8 @@ fn release_adopted(context: &Context, id: &str, recorded: &Recorded) {
 /// Hands over files that other resources of this run use, and warns about the files that will be
 /// removed. This happens at plan time, because the delete runs in a process that may never see
 /// those resources.
-pub(crate) fn plan_delete(setup: &Setup, current: Current) -> (Vec<u8>, Problems) {
-    if is_unapplied(&current.state) {
+pub(crate) fn plan_delete(setup: &Setup, current: Current<impl Kind>) -> (Vec<u8>, Problems) {
+    if current.state.is_unapplied() {
         let warning = Problem::warning(
             "The imported files are kept",
             "No apply has compared them with the configured image, so the resource is only \
@@ -55,7 +51,7 @@ pub(crate) fn plan_delete(setup: &Setup, current: Current) -> (Vec<u8>, Problems
         Ok(observed) => observed,
         Err(too_new) => return (current.private, too_new),
     };
-    let id = text(&current.state, "id").unwrap_or_default();
+    let id = current.state.common().id.or_default();
     context.claims.register(&id, &mut observed.recorded);
     release_adopted(&context, &id, &observed.recorded);
     let mut diagnostics = Problems::new();
@@ -112,16 +108,16 @@ pub(crate) fn plan_delete(setup: &Setup, current: Current) -> (Vec<u8>, Problems
     (observed.store(), diagnostics)
 }
 
-pub(crate) async fn delete(kind: Kind, setup: &Setup, current: Current) -> Outcome {
-    match try_delete(kind, setup, &current).await {
+pub(crate) async fn delete<K: Kind>(setup: &Setup, current: Current<K>) -> Outcome<K> {
+    match try_delete(setup, &current).await {
         Ok((observed, diagnostics)) if diagnostics.has_errors() => Outcome {
-            state: current.state,
+            state: Some(current.state),
             private: observed.store(),
             identity: Value::Null,
             diagnostics,
         },
         Ok((_, diagnostics)) => Outcome {
-            state: Value::Null,
+            state: None,
             private: Vec::new(),
             identity: Value::Null,
             diagnostics,
@@ -130,21 +126,20 @@ pub(crate) async fn delete(kind: Kind, setup: &Setup, current: Current) -> Outco
     }
 }
 
-async fn try_delete(
-    kind: Kind,
+async fn try_delete<K: Kind>(
     setup: &Setup,
-    current: &Current,
+    current: &Current<K>,
 ) -> Result<(Observed, Problems), Problems> {
     let context = ready(setup)?;
     let before = stored(&current.private)?;
     let state = &current.state;
-    if is_unapplied(state) {
+    if state.is_unapplied() {
         return Ok((before, Problems::new()));
     }
-    let server_id = server_id(kind, state, state, Some(&context.services));
-    let Target { desired, .. } = target(kind, &context, state, server_id)?;
+    let server_id = server_id(state, state, Some(&context.services));
+    let desired = target(&context, state, server_id)?;
     let mut actual = observe::all(&context, &desired, &before, Depth::Plan).await;
-    let id = text(state, "id").unwrap_or_default();
+    let id = state.common().id.or_default();
     context.claims.register(&id, &mut actual.recorded);
     release_adopted(&context, &id, &actual.recorded);
     if let Some(error) = cluster_error(&actual)
@@ -152,7 +147,7 @@ async fn try_delete(
     {
         return Err(error.into());
     }
-    let forgets = state.get("forget_unreachable").as_bool() == Some(true);
+    let forgets = state.common().forget_unreachable.is_true();
     let mut diagnostics = Problems::new();
     for file in actual.recorded.files.iter().filter(|file| file.is_owned) {
         let Some(Fact::Unknown(reason)) = actual.storage(&file.storage, &file.node) else {
@@ -188,7 +183,7 @@ async fn try_delete(
     }
     let steps = planner_artifact::plan_removal(&actual);
     let what = display_name(&desired);
-    let limits = limits(&context, state, "delete");
+    let limits = context.limits(state.common().timeouts.limit(Operation::Delete));
     let subject = (id.as_str(), &desired);
     let work = ArtifactWork::new(&context, subject, None, actual, limits.timeout).removing(steps);
     let result = executor::run(&work, limits).await;

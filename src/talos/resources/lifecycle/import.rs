@@ -1,25 +1,20 @@
 //! Import of image files on Proxmox storages. The state has no arguments until the first apply.
 
-use model::{Problem, Problems, Schema, Value, json};
+use model::{Attr, Problem, Problems};
 use planning::fact::Fact;
 use runtime::{diagnostics::sentence, session, setup::ready};
 use talos_planner::{ImportedFile, Observed, Recorded};
 use tf_plugin::provider::{Import, Outcome};
 
 use super::outcome;
-use crate::{context::Setup, observe};
+use crate::{context::Setup, kind::Kind, observe};
 
-/// Whether a state was imported and not applied yet. Every applied state has a Talos version.
-pub(super) fn is_unapplied(state: &Value) -> bool {
-    state.get("talos_version").is_null()
-}
-
-pub(crate) async fn import(setup: &Setup, schema: &Schema, target: &Import) -> Outcome {
+pub(crate) async fn import<K: Kind>(setup: &Setup, target: &Import) -> Outcome<K> {
     match find(setup, target).await {
         Ok(observed) => {
-            let known = serde_json::json!({ "id": session::new_id(), "proxmox": [] });
-            let state = json::from_json(&known, &schema.block.ty())
-                .expect("both schemas have these attributes");
+            let mut state = K::default();
+            state.common_mut().id = session::new_id().into();
+            state.common_mut().proxmox = Attr::Known(Vec::new());
             outcome(state, &observed, Problems::new())
         }
         Err(diagnostics) => Outcome::failed(diagnostics),
@@ -47,19 +42,23 @@ async fn find(setup: &Setup, target: &Import) -> Result<Observed, Problems> {
     };
     let observed = observe::imported(&context.services, recorded).await;
     for file in &observed.recorded.imported {
-        let detail = match observed.storage(&file.storage, &file.node) {
+        let (cause, hint) = match observed.storage(&file.storage, &file.node) {
             Some(Fact::Known(storage)) if storage.files.contains_key(&file.volume) => continue,
-            Some(Fact::Unknown(reason)) => format!(
-                "{}\nHint: Import again when the storage can be read.",
-                sentence(reason)
+            Some(Fact::Unknown(reason)) => (
+                sentence(reason),
+                "Import again when the storage can be read.".to_owned(),
             ),
-            _ => format!(
-                "The Proxmox cluster has no such file.\nHint: Run `pvesm list {}` on {} to list \
-                 the volume IDs.",
-                file.storage, file.node
+            _ => (
+                "The Proxmox cluster has no such file.".to_owned(),
+                format!(
+                    "Run `pvesm list {}` on {} to list the volume IDs.",
+                    file.storage, file.node
+                ),
             ),
         };
-        return Err(Problem::error(format!("Cannot import {file}"), detail).into());
+        return Err(Problem::error(format!("Cannot import {file}"), cause)
+            .with_hint(hint)
+            .into());
     }
     Ok(observed)
 }

@@ -7,16 +7,16 @@ mod plan;
 mod read;
 
 use model::{Problem, Problems, Value};
-use runtime::{diagnostics::sentence, executor, values::text};
-use talos_planner::{self as planner_artifact, Desired, Observed, Refused, Source, Step};
+use runtime::{diagnostics::sentence, executor};
+use talos_planner::{
+    self as planner_artifact, Desired, FactoryInputs, Observed, Refused, Source, Step,
+};
 use tf_plugin::provider::Outcome;
 
-use super::{
-    config::{BuildHost, Kind},
-    error::{self, ArtifactError},
-};
+use super::error::{self, ArtifactError};
 use crate::{
     context::{Context, Setup},
+    kind::Kind,
     services::Services,
 };
 
@@ -33,30 +33,37 @@ fn services(setup: &Setup) -> Option<&Services> {
     }
 }
 
+fn factory_inputs(services: Option<&Services>, server_id: Option<String>) -> FactoryInputs {
+    FactoryInputs {
+        default_url: services.map(|known| known.factory.url.as_str().to_owned()),
+        server_id,
+    }
+}
+
 /// The schematic ID in the prior state, if it still applies. A factory with accounts assigns its
 /// own IDs.
-fn server_id(
-    kind: Kind,
-    values: &Value,
-    prior: &Value,
-    services: Option<&Services>,
-) -> Option<String> {
-    let local = |values: &Value| {
-        let read = kind.config(values, services, None, &mut Problems::new());
-        match read.desired?.source {
+fn server_id<K: Kind>(values: &K, prior: &K, services: Option<&Services>) -> Option<String> {
+    let local = |values: &K| {
+        let inputs = factory_inputs(services, None);
+        match values.desired(&inputs, &mut Problems::new())?.source {
             Source::Factory { url, id, .. } => Some((url, id.to_string())),
             _ => None,
         }
     };
-    let assigned = text(prior, "schematic_id")?;
+    let artifact = prior.artifact()?;
+    let assigned = artifact.schematic_id.cloned()?;
     let (_, before) = local(prior)?;
     let (url, now) = local(values)?;
     // A different factory may assign a different ID.
-    let served = text(prior.get("image"), "url").or_else(|| {
-        let own = prior.get("installer").is_null();
-        let image = text(prior, "installer_image").filter(|_| own)?;
-        Some(format!("//{image}"))
-    });
+    let served = artifact
+        .image
+        .member(|image| &image.url)
+        .cloned()
+        .or_else(|| {
+            let own = artifact.installer.is_null();
+            let image = artifact.common.installer_image.known().filter(|_| own)?;
+            Some(format!("//{image}"))
+        });
     let is_same_factory = served.is_none_or(|served| {
         let host = served.split_once("//").map_or("", |(_, rest)| rest);
         host.split('/').next() == Some(url.host())
@@ -84,25 +91,17 @@ fn display_name(desired: &Desired) -> String {
     }
 }
 
-/// A fully known, valid configuration.
-struct Target {
-    desired: Desired,
-    host: Option<BuildHost>,
-}
-
+/// The desired state of a fully known configuration.
 fn target(
-    kind: Kind,
     context: &Context,
-    values: &Value,
+    values: &impl Kind,
     server_id: Option<String>,
-) -> Result<Target, Problems> {
+) -> Result<Desired, Problems> {
     let mut diagnostics = Problems::new();
-    let read = kind.config(values, Some(&context.services), server_id, &mut diagnostics);
-    let desired = read.desired.ok_or_else(|| diagnostics.errors())?;
-    Ok(Target {
-        desired,
-        host: read.builder,
-    })
+    let inputs = factory_inputs(Some(&context.services), server_id);
+    values
+        .desired(&inputs, &mut diagnostics)
+        .ok_or_else(|| diagnostics.errors())
 }
 
 fn stored(private: &[u8]) -> Result<Observed, Problems> {
@@ -117,9 +116,9 @@ fn stored(private: &[u8]) -> Result<Observed, Problems> {
         })
 }
 
-fn outcome(state: Value, observed: &Observed, diagnostics: Problems) -> Outcome {
+fn outcome<K: Kind>(state: K, observed: &Observed, diagnostics: Problems) -> Outcome<K> {
     Outcome {
-        state,
+        state: Some(state),
         private: observed.store(),
         identity: Value::Null,
         diagnostics,

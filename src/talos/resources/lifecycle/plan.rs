@@ -2,33 +2,29 @@
 
 use std::{sync::Arc, time::Duration};
 
-use model::{Path, Problem, Problems, Value};
+use model::{Attr, Problem, Problems, Value};
+use planning::config::reports::Reports;
 use runtime::{
-    computed,
     config::change_plan,
     diagnostics::{ToProblem, sentence},
     setup::ready,
-    values::{self, text},
 };
 use talos_planner::{
-    self as planner_artifact, Desired, FactoryCatalog, Observed, Source, Step, check_catalog,
-    check_imported, check_overlay,
+    self as planner_artifact, BuilderConfig, Common, Config, Desired, FactoryCatalog, Observed,
+    Source, Step, check_catalog, check_imported, check_overlay,
 };
 use tf_plugin::provider::{Change, Plan};
 
 use super::{
-    Kind, assigns_own_ids, cluster_error, display_name, import::is_unapplied, server_id, services,
-    stored,
+    assigns_own_ids, cluster_error, display_name, factory_inputs, server_id, services, stored,
 };
 use crate::{
     builder::Builder,
     claims::{Place, locations},
-    config,
     context::{Context, Setup},
-    copy,
     factory::Factory,
+    kind::Kind,
     observe::{self, Depth},
-    schema,
     services::Services,
     state,
 };
@@ -36,40 +32,31 @@ use crate::{
 /// How long a plan waits for the build host, whose container engine may be busy with another image.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 
-pub(crate) async fn plan(kind: Kind, setup: &Setup, change: Change) -> Plan {
+pub(crate) async fn plan<K: Kind>(setup: &Setup, change: Change<K>) -> Plan<K> {
     let mut diagnostics = Problems::new();
+    let is_creation = change.is_creation();
     let mut planned = change.planned;
     let services = services(setup);
-    let server_id = server_id(kind, &planned, &change.prior, services);
+    let server_id = server_id(&planned, &change.prior, services);
     let has_server_id = server_id.is_some();
-    let read = kind.config(&planned, services, server_id, &mut diagnostics);
+    let desired = planned.desired(&factory_inputs(services, server_id), &mut diagnostics);
+    let desired = desired.as_ref();
     let mut diagnostics = diagnostics.errors();
-    let is_id_unknown = read
-        .desired
-        .as_ref()
-        .is_some_and(|desired| assigns_own_ids(services, desired) && !has_server_id);
-    if change.prior.is_null() {
+    let is_id_unknown =
+        desired.is_some_and(|desired| assigns_own_ids(services, desired) && !has_server_id);
+    if is_creation {
         plan_creation(
-            kind,
             setup,
             &mut planned,
-            &read,
+            desired,
             is_id_unknown,
             &mut diagnostics,
         )
         .await;
     } else {
         let before = (&change.prior, &change.private[..]);
-        plan_update(
-            kind,
-            setup,
-            before,
-            &mut planned,
-            &read,
-            is_id_unknown,
-            &mut diagnostics,
-        )
-        .await;
+        let desired = desired.filter(|_| !is_id_unknown);
+        plan_update(setup, before, &mut planned, desired, &mut diagnostics).await;
     }
     Plan {
         planned,
@@ -79,86 +66,76 @@ pub(crate) async fn plan(kind: Kind, setup: &Setup, change: Change) -> Plan {
     }
 }
 
-/// Marks all attributes that the apply determines as unknown.
-fn mark_unknown(kind: Kind, planned: &mut Value) {
-    computed::unknown(planned, &schema::KNOWN_AFTER_APPLY[1..]);
-    computed::unknown(planned, &["change_plan", "status"]);
-    match kind {
-        Kind::Artifact => computed::unknown(planned, &state::FROM_ID),
-        Kind::Copy => computed::unknown(planned, &copy::FROM_SOURCE),
-    }
-}
-
-async fn plan_creation(
-    kind: Kind,
+async fn plan_creation<K: Kind>(
     setup: &Setup,
-    planned: &mut Value,
-    read: &config::Read,
+    planned: &mut K,
+    desired: Option<&Desired>,
     is_id_unknown: bool,
     diagnostics: &mut Problems,
 ) {
-    mark_unknown(kind, planned);
-    computed::unknown(planned, &["id"]);
-    planned.set("drift", Value::List(Vec::new()));
-    let Some(desired) = &read.desired else { return };
+    planned.mark_computed_unknown();
+    planned.common_mut().reports.clear_drift();
+    let Some(desired) = desired else { return };
     let nothing = Observed::default();
     let planned_steps = planner_artifact::plan(desired, &nothing).steps;
     if !is_id_unknown {
-        state::set_planned(planned, kind, desired, &nothing, &planned_steps);
-        state::set_apply_time_outputs(planned, kind, desired, &nothing);
-        if !has_unknown_source(kind, planned) {
+        state::set_planned(planned, desired, &nothing, &planned_steps);
+        state::set_apply_time_outputs(planned, desired, &nothing);
+        if !planned.has_unknown_source() {
             let sentences = planner_artifact::sentences(&planned_steps);
-            change_plan::announce(planned, &Value::Null, sentences);
+            planned
+                .common_mut()
+                .reports
+                .announce(&Reports::default(), sentences);
         }
     }
     diagnostics.extend(overlay_errors(desired));
     let Ok(context) = ready(setup) else { return };
-    if let Some(config) = &read.config {
+    if let Some(config) = planned.artifact() {
         diagnostics.extend(check_factory(&context.services, config, desired).await);
     }
     let actual = observe::all(&context, desired, &nothing, Depth::Plan).await;
     report_blockers(desired, &actual, is_id_unknown, diagnostics);
     let steps = planner_artifact::plan(desired, &actual).steps;
-    diagnostics.extend(build_host(&context, read, &steps).await);
+    diagnostics.extend(build_host(&context, planned, desired, &steps).await);
     diagnostics.extend(claim_files(&context, &creation_owner(desired), desired, &actual).await);
 }
 
-async fn plan_update(
-    kind: Kind,
+async fn plan_update<K: Kind>(
     setup: &Setup,
-    (prior, private): (&Value, &[u8]),
-    planned: &mut Value,
-    read: &config::Read,
-    is_id_unknown: bool,
+    (prior, private): (&K, &[u8]),
+    planned: &mut K,
+    desired: Option<&Desired>,
     diagnostics: &mut Problems,
 ) {
-    planned.set("drift", Value::List(Vec::new()));
-    let (Some(desired), false) = (&read.desired, is_id_unknown) else {
-        mark_unknown(kind, planned);
-        return;
-    };
+    if desired.is_none() {
+        planned.mark_computed_unknown();
+        planned.common_mut().id = prior.common().id.clone();
+    }
+    planned.common_mut().reports.clear_drift();
+    let Some(desired) = desired else { return };
     let observed = match stored(private) {
         Ok(observed) => observed,
         Err(too_new) => return diagnostics.extend(too_new),
     };
-    if is_unapplied(prior) {
+    if prior.is_unapplied() {
         let mut problems = Problems::default();
         check_imported(desired, &observed, &mut problems);
         diagnostics.extend(problems);
     }
     if let Ok(context) = ready(setup) {
-        let id = text(prior, "id").unwrap_or_default();
+        let id = prior.common().id.or_default();
         diagnostics.extend(claim_files(&context, &id, desired, &observed).await);
     }
     let plan = planner_artifact::plan(desired, &observed);
-    state::set_planned(planned, kind, desired, &observed, &plan.steps);
-    let has_drift = !values::texts(prior, "drift").is_empty();
+    state::set_planned(planned, desired, &observed, &plan.steps);
+    let has_drift = prior.common().reports.has_drift();
     // A node that is added to a shared storage needs no step, but the apply must observe it.
     let is_unobserved = |observation: &planner_artifact::Query| {
         let fact = observed.storage(&observation.storage, &observation.node);
         fact.is_none()
     };
-    let has_new_places = planned.get("proxmox") != prior.get("proxmox")
+    let has_new_places = planned.common().proxmox != prior.common().proxmox
         && planner_artifact::queries(desired, &observed)
             .iter()
             .any(is_unobserved);
@@ -166,21 +143,24 @@ async fn plan_update(
         // A configuration change can change the status without any step, for example when an
         // unreachable node is removed.
         if *planned != *prior {
-            computed::unknown(planned, &["status"]);
-            state::set_apply_time_outputs(planned, kind, desired, &observed);
+            planned.common_mut().reports.status = Attr::unknown();
+            state::set_apply_time_outputs(planned, desired, &observed);
         }
         report_blockers(desired, &observed, false, diagnostics);
         return;
     }
-    if has_unknown_source(kind, planned) {
-        computed::unknown(planned, &["change_plan"]);
+    if planned.has_unknown_source() {
+        planned.common_mut().reports.change_plan = Attr::unknown();
     } else {
         let sentences = planner_artifact::sentences(&plan.steps);
         change_plan::list_steps(&display_name(desired), &sentences, diagnostics);
-        change_plan::announce(planned, prior, sentences);
+        planned
+            .common_mut()
+            .reports
+            .announce(&prior.common().reports, sentences);
     }
-    computed::unknown(planned, &["status"]);
-    state::set_apply_time_outputs(planned, kind, desired, &observed);
+    planned.common_mut().reports.status = Attr::unknown();
+    state::set_apply_time_outputs(planned, desired, &observed);
     let is_other_content = observed
         .recorded
         .image
@@ -189,7 +169,9 @@ async fn plan_update(
     if is_other_content {
         diagnostics.extend(overlay_errors(desired));
     }
-    if let (Setup::Ready(context), Some(config), true) = (setup, &read.config, is_other_content) {
+    if let (Setup::Ready(context), Some(config), true) =
+        (setup, planned.artifact(), is_other_content)
+    {
         diagnostics.extend(check_factory(&context.services, config, desired).await);
     }
     // The refresh observed only the previous destinations, so check the new ones now.
@@ -199,20 +181,24 @@ async fn plan_update(
     };
     report_blockers(desired, &actual, false, diagnostics);
     if let Setup::Ready(context) = setup {
-        diagnostics.extend(build_host(context, read, &plan.steps).await);
+        diagnostics.extend(build_host(context, planned, desired, &plan.steps).await);
     }
 }
 
 /// Warns if a build is planned and the build host is not ready. This is not an error, because the
 /// host may be created or repaired before the apply.
-async fn build_host(context: &Arc<Context>, read: &config::Read, steps: &[Step]) -> Problems {
+async fn build_host(
+    context: &Arc<Context>,
+    planned: &impl Kind,
+    desired: &Desired,
+    steps: &[Step],
+) -> Problems {
     let builds = |step: &Step| matches!(step, Step::Build { .. });
-    let (Some(desired), Some(host), true) =
-        (&read.desired, &read.builder, steps.iter().any(builds))
-    else {
+    let host = planned.artifact().and_then(|config| config.builder.known());
+    let Some(host) = host.filter(|_| steps.iter().any(builds)) else {
         return Problems::new();
     };
-    let builder = match Builder::new(context, host.clone()) {
+    let builder = match Builder::new(context, host) {
         Ok(builder) => builder,
         Err(diagnostics) => return diagnostics,
     };
@@ -234,7 +220,7 @@ async fn build_host(context: &Arc<Context>, read: &config::Read, steps: &[Step])
                 "The host did not respond within {} s.",
                 PROBE_TIMEOUT.as_secs()
             );
-            let place = Path::attribute("builder").member("host");
+            let place = Config::BUILDER.member(BuilderConfig::HOST);
             diagnostics.push(Problem::warning(summary, detail).at(place));
         }
     }
@@ -262,8 +248,11 @@ pub(super) async fn claim_files(
         .await;
     let (attribute, file) = match conflict {
         None => return Problems::new(),
-        Some(Place::Volume(file)) => ("file_name", format!("{}:{}", file.storage, file.volume)),
-        Some(Place::Local(path)) => ("local_file", path),
+        Some(Place::Volume(file)) => (
+            Common::FILE_NAME,
+            format!("{}:{}", file.storage, file.volume),
+        ),
+        Some(Place::Local(path)) => (Common::LOCAL_FILE, path),
     };
     Problem::error(
         "Two resources write the same file",
@@ -273,13 +262,8 @@ pub(super) async fn claim_files(
         ),
     )
     .with_hint(format!("Change {attribute} in one of them."))
-    .at(Path::attribute(attribute))
+    .at(attribute)
     .into()
-}
-
-/// Whether part of a copy's source is unknown until apply.
-fn has_unknown_source(kind: Kind, planned: &Value) -> bool {
-    kind == Kind::Copy && !planned.get("source").is_wholly_known()
 }
 
 /// Reports blockers. Problems that the user must resolve are errors. Outages are warnings, because
@@ -320,11 +304,7 @@ fn overlay_errors(desired: &Desired) -> Problems {
 }
 
 /// Checks the version, extensions and overlay against what the factory offers.
-async fn check_factory(
-    services: &Services,
-    config: &talos_planner::Config,
-    desired: &Desired,
-) -> Problems {
+async fn check_factory(services: &Services, config: &Config, desired: &Desired) -> Problems {
     let Source::Factory { url, schematic, .. } = &desired.source else {
         return Problems::new();
     };

@@ -3,27 +3,23 @@
 use std::collections::BTreeMap;
 
 use model::{Path, Problems};
-use planning::fact::Fact;
+use planning::{config::timeouts::Operation, fact::Fact};
 use runtime::{
-    config::{change_plan, timeouts},
     diagnostics::sentence,
     setup::{not_read, ready},
-    values::text,
 };
 use talos_planner::{Desired, Observed, listed};
 use tf_plugin::provider::{Current, Outcome};
 
-use super::{
-    Kind, Target, cluster_error, display_name, import::is_unapplied, outcome, server_id, stored,
-    target,
-};
+use super::{cluster_error, display_name, outcome, server_id, stored, target};
 use crate::{
     context::Setup,
+    kind::Kind,
     observe::{self, Depth},
     state,
 };
 
-pub(crate) async fn read(kind: Kind, setup: &Setup, current: Current) -> Outcome {
+pub(crate) async fn read<K: Kind>(setup: &Setup, current: Current<K>) -> Outcome<K> {
     let Ok(context) = ready(setup) else {
         return not_read(setup, current);
     };
@@ -31,24 +27,19 @@ pub(crate) async fn read(kind: Kind, setup: &Setup, current: Current) -> Outcome
         Ok(before) => before,
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
     };
-    if is_unapplied(&current.state) {
+    if current.state.is_unapplied() {
         let observed = observe::imported(&context.services, before.recorded).await;
         return outcome(current.state, &observed, Problems::new());
     }
     // Register the files before anything slow, so that a concurrent delete knows about them.
-    let id = text(&current.state, "id").unwrap_or_default();
+    let id = current.state.common().id.or_default();
     context.claims.register(&id, &mut before.recorded);
-    let server_id = server_id(
-        kind,
-        &current.state,
-        &current.state,
-        Some(&context.services),
-    );
-    let Target { desired, .. } = match target(kind, &context, &current.state, server_id) {
+    let server_id = server_id(&current.state, &current.state, Some(&context.services));
+    let desired = match target(&context, &current.state, server_id) {
         Ok(target) => target,
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
     };
-    let limit = timeouts::limit(&current.state, "read");
+    let limit = current.state.common().timeouts.limit(Operation::Read);
     let observation = observe::all(&context, &desired, &before, Depth::Plan);
     let Ok(mut observed) = tokio::time::timeout(limit, observation).await else {
         let mut diagnostics = Problems::new();
@@ -70,10 +61,10 @@ pub(crate) async fn read(kind: Kind, setup: &Setup, current: Current) -> Outcome
     observed.recorded.reconcile(&desired, &actual);
     let mut values = current.state;
     context.claims.register(&id, &mut observed.recorded);
-    state::set_observed(&mut values, kind, &desired, &observed);
+    state::set_observed(&mut values, &desired, &observed);
     // Replace the planned steps with those that the apply actually took.
     if let Some(done) = &observed.recorded.completed_steps {
-        change_plan::correct(&mut values, done);
+        values.common_mut().reports.correct(done);
     }
     outcome(values, &observed, diagnostics)
 }

@@ -1,6 +1,6 @@
 //! The build step.
 
-use talos_planner::{ImagerOutput, Source, StepOutcome};
+use talos_planner::{Config, ImagerOutput, Source, StepOutcome};
 use tokio::time::Instant;
 
 use super::{ArtifactWork, bytes};
@@ -24,7 +24,7 @@ impl ArtifactWork<'_> {
             .ok_or_else(|| ArtifactError::Refused {
                 reason: "no build host is configured".to_owned(),
                 hint: "add a builder block to the resource.".to_owned(),
-                place: Some("builder"),
+                place: Some(Config::BUILDER),
             })?;
         let is_installer = output == ImagerOutput::Installer;
         let content = self.desired.installer_content().filter(|_| is_installer);

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use talos_planner::{Handle, Origin, Source, StepOutcome};
+use talos_planner::{Config, CopyConfig, Handle, Origin, Source, StepOutcome};
 
 use super::{ArtifactWork, bytes, listener};
 use crate::{
@@ -41,7 +41,7 @@ impl ArtifactWork<'_> {
                  has no authentication, this is a bug in the provider; please report it with \
                  the schematic."
                     .to_owned(),
-                place: Some("talos_version"),
+                place: Some(Config::TALOS_VERSION),
             });
         }
         Ok(StepOutcome::default())
@@ -142,7 +142,7 @@ impl ArtifactWork<'_> {
                 "run plan again. The new plan replaces the image at every destination, so that all \
              of them have the same build."
                     .to_owned(),
-            place: Some("talos_version"),
+            place: Some(Config::TALOS_VERSION),
         })
     }
 
@@ -214,11 +214,11 @@ impl ArtifactWork<'_> {
 
 /// Where a copy gets its image: the source's local file if it is here and intact, else its registry, else its URL.
 async fn origin_of(handle: &Handle) -> Result<Origin, ArtifactError> {
-    let remote = handle.oci.clone().map(Origin::Artifact);
-    let remote = remote.or_else(|| handle.url.clone().map(Origin::Factory));
-    if let Some(path) = &handle.path
+    let remote = handle.oci.cloned().map(Origin::Artifact);
+    let remote = remote.or_else(|| handle.url.cloned().map(Origin::Factory));
+    if let Some(path) = handle.path.known()
         && let Ok(Some(found)) = local_file::sha256(path).await
-        && (remote.is_none() || handle.sha256.as_ref() == Some(&found))
+        && (remote.is_none() || handle.sha256.known() == Some(&found))
     {
         return Ok(Origin::Path(path.clone()));
     }
@@ -229,7 +229,7 @@ async fn origin_of(handle: &Handle) -> Result<Origin, ArtifactError> {
         ),
         hint: "apply on the machine that has the file, or set artifact_repository on the source."
             .to_owned(),
-        place: Some("source"),
+        place: Some(CopyConfig::SOURCE),
     })
 }
 

@@ -8,7 +8,7 @@ use std::{
 use model::Problem;
 use proxmox::{Distribution, Target, Transfer, Watch};
 use runtime::mutex::held;
-use talos_planner::{Bytes, ContentKind, FilePlace, RecordedFile, Source, StepOutcome};
+use talos_planner::{Bytes, Common, ContentKind, FilePlace, RecordedFile, Source, StepOutcome};
 
 use super::{ArtifactWork, fetch::is_zstd};
 use crate::{
@@ -50,7 +50,7 @@ impl ArtifactWork<'_> {
                         "a different file already has this name. Choose another file_name, or set \
                      overwrite = true."
                             .to_owned(),
-                    place: Some("file_name"),
+                    place: Some(Common::FILE_NAME),
                 });
             }
         }

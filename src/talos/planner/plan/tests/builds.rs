@@ -6,12 +6,12 @@ use model::Problems;
 use super::applied;
 use crate::{
     Config, Desired, Recorded, Source,
-    fixture::{World, config, copy_config, handle, proxmox, read},
+    fixture::{World, config, copy_config, handle, proxmox, push, read},
 };
 
 fn registered() -> Config {
     Config {
-        artifact_repository: Some("ghcr.io/x/images".to_owned()),
+        artifact_repository: "ghcr.io/x/images".into(),
         ..config()
     }
 }
@@ -170,7 +170,7 @@ fn a_copy_follows_the_build_of_its_source() {
         panic!("a copy")
     };
     let bytes = world.observe(&second).bytes(&second);
-    assert_eq!(bytes.map(|bytes| bytes.sha256), handle.sha256);
+    assert_eq!(bytes.map(|bytes| bytes.sha256), handle.sha256.cloned());
 }
 
 #[test]
@@ -178,7 +178,7 @@ fn a_new_destination_gets_the_same_build_as_the_others() {
     let (_, mut world) = applied(&config(), &[]);
     world.rebuilds += 1;
     let mut more = config();
-    more.proxmox.push(proxmox("local", &["pve04"]));
+    push(&mut more.common.proxmox, proxmox("local", &["pve04"]));
     let more = read(&more);
     assert!(world.run(&more).ends_with("other bytes"));
     world.run(&more);

@@ -1,11 +1,12 @@
 //! Keeping and removing the files of earlier applies.
 
 use expect_test::expect;
+use model::List;
 
 use super::{applied, installer};
 use crate::{
     Config,
-    fixture::{config, proxmox, read},
+    fixture::{changed, config, proxmox, read},
     kept_modified_files, plan_removal,
 };
 
@@ -13,7 +14,7 @@ use crate::{
 fn uploads_the_new_image_before_removing_the_old_one() {
     let (_, mut world) = applied(&config(), &["resources"]);
     let newer = read(&Config {
-        talos_version: "v1.11.6".to_owned(),
+        talos_version: "v1.11.6".into(),
         ..config()
     });
     expect![[r#"
@@ -29,21 +30,19 @@ fn uploads_the_new_image_before_removing_the_old_one() {
 fn keeps_old_files_with_keep_previous_or_during_an_outage() {
     let (_, world) = applied(&config(), &[]);
     let newer = Config {
-        talos_version: "v1.11.6".to_owned(),
+        talos_version: "v1.11.6".into(),
         ..config()
     };
     let mut keeping = world.clone();
-    keeping.run(&read(&Config {
-        keep_previous: true,
-        ..newer.clone()
-    }));
+    keeping.run(&read(&changed(newer.clone(), |config| {
+        config.common.keep_previous = true.into();
+    })));
     assert_eq!(keeping.files.len(), 6);
     // Files on a node that was removed from the configuration are not kept.
-    keeping.run(&read(&Config {
-        keep_previous: true,
-        proxmox: vec![proxmox("resources", &["pve01", "pve02"])],
-        ..newer.clone()
-    }));
+    keeping.run(&read(&changed(newer.clone(), |config| {
+        config.common.keep_previous = true.into();
+        config.common.proxmox = List::from_iter([proxmox("resources", &["pve01", "pve02"])]);
+    })));
     assert_eq!(keeping.files.len(), 4);
     // Turning `keep_previous` off later removes the old files.
     keeping.run(&read(&newer));
@@ -61,11 +60,10 @@ fn keeps_old_files_with_keep_previous_or_during_an_outage() {
 fn remembers_the_checksum_of_a_kept_image() {
     let (first, mut world) = applied(&config(), &["resources"]);
     let bytes = world.observe(&first).bytes(&first);
-    let second = read(&Config {
-        kernel_args: vec!["quiet".to_owned()],
-        keep_previous: true,
-        ..config()
-    });
+    let second = read(&changed(config(), |config| {
+        config.kernel_args = List::from_iter(["quiet"]);
+        config.common.keep_previous = true.into();
+    }));
     world.run(&second);
     assert!(bytes.is_some());
     assert_eq!(world.observe(&first).bytes(&first), bytes);
@@ -93,7 +91,7 @@ fn keeps_a_file_that_was_overwritten_externally() {
     assert_eq!(plan_removal(&observed), []);
     assert_eq!(kept_modified_files(&observed).len(), 1);
     let other = read(&Config {
-        kernel_args: vec!["quiet".to_owned()],
+        kernel_args: List::from_iter(["quiet"]),
         ..config()
     });
     let description = world.describe(&other);

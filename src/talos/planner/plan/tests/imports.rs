@@ -55,7 +55,7 @@ fn a_configuration_of_another_image_is_refused() {
     };
     assert_eq!(check(&desired), "");
     let refusal = check(&read(&Config {
-        talos_version: "v1.11.6".to_owned(),
+        talos_version: "v1.11.6".into(),
         ..config()
     }));
     let expected = "was imported, but the configuration puts resources:iso/talos-v1.11.6-";

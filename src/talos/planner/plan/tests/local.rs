@@ -1,13 +1,15 @@
 //! `local_file`: a copy of the image on the machine that runs the provider.
 
 use expect_test::expect;
-use model::Problems;
+use model::{Attr, Problems};
 use planning::fact::Fact;
 
 use super::applied;
 use crate::{
     Config, Desired, ObservedLocalFile, Recorded,
-    fixture::{World, bytes, config, copy_config, describe, handle, imager_config, problems, read},
+    fixture::{
+        World, bytes, changed, config, copy_config, describe, handle, imager_config, problems, read,
+    },
     plan_removal,
 };
 
@@ -15,13 +17,12 @@ const PATH: &str = "/srv/talos.iso";
 
 /// The configuration with the file as its only destination.
 fn only_at(path: &str, config: Config) -> Config {
-    Config {
-        local_file: Some(path.to_owned()),
-        proxmox: Vec::new(),
-        artifact_repository: None,
-        installer: None,
-        ..config
-    }
+    changed(config, |config| {
+        config.common.local_file = path.into();
+        config.common.proxmox = Attr::Null;
+        config.artifact_repository = Attr::Null;
+        config.installer = Attr::Null;
+    })
 }
 
 #[test]
@@ -47,10 +48,9 @@ fn repairs_a_missing_or_modified_file() {
 
 #[test]
 fn a_missing_file_only_warns_if_the_image_has_other_destinations() {
-    let both = Config {
-        local_file: Some(PATH.to_owned()),
-        ..config()
-    };
+    let both = changed(config(), |config| {
+        config.common.local_file = PATH.into();
+    });
     let (desired, mut world) = applied(&both, &[]);
     world.local.clear();
     expect![[r#"
@@ -98,7 +98,7 @@ fn never_replaces_or_removes_an_adopted_file() {
     assert!(log.contains("adopt /srv/talos.iso"), "{log}");
     assert_eq!(plan_removal(&world.observe(&desired)), []);
     let upgraded = Config {
-        talos_version: "v1.11.6".to_owned(),
+        talos_version: "v1.11.6".into(),
         ..config()
     };
     world.run(&read(&only_at(PATH, upgraded)));

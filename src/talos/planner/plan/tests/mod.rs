@@ -11,6 +11,7 @@ mod tags;
 mod unreachable;
 
 use expect_test::Expect;
+use model::Attr;
 
 use crate::{
     Config, Desired, InstallerConfig,
@@ -41,8 +42,8 @@ fn check(
 
 fn installer(config: Config) -> Config {
     Config {
-        installer: Some(InstallerConfig {
-            repository: "ghcr.io/x/installer".to_owned(),
+        installer: Attr::Known(InstallerConfig {
+            repository: "ghcr.io/x/installer".into(),
             ..InstallerConfig::default()
         }),
         ..config

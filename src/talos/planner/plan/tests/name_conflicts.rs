@@ -4,18 +4,19 @@ use expect_test::expect;
 
 use super::applied;
 use crate::{
-    Bytes, Config, Desired, Recorded, VolumeKey,
-    fixture::{File, World, bytes, config, describe, read},
+    Bytes, Desired, Recorded, VolumeKey,
+    fixture::{File, World, bytes, changed, config, describe, read, target},
     plan_removal,
 };
 
 #[test]
 fn reusing_a_name_for_new_content_requires_overwrite() {
-    let named = |version: &str, overwrite| Config {
-        talos_version: version.to_owned(),
-        file_name: Some("talos.iso".to_owned()),
-        overwrite,
-        ..config()
+    let named = |version: &str, overwrite: bool| {
+        changed(config(), |config| {
+            config.talos_version = version.into();
+            config.common.file_name = "talos.iso".into();
+            config.common.overwrite = overwrite.into();
+        })
     };
     let (_, mut world) = applied(&named("v1.11.5", false), &[]);
     let before = world.files.clone();
@@ -103,10 +104,9 @@ fn a_file_of_a_different_size_requires_overwrite() {
     expect![[r#"
         refused at file_name: File name already in use
         status: pve01 already has resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso with different content, and VMs may boot from it. Remove file_name to get a default name that includes the image ID, choose another name, or set overwrite = true."#]].assert_eq(&world.describe(&desired));
-    let overwriting = read(&Config {
-        overwrite: true,
-        ..config()
-    });
+    let overwriting = read(&changed(config(), |config| {
+        config.common.overwrite = true.into();
+    }));
     expect![[r#"
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
         upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared), replacing the existing one"#]].assert_eq(&world.run(&overwriting));
@@ -116,7 +116,7 @@ fn a_file_of_a_different_size_requires_overwrite() {
 #[test]
 fn a_node_that_downloads_compares_checksums() {
     let mut downloading = config();
-    downloading.proxmox[0].transfer = Some("download".to_owned());
+    target(&mut downloading.common, 0).transfer = "download".into();
     let desired = read(&downloading);
     let image = bytes(&desired.image_url().expect("a factory"));
     let mut world = occupied(&desired, &image);

@@ -1,12 +1,12 @@
 //! Factories, the imager, and copies.
 
 use expect_test::expect;
-use model::Problems;
+use model::{Attr, List, Problems};
 
 use super::{applied, check, installer};
 use crate::{
     Config, Desired, Recorded,
-    fixture::{World, config, copy_config, handle, imager_config, proxmox, read},
+    fixture::{World, changed, config, copy_config, handle, imager_config, proxmox, read, target},
     plan, wave,
 };
 
@@ -28,7 +28,7 @@ fn registers_a_schematic_that_the_factory_lost() {
 fn registers_the_schematic_with_a_new_factory() {
     let (_, world) = applied(&config(), &["resources"]);
     let moved = read(&Config {
-        factory_url: Some("https://factory.example".to_owned()),
+        factory_url: "https://factory.example".into(),
         ..config()
     });
     let description = world.describe(&moved);
@@ -47,10 +47,9 @@ fn registers_the_schematic_with_a_new_factory() {
 
 /// A factory image without any destination.
 fn nowhere() -> Config {
-    Config {
-        proxmox: Vec::new(),
-        ..config()
-    }
+    changed(config(), |config| {
+        config.common.proxmox = Attr::Null;
+    })
 }
 
 #[test]
@@ -100,10 +99,9 @@ fn the_imager_builds_once_for_all_machines() {
         upload local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso on pve01"#]].assert_eq(&world.run(&desired));
     assert_eq!(world.describe(&desired), "status: ready");
     // A second machine with its own state needs the same image on another node.
-    let elsewhere = read(&Config {
-        proxmox: vec![proxmox("local", &["pve02"])],
-        ..imager_config()
-    });
+    let elsewhere = read(&changed(imager_config(), |config| {
+        config.common.proxmox = List::from_iter([proxmox("local", &["pve02"])]);
+    }));
     let mut other = World {
         recorded: Recorded::default(),
         ..world.clone()
@@ -210,7 +208,7 @@ fn a_copy_with_a_known_checksum_skips_the_local_fetch() {
     let (source, mut world) = applied(&config(), &["resources"]);
     let mut configured = copy_config(handle(&source, &world));
     world.recorded = Recorded::default();
-    configured.proxmox[0].transfer = Some("download".to_owned());
+    target(&mut configured.common, 0).transfer = "download".into();
     let copy = Desired::read_copy(&configured, &mut Problems::default()).expect("a copy");
     expect!["download local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve04 directly from the factory"]
         .assert_eq(&world.run(&copy));

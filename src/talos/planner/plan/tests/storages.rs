@@ -5,7 +5,7 @@ use expect_test::expect;
 use super::{applied, check, installer};
 use crate::{
     Observed, describe_creation, drift,
-    fixture::{World, config, describe, imager_config, proxmox, read},
+    fixture::{World, config, describe, imager_config, proxmox, push, read},
     plan, plan_removal,
 };
 
@@ -152,7 +152,7 @@ fn trusts_the_record_without_an_observation() {
     assert_eq!(drift(&desired, &unobserved), Vec::<String>::new());
     // A new node has not been observed yet.
     let mut more = config();
-    more.proxmox.push(proxmox("local", &["pve04"]));
+    push(&mut more.common.proxmox, proxmox("local", &["pve04"]));
     expect![[r#"
         upload local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve04
         status: not done yet: upload local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve04"#]]

@@ -1,6 +1,7 @@
 //! Tags in registries.
 
 use expect_test::expect;
+use model::Attr;
 
 use super::{applied, installer};
 use crate::{
@@ -69,8 +70,8 @@ fn moving_a_tag_of_a_different_image_requires_overwrite_tag() {
         upload local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso on pve01
         refused at installer.tag: Tag points to a different image
         status: ghcr.io/x/installer:v1.11.5-7648bc06 points to a different installer, sha256:other. Overwriting the tag would change what nodes install from it. Choose another tag (the default includes the image ID), or set overwrite_tag = true."#]].assert_eq(&world.describe(&read(&configured)));
-    let installer = configured.installer.as_mut().expect("an installer");
-    installer.overwrite_tag = true;
+    let installer = configured.installer.known_mut().expect("an installer");
+    installer.overwrite_tag = true.into();
     expect![[r#"
         build the ISO for nocloud
         build the installer for nocloud
@@ -78,12 +79,12 @@ fn moving_a_tag_of_a_different_image_requires_overwrite_tag() {
         push the installer to ghcr.io/x/installer:v1.11.5-7648bc06, replacing the existing one
         upload local:iso/talos-v1.11.5-nocloud-amd64-7648bc06.iso on pve01"#]].assert_eq(&world.run(&read(&configured)));
     // The same tag for new content.
-    let tagged = |version: &str, overwrite_tag| Config {
-        talos_version: version.to_owned(),
-        installer: Some(InstallerConfig {
-            repository: "ghcr.io/x/installer".to_owned(),
-            tag: Some("latest".to_owned()),
-            overwrite_tag,
+    let tagged = |version: &str, overwrite_tag: bool| Config {
+        talos_version: version.into(),
+        installer: Attr::Known(InstallerConfig {
+            repository: "ghcr.io/x/installer".into(),
+            tag: "latest".into(),
+            overwrite_tag: overwrite_tag.into(),
             ..InstallerConfig::default()
         }),
         ..config()

@@ -1,12 +1,13 @@
 //! Unreachable services, missing storages and nodes, and missing privileges.
 
 use expect_test::expect;
+use model::List;
 use planning::fact::Fact;
 
 use super::{applied, check};
 use crate::{
-    Absent, Config, ObservedStorage, Step,
-    fixture::{World, config, imager_config, proxmox, read},
+    Absent, ObservedStorage, Step,
+    fixture::{World, changed, config, imager_config, proxmox, read},
     forget_unreachable, plan, status,
 };
 
@@ -71,10 +72,9 @@ fn waits_for_an_unreachable_service_that_is_needed() {
 fn forgets_files_on_a_lost_node_that_is_no_longer_configured() {
     let (_, mut world) = applied(&config(), &[]);
     world.down.insert("pve03".to_owned());
-    let fewer = read(&Config {
-        proxmox: vec![proxmox("resources", &["pve01", "pve02"])],
-        ..config()
-    });
+    let fewer = read(&changed(config(), |config| {
+        config.common.proxmox = List::from_iter([proxmox("resources", &["pve01", "pve02"])]);
+    }));
     let mut observed = world.observe(&fewer);
     assert_eq!(status(&fewer, &observed), "ready");
     assert_eq!(

@@ -1,27 +1,22 @@
 //! What goes into an image: the schematic, the mode and their attributes.
 
-use std::collections::BTreeMap;
-
 use expect_test::expect;
+use model::{Attr, List, Map};
 
-use super::{check, text};
+use super::check;
 use crate::{
-    Config, OverlayConfig, Value,
-    fixture::{config, imager_config},
+    Config, OverlayConfig,
+    fixture::{config, imager_config, target},
 };
-
-fn texts(texts: &[&str]) -> Vec<String> {
-    texts.iter().map(|text| (*text).to_owned()).collect()
-}
 
 #[test]
 fn validates_a_raw_schematic_and_its_conflicts() {
     check(
         config(),
         |config| {
-            config.schematic = text("customization: {}");
-            config.kernel_args = texts(&["a"]);
-            config.bootloader = text("grub");
+            config.schematic = "customization: {}".into();
+            config.kernel_args = List::from_iter(["a"]);
+            config.bootloader = "grub".into();
         },
         &expect![[r#"
             E extensions: extensions conflicts with schematic: The schematic defines the entire image. Move extensions into the schematic, or remove one of the two.
@@ -29,13 +24,13 @@ fn validates_a_raw_schematic_and_its_conflicts() {
             E bootloader: bootloader conflicts with schematic: The schematic defines the entire image. Move bootloader into the schematic, or remove one of the two."#]],
     );
     let raw = Config {
-        extensions: Vec::new(),
-        schematic: text("customization: {}"),
+        extensions: Attr::Null,
+        schematic: "customization: {}".into(),
         ..config()
     };
     check(
         raw.clone(),
-        |config| config.schematic = text("customisation: {}\nx: y"),
+        |config| config.schematic = "customisation: {}\nx: y".into(),
         &expect![[r#"
             E schematic: Invalid schematic: line 1, column 1: unknown field customisation in a schematic (did you mean customization?).
             E schematic: Invalid schematic: line 2, column 1: unknown field x in a schematic (expected one of owner, overlay, customization)."#]],
@@ -43,7 +38,7 @@ fn validates_a_raw_schematic_and_its_conflicts() {
     let args = "customization: {extraKernelArgs: [talos.platform=metal]}";
     check(
         raw,
-        |config| config.schematic = text(args),
+        |config| config.schematic = args.into(),
         &expect![
             "E schematic: talos.platform conflicts with platform: talos.platform=metal would override the image's platform, nocloud, so the node would ignore that platform's metadata, such as its IP address. Remove the argument, or change platform."
         ],
@@ -55,7 +50,7 @@ fn rejects_attributes_of_the_other_mode() {
     check(
         config(),
         |config| {
-            config.extension_images = texts(&["ghcr.io/x/y:v1"]);
+            config.extension_images = List::from_iter(["ghcr.io/x/y:v1"]);
             config.builder = imager_config().builder;
         },
         &expect![[r#"
@@ -65,11 +60,11 @@ fn rejects_attributes_of_the_other_mode() {
     check(
         imager_config(),
         |config| {
-            config.schematic = text("customization: {}");
-            config.extensions = texts(&["siderolabs/a"]);
-            config.factory_url = text("https://example.com");
-            config.bootloader = text("grub");
-            config.secure_boot = true;
+            config.schematic = "customization: {}".into();
+            config.extensions = List::from_iter(["siderolabs/a"]);
+            config.factory_url = "https://example.com".into();
+            config.bootloader = "grub".into();
+            config.secure_boot = true.into();
         },
         &expect![[r#"
             E schematic: schematic requires mode "factory": Use kernel_args, meta, overlay and extension_images instead.
@@ -80,21 +75,21 @@ fn rejects_attributes_of_the_other_mode() {
     );
     check(
         imager_config(),
-        |config| config.builder = None,
+        |config| config.builder = Attr::Null,
         &expect![[
             r#"E builder: Missing builder block: The imager runs in a container on a host that the provider reaches over SSH. Add builder { host = "…" }."#
         ]],
     );
     check(
         imager_config(),
-        |config| config.image_format = text("qcow2"),
+        |config| config.image_format = "qcow2".into(),
         &expect![[
             r#"E image_format: The imager cannot build qcow2 images: Set image_format to "iso" or "raw", or set mode = "factory"."#
         ]],
     );
     check(
         imager_config(),
-        |config| config.proxmox[0].transfer = text("download"),
+        |config| target(&mut config.common, 0).transfer = "download".into(),
         &expect![
             "E proxmox.0.transfer: No URL to download from: A node can download only images from an Image Factory. Remove transfer to upload the image instead."
         ],
@@ -102,10 +97,10 @@ fn rejects_attributes_of_the_other_mode() {
     check(
         imager_config(),
         |config| {
-            config.extension_images = texts(&["ghcr.io/x/y", "y:v1"]);
-            let builder = config.builder.as_mut().expect("a builder");
-            builder.imager = text("ghcr.io/siderolabs/imager:v1.12.0");
-            builder.base_installer = text("x");
+            config.extension_images = List::from_iter(["ghcr.io/x/y", "y:v1"]);
+            let builder = config.builder.known_mut().expect("a builder");
+            builder.imager = "ghcr.io/siderolabs/imager:v1.12.0".into();
+            builder.base_installer = "x".into();
         },
         &expect![[r#"
             E extension_images.0: Invalid image: "ghcr.io/x/y": The reference must include a tag or a digest.
@@ -116,8 +111,8 @@ fn rejects_attributes_of_the_other_mode() {
     check(
         imager_config(),
         |config| {
-            config.artifact_repository = None;
-            config.proxmox.clear();
+            config.artifact_repository = Attr::Null;
+            config.common.proxmox = Attr::Null;
         },
         &expect![[
             r#"E artifact_repository: The image has no destination: The build host does not keep what it builds. Set artifact_repository, local_file or a proxmox block, or set image_format = "none" to build only an installer."#
@@ -125,7 +120,7 @@ fn rejects_attributes_of_the_other_mode() {
     );
     check(
         imager_config(),
-        |config| config.artifact_repository = None,
+        |config| config.artifact_repository = Attr::Null,
         &expect![[
             r#"W artifact_repository: The image is kept on Proxmox storages only: An image cannot be downloaded from a storage, and no two builds have the same bytes. If a file is lost or a node is added, the image is rebuilt and replaced on every storage. Set artifact_repository or local_file to keep it."#
         ]],
@@ -133,13 +128,10 @@ fn rejects_attributes_of_the_other_mode() {
     check(
         imager_config(),
         |config| {
-            *config = Config {
-                image_format: text("none"),
-                installer: None,
-                proxmox: Vec::new(),
-                artifact_repository: None,
-                ..config.clone()
-            };
+            config.image_format = "none".into();
+            config.installer = Attr::Null;
+            config.common.proxmox = Attr::Null;
+            config.artifact_repository = Attr::Null;
         },
         &expect![[
             r#"E installer: Nothing to build: Add an installer block, or set image_format to a value other than "none"."#
@@ -152,7 +144,7 @@ fn reports_invalid_and_ineffective_content() {
     check(
         config(),
         |config| {
-            config.kernel_args = texts(&[
+            config.kernel_args = List::from_iter([
                 "talos.platform=metal",
                 "talos.platform=nocloud",
                 "talos.unified_cgroup_hierarchy=0",
@@ -169,8 +161,8 @@ fn reports_invalid_and_ineffective_content() {
     check(
         config(),
         |config| {
-            config.talos_version = "v1.9.5".to_owned();
-            config.kernel_args = texts(&["console=ttyS0"]);
+            config.talos_version = "v1.9.5".into();
+            config.kernel_args = List::from_iter(["console=ttyS0"]);
         },
         &expect![
             "W kernel_args: The installer ignores kernel arguments: The arguments apply to the boot image but are lost after installation. Before Talos 1.10, the installer reads them from machine.install.extraKernelArgs in the machine configuration."
@@ -179,10 +171,10 @@ fn reports_invalid_and_ineffective_content() {
     check(
         config(),
         |config| {
-            config.image_format = text("none");
-            config.proxmox = Vec::new();
-            config.meta = BTreeMap::from([("10".to_owned(), "x".to_owned())]);
-            config.bootloader = text("grub");
+            config.image_format = "none".into();
+            config.common.proxmox = Attr::Null;
+            config.meta = Map::from_iter([("10", "x")]);
+            config.bootloader = "grub".into();
         },
         &expect![[r#"
             W bootloader: bootloader has no effect: It applies only to disk images, and to ISOs since Talos 1.12. It still changes the schematic ID.
@@ -190,7 +182,7 @@ fn reports_invalid_and_ineffective_content() {
     );
     check(
         config(),
-        |config| config.meta = BTreeMap::from([("0x0a".to_owned(), "x".to_owned())]),
+        |config| config.meta = Map::from_iter([("0x0a", "x")]),
         &expect![[
             r#"E meta.0x0a: Invalid META key: "0x0a" is not a number from 0 to 255, such as "10"."#
         ]],
@@ -198,8 +190,8 @@ fn reports_invalid_and_ineffective_content() {
     check(
         config(),
         |config| {
-            config.secure_boot = true;
-            config.bootloader = text("dual-boot");
+            config.secure_boot = true.into();
+            config.bootloader = "dual-boot".into();
         },
         &expect![[r#"
             E bootloader: Secure Boot requires sd-boot: Secure Boot images boot with sd-boot, because dual-boot cannot be verified. Set bootloader to sd-boot, or remove it.
@@ -207,14 +199,17 @@ fn reports_invalid_and_ineffective_content() {
     );
     check(
         config(),
-        |config| config.bootloader = text("sd-boot"),
+        |config| config.bootloader = "sd-boot".into(),
         &expect![
             "W bootloader: bootloader has no effect: It applies only to disk images, and to ISOs since Talos 1.12. It still changes the schematic ID."
         ],
     );
     check(
         config(),
-        |config| config.extensions = texts(&["qemu-guest-agent", "siderolabs/a", "siderolabs/a"]),
+        |config| {
+            config.extensions =
+                List::from_iter(["qemu-guest-agent", "siderolabs/a", "siderolabs/a"])
+        },
         &expect![[r#"
             E extensions.0: Invalid extension name: "qemu-guest-agent" is not an extension name such as siderolabs/qemu-guest-agent. To use a container image, set mode = "imager" and list it in extension_images.
             E extensions.2: Duplicate extension: "siderolabs/a" is listed more than once, which would give the same image a different schematic ID. Remove the duplicate."#]],
@@ -222,11 +217,11 @@ fn reports_invalid_and_ineffective_content() {
     check(
         config(),
         |config| {
-            config.talos_version = "v1.6.0".to_owned();
-            config.overlay = Some(OverlayConfig {
-                image: "siderolabs/sbc-raspberrypi".to_owned(),
-                name: "rpi_generic".to_owned(),
-                options: BTreeMap::new(),
+            config.talos_version = "v1.6.0".into();
+            config.overlay = Attr::Known(OverlayConfig {
+                image: "siderolabs/sbc-raspberrypi".into(),
+                name: "rpi_generic".into(),
+                options: Attr::Null,
             });
         },
         &expect!["E overlay: Overlays not supported: Overlays require Talos 1.7 or later."],
@@ -234,19 +229,15 @@ fn reports_invalid_and_ineffective_content() {
     check(
         imager_config(),
         |config| {
-            config.overlay = Some(OverlayConfig {
-                image: "siderolabs/sbc-raspberrypi".to_owned(),
-                name: "rpi_generic".to_owned(),
-                options: [
-                    ("a".to_owned(), Value::List(Vec::new())),
-                    ("b".to_owned(), Value::Text("@/etc/shadow".to_owned())),
-                ]
-                .into(),
+            config.overlay = Attr::Known(OverlayConfig {
+                image: "siderolabs/sbc-raspberrypi".into(),
+                name: "rpi_generic".into(),
+                options: Map::from_iter([("@a", "x"), ("b", "@/etc/shadow")]),
             });
         },
         &expect![[r#"
             E overlay.image: Invalid image: "siderolabs" is not a registry. Include the registry host, such as docker.io/siderolabs/sbc-raspberrypi.
-            E overlay.options: Invalid overlay option: Option a must be a single string, and neither its name nor its value may start with "@".
+            E overlay.options: Invalid overlay option: Option @a must be a single string, and neither its name nor its value may start with "@".
             E overlay.options: Invalid overlay option: Option b must be a single string, and neither its name nor its value may start with "@"."#]],
     );
 }

@@ -1,12 +1,14 @@
 //! The source of a copy.
 
 use expect_test::{Expect, expect};
-use model::Problems;
+use model::{Attr, Problems};
 
 use crate::{
     CopyConfig, Desired, Handle,
     fixture::{World, config, copy_config, handle, lines, read},
 };
+
+type Member = fn(&mut Handle) -> &mut Attr<String>;
 
 #[test]
 fn a_copy_requires_a_source_with_an_image() {
@@ -22,13 +24,13 @@ fn a_copy_requires_a_source_with_an_image() {
     };
     check(|_| {}, expect![""]);
     check(
-        |given| given.format = "none".to_owned(),
+        |given| given.format = "none".into(),
         expect![[r#"
             E source: The source has no image: The source has image_format = "none", so there is nothing to copy.
             E proxmox: No image to store: With image_format = "none" there is no image file. Remove proxmox."#]],
     );
     check(
-        |given| given.url = None,
+        |given| given.url = Attr::Null,
         expect![
             "E source: The source has no location: The source has no url, oci or path. Set artifact_repository or local_file on the talos_artifact that builds it."
         ],
@@ -38,18 +40,18 @@ fn a_copy_requires_a_source_with_an_image() {
 #[test]
 fn validates_the_attributes_of_a_source() {
     let source = Handle {
-        artifact_id: "a".to_owned(),
-        talos_version: "v1.11.5".to_owned(),
-        platform: "nocloud".to_owned(),
-        architecture: "amd64".to_owned(),
-        format: "iso".to_owned(),
-        file_name: Some("x.iso".to_owned()),
-        url: Some("https://factory.talos.dev/x.iso".to_owned()),
+        artifact_id: "a".into(),
+        talos_version: "v1.11.5".into(),
+        platform: "nocloud".into(),
+        architecture: "amd64".into(),
+        format: "iso".into(),
+        file_name: "x.iso".into(),
+        url: "https://factory.talos.dev/x.iso".into(),
         ..Handle::default()
     };
     let faults = |source: Handle| {
         let config = CopyConfig {
-            source,
+            source: source.into(),
             ..CopyConfig::default()
         };
         let mut problems = Problems::default();
@@ -58,15 +60,18 @@ fn validates_the_attributes_of_a_source() {
         problems.0.len()
     };
     assert_eq!(faults(source.clone()), 0);
-    let with = |member: fn(&mut Handle, String), text: &str| {
-        let mut source = source.clone();
-        member(&mut source, text.to_owned());
+    let with = |member: Member, value: Attr<String>| {
+        let mut source = Handle {
+            path: "/srv/x.iso".into(),
+            ..source.clone()
+        };
+        *member(&mut source) = value;
         faults(source)
     };
     let digest = format!("ghcr.io/x/images@sha256:{}", "a".repeat(64));
     for (member, good, bad) in [
         (
-            (|source, text| source.url = Some(text)) as fn(&mut Handle, String),
+            (|source| &mut source.url) as Member,
             "http://[::1]:8080/x.iso",
             &[
                 "ftp://x/y.iso",
@@ -76,7 +81,7 @@ fn validates_the_attributes_of_a_source() {
             ][..],
         ),
         (
-            |source, text| source.oci = Some(text),
+            |source| &mut source.oci,
             &digest,
             &[
                 "ghcr.io/x/images",
@@ -85,18 +90,23 @@ fn validates_the_attributes_of_a_source() {
             ],
         ),
         (
-            |source, text| source.sha256 = Some(text),
+            |source| &mut source.sha256,
             &"0a".repeat(32),
-            &["", "0A", "sha256:00"],
+            &["", "0A", "sha256:00", "(known after apply)"],
         ),
     ] {
-        assert_eq!(with(member, good), 0, "{good}");
-        let is_place = !good.starts_with("0a");
-        assert_eq!(with(member, Handle::UNKNOWN) == 0, is_place);
+        assert_eq!(with(member, good.into()), 0, "{good}");
+        assert_eq!(with(member, Attr::unknown()), 0);
         for text in bad {
-            assert_eq!(with(member, text), 1, "{text}");
+            assert_eq!(with(member, (*text).into()), 1, "{text}");
         }
     }
+    let unpublished = Handle {
+        url: Attr::Null,
+        oci: Attr::unknown(),
+        ..source.clone()
+    };
+    assert_eq!(faults(unpublished), 0);
     for name in [
         None,
         Some("../my image.iso"),
@@ -104,18 +114,18 @@ fn validates_the_attributes_of_a_source() {
         Some("x.qcow2"),
     ] {
         let named = Handle {
-            file_name: name.map(str::to_owned),
+            file_name: name.into(),
             ..source.clone()
         };
         assert_eq!(faults(named), 1, "{name:?}");
     }
     for other in [
         Handle {
-            architecture: "amd65".to_owned(),
+            architecture: "amd65".into(),
             ..source.clone()
         },
         Handle {
-            format: "vmdk".to_owned(),
+            format: "vmdk".into(),
             ..source.clone()
         },
     ] {

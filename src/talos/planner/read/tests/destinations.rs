@@ -2,28 +2,28 @@
 
 use expect_test::expect;
 
-use super::{check, installer, text};
-use crate::fixture::{config, proxmox};
+use super::{check, installer};
+use crate::fixture::{config, proxmox, push, target};
 
 #[test]
 fn validates_names_and_destinations() {
     check(
         config(),
-        |config| config.file_name = text("talos frr.iso"),
+        |config| config.common.file_name = "talos frr.iso".into(),
         &expect![[
             r#"E file_name: Invalid file name: Proxmox would rename the file to "talos_frr.iso". Use only letters, digits, "_", "." and "-", without a directory."#
         ]],
     );
     check(
         config(),
-        |config| config.file_name = text("x.raw.xz"),
+        |config| config.common.file_name = "x.raw.xz".into(),
         &expect![[
             r#"E file_name: Invalid file name: With image_format "iso", the file name must end with .iso or .img. Proxmox cannot use compressed images, so the provider decompresses raw images before the upload."#
         ]],
     );
     check(
         config(),
-        |config| config.factory_url = text("factory.example"),
+        |config| config.factory_url = "factory.example".into(),
         &expect![[
             r#"E factory_url: Invalid URL: "factory.example" must consist of only a scheme and a host, such as https://factory.talos.dev. Set credentials in the provider's factory block."#
         ]],
@@ -44,7 +44,7 @@ fn validates_names_and_destinations() {
     );
     check(
         config(),
-        |config| config.artifact_repository = text("Images"),
+        |config| config.artifact_repository = "Images".into(),
         &expect![
             "E artifact_repository: Invalid repository: A repository must include a registry and a path, such as ghcr.io/example/installer."
         ],
@@ -52,8 +52,8 @@ fn validates_names_and_destinations() {
     check(
         config(),
         |config| {
-            config.image_format = text("none");
-            config.file_name = text("x.iso");
+            config.image_format = "none".into();
+            config.common.file_name = "x.iso".into();
         },
         &expect![[r#"
             E file_name: No image to name: With image_format = "none" there is no image file. Remove file_name.
@@ -66,14 +66,16 @@ fn validates_storages_and_nodes() {
     check(
         config(),
         |config| {
-            config
-                .proxmox
-                .push(proxmox("resources", &["pve03", "pve04"]));
-            config.proxmox.push(proxmox("a:b", &[]));
-            config
-                .proxmox
-                .push(proxmox("local", &["pve05.example", "pve06", "pve06"]));
-            config.proxmox[3].transfer = text("scp");
+            push(
+                &mut config.common.proxmox,
+                proxmox("resources", &["pve03", "pve04"]),
+            );
+            push(&mut config.common.proxmox, proxmox("a:b", &[]));
+            push(
+                &mut config.common.proxmox,
+                proxmox("local", &["pve05.example", "pve06", "pve06"]),
+            );
+            target(&mut config.common, 3).transfer = "scp".into();
         },
         &expect![[r#"
             E proxmox.1.nodes: Duplicate node: pve03 already receives the image on storage resources. A node may appear in only one proxmox block, because talos_image_file_ids has one ID per node.
@@ -86,8 +88,8 @@ fn validates_storages_and_nodes() {
     check(
         config(),
         |config| {
-            config.image_format = text("raw");
-            config.proxmox[0].transfer = text("download");
+            config.image_format = "raw".into();
+            target(&mut config.common, 0).transfer = "download".into();
         },
         &expect![[
             r#"E proxmox.0.transfer: Nodes cannot download raw images: The factory serves raw images compressed. Set transfer = "upload", which decompresses the image first, or use image_format = "qcow2"."#

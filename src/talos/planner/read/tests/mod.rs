@@ -3,10 +3,11 @@ mod copy;
 mod destinations;
 
 use expect_test::{Expect, expect};
+use model::{Attr, List, Map, Problems};
 
 use crate::{
-    Config, InstallerConfig,
-    fixture::{config, imager_config, problems, read},
+    Config, Desired, FactoryInputs, InstallerConfig,
+    fixture::{changed, config, imager_config, problems, read, target},
 };
 
 /// Applies `change` to a valid configuration and compares the diagnostics with `expected`.
@@ -17,22 +18,12 @@ fn check(config: Config, change: impl Fn(&mut Config), expected: &Expect) {
     expected.assert_eq(&problems(&config));
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "attributes are options")]
-fn text(text: &str) -> Option<String> {
-    Some(text.to_owned())
-}
-
-#[expect(clippy::unnecessary_wraps, reason = "blocks are options")]
-fn installer(
-    repository: &str,
-    tag: Option<&str>,
-    platform: Option<&str>,
-) -> Option<InstallerConfig> {
-    Some(InstallerConfig {
-        repository: repository.to_owned(),
-        tag: tag.map(str::to_owned),
-        platform: platform.map(str::to_owned),
-        overwrite_tag: false,
+fn installer(repository: &str, tag: Option<&str>, platform: Option<&str>) -> Attr<InstallerConfig> {
+    Attr::Known(InstallerConfig {
+        repository: repository.into(),
+        tag: tag.into(),
+        platform: platform.into(),
+        overwrite_tag: false.into(),
     })
 }
 
@@ -62,15 +53,14 @@ fn derives_outputs_at_plan_time() {
 
 #[test]
 fn uses_explicit_file_name_and_tag() {
-    let desired = read(&Config {
-        file_name: text("talos-frr-v1.11.5-nocloud-amd64.iso"),
-        installer: installer(
+    let desired = read(&changed(imager_config(), |config| {
+        config.common.file_name = "talos-frr-v1.11.5-nocloud-amd64.iso".into();
+        config.installer = installer(
             "registry.example.org/infra/talos-frr-installer",
             Some("v1.11.5"),
             None,
-        ),
-        ..imager_config()
-    });
+        );
+    }));
     assert_eq!(
         desired.file_ids()["pve01"],
         "local:iso/talos-frr-v1.11.5-nocloud-amd64.iso"
@@ -84,10 +74,12 @@ fn uses_explicit_file_name_and_tag() {
 #[test]
 fn prefers_the_id_that_the_factory_returned() {
     let other = "a".repeat(64);
-    let desired = read(&Config {
+    let inputs = FactoryInputs {
         server_id: Some(other.clone()),
-        ..config()
-    });
+        default_url: None,
+    };
+    let desired =
+        Desired::read(&config(), &inputs, &mut Problems::default()).expect("a valid configuration");
     assert_eq!(desired.artifact_id(), other);
     assert!(desired.file_name.contains("-aaaaaaaa."));
 }
@@ -96,57 +88,57 @@ fn prefers_the_id_that_the_factory_returned() {
 fn validates_enumerations_and_versions() {
     check(
         config(),
-        |config| config.talos_version = "1.11".to_owned(),
+        |config| config.talos_version = "1.11".into(),
         &expect![[r#"E talos_version: Invalid version: "1.11" is not a version such as v1.11.5."#]],
     );
     check(
         config(),
-        |config| config.talos_version = "v1.11.5+frr".to_owned(),
+        |config| config.talos_version = "v1.11.5+frr".into(),
         &expect![[
             r#"E talos_version: Invalid version: "v1.11.5+frr" is not a version such as v1.11.5."#
         ]],
     );
     check(
         config(),
-        |config| config.kubernetes_version = text("one"),
+        |config| config.kubernetes_version = "one".into(),
         &expect![[
             r#"E kubernetes_version: Invalid version: "one" is not a version such as 1.34.1."#
         ]],
     );
     check(
         config(),
-        |config| config.kubernetes_version = text("v1.28.0"),
+        |config| config.kubernetes_version = "v1.28.0".into(),
         &expect![
             "W kubernetes_version: Incompatible Talos and Kubernetes versions: Talos v1.11.5 supports Kubernetes 1.29 to 1.34, not 1.28.0. The image is not affected, because the machine configuration selects the Kubernetes version."
         ],
     );
     check(
         config(),
-        |config| config.platform = text("noclod"),
+        |config| config.platform = "noclod".into(),
         &expect![[
             r#"E platform: Invalid platform: "noclod" is not one of nocloud, metal, akamai, aws, azure, cloudstack, digital-ocean, equinixMetal, exoscale, gcp, hcloud, opennebula, openstack, oracle, scaleway, upcloud, vmware, vultr. Did you mean "nocloud"?"#
         ]],
     );
     check(
         config(),
-        |config| config.architecture = text("x86_64"),
+        |config| config.architecture = "x86_64".into(),
         &expect![[r#"E architecture: Invalid architecture: "x86_64" is not one of amd64, arm64."#]],
     );
     check(
         config(),
-        |config| config.mode = text("build"),
+        |config| config.mode = "build".into(),
         &expect![[r#"E mode: Invalid mode: "build" is not one of factory, imager."#]],
     );
     check(
         config(),
-        |config| config.image_format = text("vmdk"),
+        |config| config.image_format = "vmdk".into(),
         &expect![[
             r#"E image_format: Invalid image_format: "vmdk" is not one of iso, qcow2, raw, none."#
         ]],
     );
     check(
         config(),
-        |config| config.bootloader = text("sdboot"),
+        |config| config.bootloader = "sdboot".into(),
         &expect![[
             r#"E bootloader: Invalid bootloader: "sdboot" is not one of dual-boot, sd-boot, grub. Did you mean "sd-boot"?"#
         ]],
@@ -154,8 +146,8 @@ fn validates_enumerations_and_versions() {
     check(
         config(),
         |config| {
-            config.platform = text("hcloud");
-            config.architecture = text("arm64");
+            config.platform = "hcloud".into();
+            config.architecture = "arm64".into();
         },
         &expect!["E platform: Unsupported platform: Platform hcloud has no images for arm64."],
     );
@@ -178,9 +170,25 @@ fn warns_if_image_and_installer_platforms_differ() {
     assert_eq!(problems(&chosen), "");
     // Before Talos 1.10, all platforms shared one installer.
     let old = Config {
-        talos_version: "v1.9.5".to_owned(),
+        talos_version: "v1.9.5".into(),
         installer: installer("ghcr.io/x/installer", None, Some("metal")),
         ..config()
     };
     assert_eq!(problems(&old), "");
+}
+
+#[test]
+fn rejects_null_elements() {
+    check(
+        config(),
+        |config| {
+            config.kernel_args = List::from_iter([Some("quiet"), None]);
+            config.meta = Map::from_iter([("10", None::<&str>)]);
+            target(&mut config.common, 0).nodes = List::from_iter([None::<&str>]);
+        },
+        &expect![[r#"
+            E kernel_args.1: Null element not allowed: Set a value, or remove the element.
+            E proxmox.0.nodes.0: Null element not allowed: Set a value, or remove the element.
+            E meta.10: Null element not allowed: Set a value, or remove the element."#]],
+    );
 }
