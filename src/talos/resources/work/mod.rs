@@ -302,7 +302,11 @@ impl Work for ArtifactWork<'_> {
             Step::PushInstaller { place, replaces } => {
                 self.push_installer(place, *replaces).await?
             }
-            Step::CopyInstaller { from, place, .. } => self.copy_installer(from, place).await?,
+            Step::CopyInstaller {
+                from,
+                place,
+                replaces,
+            } => self.copy_installer(from, place, *replaces).await?,
             Step::PublishArtifact { place, replaces } => self.publish(place, *replaces).await?,
             Step::ResolveInstallerDigest { from } => self.resolve_installer_digest(from).await?,
             Step::AdoptTag { place, .. } => StepOutcome {

@@ -73,27 +73,16 @@ impl ArtifactWork<'_> {
         self.after_push(&to, pushed).await
     }
 
-    fn overwrites_tag(&self) -> bool {
-        let installer = self.desired.installer.as_ref();
-        let recorded = installer.is_some_and(|expected| {
-            let last = self.last();
-            let tag = last.recorded.tag(&expected.place);
-            tag.is_some_and(|tag| Some(&tag.content) == self.desired.installer_content().as_ref())
-        });
-        // A recorded tag that was moved is restored.
-        recorded || installer.is_some_and(|expected| expected.overwrite_tag)
-    }
-
     pub(super) async fn copy_installer(
         &self,
         from: &str,
         place: &Tagged,
+        replaces: bool,
     ) -> Result<StepOutcome, ArtifactError> {
         let registries = self.context.services.registries()?;
         let progress = listener(Progress::new(format!("copying {from} to {place}")));
         let (from, to) = (reference(from)?, reference(&place.to_string())?);
-        let overwrite = self.overwrites_tag();
-        let pushed = registries.copy(&from, &to, overwrite, &progress).await?;
+        let pushed = registries.copy(&from, &to, replaces, &progress).await?;
         Ok(done(&pushed))
     }
 
