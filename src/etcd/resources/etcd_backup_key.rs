@@ -1,36 +1,22 @@
 //! The `etcd_backup_key` resource: a KMS key that lets hosts write backups but not read them.
 
 use async_trait::async_trait;
-use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
-use planner::backup::{BackupKey, Kms as Settings};
-use runtime::{
-    computed::unknown,
-    config::attributes::AWS_CREDENTIALS,
-    diagnostics::sentence,
-    values::{text, text_map, texts},
-};
+use model::{Attr, Model, Path, Problem, Problems, Schema, Value};
+use planner::backup::{BackupKeyConfig as Config, Kms as Settings};
+use runtime::diagnostics::sentence;
 use store::Kms;
 use tf_plugin::provider::{Change, Current, Import, Outcome, Plan, Resource};
 
-use crate::lifecycle::{
-    deletion::protected,
-    outcome::{created, present, removed},
-};
-
-const DEFAULT_DELETION: i64 = 30;
-const DEFAULT_ROTATION: i64 = 365;
+use crate::lifecycle::deletion::protected;
 
 pub(crate) struct EtcdBackupKey;
 
-fn read(values: &Value) -> BackupKey {
-    let days = |name, default| values.get(name).as_i64().unwrap_or(default);
-    BackupKey {
-        alias: text(values, "alias").unwrap_or_default(),
-        encrypters: texts(values, "encrypters"),
-        decrypters: texts(values, "decrypters"),
-        rotation_days: days("rotation_days", DEFAULT_ROTATION),
-        deletion_days: days("deletion_days", DEFAULT_DELETION),
-        tags: text_map(values, "tags"),
+fn outcome(state: Option<Config>, diagnostics: Problems) -> Outcome<Config> {
+    Outcome {
+        state,
+        private: Vec::new(),
+        identity: Value::Null,
+        diagnostics,
     }
 }
 
@@ -40,10 +26,10 @@ fn failed(summary: &str, error: &store::Error) -> Problems {
 }
 
 /// A KMS client for the key's region.
-async fn service(values: &Value, arn: &str) -> Result<Kms, Problems> {
-    let mut settings = Settings::of(arn, text(values, "endpoint"), None);
+async fn service(config: &Config, arn: &str) -> Result<Kms, Problems> {
+    let mut settings = Settings::of(arn, config.endpoint.cloned(), None);
     if arn.is_empty() {
-        let region = match text(values, "region") {
+        let region = match config.region.cloned() {
             None => store::default_region().await,
             given => given,
         };
@@ -51,15 +37,15 @@ async fn service(values: &Value, arn: &str) -> Result<Kms, Problems> {
             let detail = "Set region, or the AWS_REGION environment variable. The region of a key cannot \
                  be changed later.";
             Problem::error("Missing region for the backup key", detail)
-                .at(Path::attribute("region"))
+                .at(Config::REGION)
         })?;
     }
     let service = Kms::open(&settings, None).await;
     service.map_err(|error| failed("Cannot create the KMS client", &error))
 }
 
-async fn create(change: &Change) -> Result<Outcome, Problems> {
-    let (key, service) = (read(&change.planned), service(&change.planned, "").await?);
+async fn create(change: &Change<Config>) -> Result<Outcome<Config>, Problems> {
+    let (key, service) = (change.planned.key(), service(&change.planned, "").await?);
     let arn = service.create_key(&key).await.map_err(|error| {
         let mut diagnostics = failed("Cannot create the backup key", &error);
         if error.kind == store::Kind::Exists {
@@ -71,32 +57,32 @@ async fn create(change: &Change) -> Result<Outcome, Problems> {
                 "Import the key by its alias, or choose a different \
                  alias.",
             )
-            .at(Path::attribute("alias"))
+            .at(Config::ALIAS)
             .into();
         }
         diagnostics
     })?;
     let mut state = change.planned.clone();
-    state.set("arn", Value::string(arn));
-    Ok(present(state, Vec::new(), Problems::new()))
+    state.arn = arn.into();
+    Ok(outcome(Some(state), Problems::new()))
 }
 
-async fn update(change: &Change) -> Result<Outcome, Problems> {
-    let arn = text(&change.prior, "arn").unwrap_or_default();
+async fn update(change: &Change<Config>) -> Result<Outcome<Config>, Problems> {
+    let arn = change.prior.arn.or_default();
     let service = service(&change.prior, &arn).await?;
-    let (prior, key) = (read(&change.prior), read(&change.planned));
+    let (prior, key) = (change.prior.key(), change.planned.key());
     let updated = service.update_key(&prior, &key, &arn).await;
     updated.map_err(|error| failed("Cannot update the backup key", &error))?;
-    Ok(present(change.planned.clone(), Vec::new(), Problems::new()))
+    Ok(outcome(Some(change.planned.clone()), Problems::new()))
 }
 
-async fn delete(current: &Current) -> Result<Problems, Problems> {
+async fn delete(current: &Current<Config>) -> Result<Problems, Problems> {
     let state = &current.state;
-    let refused = protected(state, "backup key");
+    let refused = protected(&state.to_value(), "backup key");
     if refused.has_errors() {
         return Err(refused);
     }
-    let (key, arn) = (read(state), text(state, "arn").unwrap_or_default());
+    let (key, arn) = (state.key(), state.arn.or_default());
     let dropped = service(state, &arn).await?.delete_key(&key, &arn).await;
     dropped.map_err(|error| failed("Cannot delete the backup key", &error))?;
     let mut diagnostics = Problems::new();
@@ -116,127 +102,32 @@ async fn delete(current: &Current) -> Result<Problems, Problems> {
 }
 
 #[async_trait]
-impl Resource for EtcdBackupKey {
+impl Resource<Config> for EtcdBackupKey {
     fn type_name(&self) -> &'static str {
         "etcd_backup_key"
     }
 
     fn schema(&self) -> Schema {
-        let text = |name, description: &str| Attribute::optional(name, Type::String, description);
-        let arns = |name, description: &str| {
-            Attribute::optional(name, Type::list(Type::String), description)
-        };
-        let days = |name, description: &str| Attribute::optional(name, Type::Number, description);
-        Schema {
-            version: 0,
-            block: Block {
-                description: format!(
-                    "Manages an AWS KMS key for encrypting backups. Its key policy lets the hosts \
-                     encrypt backups without being able to decrypt them.\n\nCredentials come from \
-                     {AWS_CREDENTIALS}. KMS and IAM are eventually consistent, so the provider waits \
-                     up to 2 minutes for a new key or principal to become visible. For an \
-                     endpoint with a private CA, set `AWS_CA_BUNDLE`.\n\n!> **Warning:** Once the key is deleted, no backup \
-                     that was encrypted with it can be restored."
-                ),
-                attributes: vec![
-                    Attribute::required(
-                        "alias",
-                        Type::String,
-                        "Alias of the key, without the `alias/` prefix. Cannot be changed.",
-                    ),
-                    arns(
-                        "encrypters",
-                        "ARNs of the IAM principals that may encrypt backups, such as the hosts' \
-                         instance role.",
-                    ),
-                    Attribute::required(
-                        "decrypters",
-                        Type::list(Type::String),
-                        "ARNs of the IAM principals that may decrypt backups to restore them. The \
-                         key policy grants decryption to no other principal, including account \
-                         administrators. An administrator can change the policy, which the next \
-                         plan reports as drift if the change is still in place.",
-                    ),
-                    Attribute::optional(
-                        "tags",
-                        Type::map(Type::String),
-                        "Tags of the key. Tags that were never set here are left alone.",
-                    ),
-                    days(
-                        "rotation_days",
-                        "Period of automatic key rotation in days, from 90 to 2560. Existing \
-                         backups remain readable after a rotation. Default: `365`.",
-                    ),
-                    days(
-                        "deletion_days",
-                        "Waiting period in days, from 7 to 30, during which the deletion of a \
-                         destroyed key can be canceled. Default: `30`.",
-                    ),
-                    Attribute::optional(
-                        "deletion_protection",
-                        Type::Bool,
-                        "Whether to refuse to destroy the key. To destroy it, set this to `false` \
-                         and apply first. Default: `true`.",
-                    ),
-                    text(
-                        "region",
-                        "AWS region of the key. Cannot be changed. Default: `AWS_REGION`, or the \
-                         region of the AWS profile.",
-                    ),
-                    text(
-                        "endpoint",
-                        "Custom endpoint URL for the KMS API. Default: the AWS endpoint of the \
-                         region.",
-                    ),
-                    Attribute::computed(
-                        "arn",
-                        Type::String,
-                        "ARN of the key, for the `kms_key_id` argument of backups and snapshots.",
-                    ),
-                    Attribute::computed(
-                        "drift",
-                        Type::list(Type::String),
-                        "Changes made to the key outside the provider, one sentence each. It is \
-                         always planned as empty, so any drift appears in the plan and the apply \
-                         repairs it.",
-                    ),
-                ],
-                blocks: Vec::new(),
-            },
-        }
+        Config::schema()
     }
 
-    async fn validate(&self, config: &Value) -> Problems {
-        let mut problems = Problems::default();
-        read(config).check(&mut problems);
-        let unknown: Vec<&str> = [
-            "alias",
-            "encrypters",
-            "decrypters",
-            "rotation_days",
-            "deletion_days",
-            "tags",
-        ]
-        .into_iter()
-        .filter(|name| !config.get(name).is_wholly_known())
-        .collect();
-        problems.leave_out_named(&unknown);
-        problems
+    async fn validate(&self, config: &Config) -> Problems {
+        config.check()
     }
 
-    async fn read(&self, current: Current) -> Outcome {
-        let arn = text(&current.state, "arn").unwrap_or_default();
+    async fn read(&self, current: Current<Config>) -> Outcome<Config> {
+        let arn = current.state.arn.or_default();
         let found = match service(&current.state, &arn).await {
-            Ok(service) => service.key_drift(&read(&current.state), &arn).await,
+            Ok(service) => service.key_drift(&current.state.key(), &arn).await,
             Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
         };
         match found {
             Ok(Some(found)) => {
                 let mut state = current.state;
-                state.set("drift", Value::strings(found));
-                present(state, Vec::new(), Problems::new())
+                state.drift = found.into_iter().collect();
+                outcome(Some(state), Problems::new())
             }
-            Ok(None) => removed(Problems::new()),
+            Ok(None) => outcome(None, Problems::new()),
             Err(error) => {
                 let diagnostics = failed("Cannot read the backup key", &error);
                 Outcome::unchanged(current, diagnostics)
@@ -244,25 +135,26 @@ impl Resource for EtcdBackupKey {
         }
     }
 
-    async fn plan(&self, change: Change) -> Plan {
+    async fn plan(&self, change: Change<Config>) -> Plan<Config> {
+        let is_creation = change.is_creation();
         let (mut planned, mut diagnostics) = (change.planned, Problems::new());
-        planned.set("drift", Value::List(Vec::new()));
-        if change.prior.is_null() {
-            unknown(&mut planned, &["arn"]);
+        planned.drift = Vec::new().into();
+        if is_creation {
+            planned.arn = Attr::unknown();
         }
-        let arn = text(&change.prior, "arn").unwrap_or_default();
-        let region = text(&planned, "region");
+        let arn = change.prior.arn.or_default();
+        let region = planned.region.cloned();
         let is_moved = region.is_some_and(|region| arn.split(':').nth(3) != Some(region.as_str()));
-        let is_renamed = planned.get("alias") != change.prior.get("alias");
-        for (name, is_changed) in [("alias", is_renamed), ("region", is_moved)] {
-            if !change.prior.is_null() && is_changed {
+        let is_renamed = planned.alias != change.prior.alias;
+        for (name, is_changed) in [(Config::ALIAS, is_renamed), (Config::REGION, is_moved)] {
+            if !is_creation && is_changed {
                 let detail = "Existing backups refer to this key. Nothing was changed.";
                 let hint = "Create a \
                      second etcd_backup_key, and keep this one for as long as you keep its \
                      backups.";
                 let error =
                     Problem::error(format!("{name} cannot be changed"), detail).with_hint(hint);
-                diagnostics.push(error.at(Path::attribute(name)));
+                diagnostics.push(error.at(name));
             }
         }
         Plan {
@@ -273,34 +165,28 @@ impl Resource for EtcdBackupKey {
         }
     }
 
-    async fn create(&self, change: Change) -> Outcome {
-        created(create(&change).await)
+    async fn create(&self, change: Change<Config>) -> Outcome<Config> {
+        create(&change).await.unwrap_or_else(Outcome::failed)
     }
 
-    async fn update(&self, change: Change) -> Outcome {
+    async fn update(&self, change: Change<Config>) -> Outcome<Config> {
         let result = update(&change).await;
-        result.unwrap_or_else(|diagnostics| present(change.prior, Vec::new(), diagnostics))
+        result.unwrap_or_else(|diagnostics| outcome(Some(change.prior), diagnostics))
     }
 
-    async fn delete(&self, current: Current) -> Outcome {
+    async fn delete(&self, current: Current<Config>) -> Outcome<Config> {
         match delete(&current).await {
-            Ok(diagnostics) => removed(diagnostics),
+            Ok(diagnostics) => outcome(None, diagnostics),
             Err(diagnostics) => Outcome::unchanged(current, diagnostics),
         }
     }
 
-    async fn import(&self, import: Import) -> Outcome {
+    async fn import(&self, import: Import) -> Outcome<Config> {
         let id = match &import {
             Import::Id(id) => id.clone(),
             Import::Identity(_) => String::new(),
         };
-        let mut state = Value::object(
-            self.schema()
-                .block
-                .attributes
-                .iter()
-                .map(|attribute| (attribute.name, Value::Null)),
-        );
+        let mut state = Config::default();
         let alias = id.trim_start_matches("alias/");
         let found = match service(&state, "").await {
             Ok(service) => service.observe_key(&format!("alias/{alias}")).await,
@@ -308,9 +194,9 @@ impl Resource for EtcdBackupKey {
         };
         match found {
             Ok(Some(found)) => {
-                state.set("alias", Value::string(alias));
-                state.set("arn", Value::string(found.arn));
-                present(state, Vec::new(), Problems::new())
+                state.alias = alias.into();
+                state.arn = found.arn.into();
+                outcome(Some(state), Problems::new())
             }
             Ok(None) => Outcome::failed(Problem::error(
                 format!("KMS key alias/{alias} not found"),

@@ -103,14 +103,18 @@ impl Etcd {
                 &self.shared,
             ),
             Arc::new(Typed::new(EtcdSignedCertificate(shared()))),
-            Arc::new(EtcdBackupKey),
-            WithSsh::wrap(EtcdSnapshot::new(shared()), Role::Snapshot, &self.shared),
+            Arc::new(Typed::new(EtcdBackupKey)),
+            WithSsh::wrap(
+                Typed::new(EtcdSnapshot::new(shared())),
+                Role::Snapshot,
+                &self.shared,
+            ),
         ]
     }
 
     pub fn data_sources(&self) -> Vec<Arc<dyn DataSource>> {
         vec![
-            Arc::new(EtcdBackups),
+            Arc::new(Typed::new(EtcdBackups)),
             Arc::new(Typed::new(EtcdStatus(Arc::clone(&self.shared)))),
             Arc::new(Typed::new(EtcdDiscovery(Arc::clone(&self.shared)))),
         ]

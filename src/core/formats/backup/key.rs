@@ -1,8 +1,7 @@
-//! The KMS key for backups: validation, key policy and drift.
+//! The KMS key for backups: its policy and its drift.
 
 use std::collections::BTreeMap;
 
-use model::Problems;
 use serde_json::{Value, json};
 
 /// The actions that let the account administer the key. To decrypt backups, an administrator would
@@ -25,11 +24,6 @@ const ADMIN_ACTIONS: [&str; 15] = [
     "kms:CancelKeyDeletion",
     "kms:RotateKeyOnDemand",
 ];
-
-/// The waiting period in days that `ScheduleKeyDeletion` accepts (KMS API reference).
-const DELETION_WINDOW_DAYS: std::ops::RangeInclusive<i64> = 7..=30;
-/// The rotation period in days that `EnableKeyRotation` accepts.
-const ROTATION_PERIOD_DAYS: std::ops::RangeInclusive<i64> = 90..=2560;
 
 /// The desired state of a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -59,68 +53,6 @@ pub struct ObservedKey {
 }
 
 impl BackupKey {
-    /// Adds any validation errors to `problems`.
-    pub fn check(&self, problems: &mut Problems) {
-        let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/_-".contains(&byte);
-        let is_reserved = self.alias.starts_with("aws/") || self.alias.starts_with("alias/");
-        let alias = &self.alias;
-        if alias.is_empty() || alias.len() > 250 || !alias.bytes().all(plain) || is_reserved {
-            let detail = "Use 1 to 250 letters, digits, hyphens, underscores and slashes, without the \
-             \"alias/\" prefix.";
-            problems.error(&["alias"], "Invalid alias", detail);
-        }
-        if self.decrypters.is_empty() {
-            let detail = "List the principals that run restores, such as your CI role. The key policy lets no \
-             other principal decrypt, not even an account administrator.";
-            problems.error(
-                &["decrypters"],
-                "No principal could decrypt the backups",
-                detail,
-            );
-        }
-        for (attribute, arns) in [
-            ("encrypters", &self.encrypters),
-            ("decrypters", &self.decrypters),
-        ] {
-            for arn in arns.iter().filter(|arn| !arn.starts_with("arn:")) {
-                let detail = format!(
-                    "\"{arn}\" is not the ARN of a role or user, such as \
-                     arn:aws:iam::111122223333:role/etcd."
-                );
-                problems.error(&[attribute], "Invalid ARN", detail);
-            }
-        }
-        let limits = [
-            ("rotation_days", self.rotation_days, ROTATION_PERIOD_DAYS),
-            ("deletion_days", self.deletion_days, DELETION_WINDOW_DAYS),
-        ];
-        for (attribute, days, allowed) in limits {
-            if !allowed.contains(&days) {
-                let (least, most) = (allowed.start(), allowed.end());
-                let detail = format!("KMS accepts {least} to {most} days.");
-                problems.error(&[attribute], "Invalid number of days", detail);
-            }
-        }
-        self.check_tags(problems);
-    }
-
-    /// The limits are those of `TagResource` in the KMS API reference.
-    fn check_tags(&self, problems: &mut Problems) {
-        if self.tags.len() > 50 {
-            problems.error(&["tags"], "Too many tags", "A KMS key can have 50 tags.");
-        }
-        for (name, value) in &self.tags {
-            let fits = (1..=128).contains(&name.chars().count()) && value.chars().count() <= 256;
-            if !fits || name.to_lowercase().starts_with("aws:") {
-                let detail = format!(
-                    "The tag \"{name}\" needs a key of 1 to 128 characters that does not start with \
-                     \"aws:\", and a value of at most 256 characters."
-                );
-                problems.error(&["tags"], "Invalid tag", detail);
-            }
-        }
-    }
-
     /// The key policy for the account that owns `key_arn`.
     pub fn policy(&self, key_arn: &str) -> Value {
         // arn:PARTITION:kms:REGION:ACCOUNT:key/ID
@@ -270,37 +202,5 @@ mod tests {
         let mut repeating = key();
         repeating.decrypters.extend(key().decrypters);
         assert_eq!(repeating.drift(&observed()), [""; 0]);
-    }
-
-    #[test]
-    fn rejects_invalid_keys() {
-        let summaries_after = |change: fn(&mut BackupKey)| {
-            let (mut key, mut problems) = (key(), Problems::default());
-            change(&mut key);
-            key.check(&mut problems);
-            let summaries = problems.0.into_iter().map(|problem| problem.summary);
-            summaries.collect::<Vec<_>>().join(", ")
-        };
-        assert_eq!(summaries_after(|_| {}), "");
-        assert_eq!(
-            summaries_after(|key| key.tags = [("AWS:x".to_owned(), String::new())].into()),
-            "Invalid tag"
-        );
-        assert_eq!(
-            summaries_after(|key| key.decrypters.clear()),
-            "No principal could decrypt the backups"
-        );
-        assert_eq!(
-            summaries_after(|key| key.encrypters[0].clear()),
-            "Invalid ARN"
-        );
-        assert_eq!(
-            summaries_after(|key| key.deletion_days = 1),
-            "Invalid number of days"
-        );
-        assert_eq!(
-            summaries_after(|key| key.alias = "alias/a".to_owned()),
-            "Invalid alias"
-        );
     }
 }

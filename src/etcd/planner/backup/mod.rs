@@ -11,6 +11,7 @@
 
 mod access_key;
 mod keys;
+mod kms_key;
 mod restore;
 mod s3;
 mod storage;
@@ -18,6 +19,7 @@ mod storage;
 pub use access_key::{AccessKey, KmsDecryptKey, KmsEncryptKey, describe_kms_credentials};
 pub use formats::backup::*;
 pub use keys::{Keys, Passphrase};
+pub use kms_key::BackupKeyConfig;
 pub use restore::{CaRestore, RestoreConfig, RestoreSource};
 pub use s3::{S3Download, S3KeylessUpload, S3Place, S3Upload, ServerSideEncryption};
 pub use storage::{Destination, FinalSnapshot, LocalDirectory, Storage};

@@ -7,12 +7,13 @@ use host::{
         BackUpRequest, EtcdQuery, ReadSnapshotRequest, SnapshotSource, read_snapshot_response::Part,
     },
 };
-use model::{Problems, Value};
+use model::{Attr, Problems, field::Field as _};
 use planner::{
     backup::{
         BackupName, Compression, Destination, Encryption, Listed, LocalDirectory, Manifest,
         Storage, folder,
     },
+    config::cluster_handle::ClusterHandle,
     etcd_backup_schedule::{Cluster, once},
     etcd_cluster::server_name,
     name::NodeKey,
@@ -101,7 +102,7 @@ impl Store {
 /// attribute. `label` takes the place of the schedule's name in the file name.
 pub(crate) async fn take(
     hosts: &Hosts,
-    handle: &Value,
+    handle: &Attr<ClusterHandle>,
     to: &Destination,
     credentials: Option<&Credentials>,
     kms_credentials: Option<&Credentials>,
@@ -109,7 +110,7 @@ pub(crate) async fn take(
 ) -> Result<Taken, HostError> {
     let refused =
         |why: &str| HostError::refused(why.to_owned(), "Run an apply with -refresh-only first.");
-    let cluster = cluster_handle::identify(handle, &mut Problems::new())
+    let cluster = cluster_handle::identify(&handle.encode(), &mut Problems::new())
         .ok_or_else(|| refused("the state does not identify the cluster"))?;
     let store = Store::open(to, credentials, &cluster).await?;
     let mut unreachable = None;
@@ -152,12 +153,12 @@ pub(crate) async fn take(
 /// has.
 pub(crate) async fn take_on_host(
     hosts: &Hosts,
-    handle: &Value,
+    handle: &Attr<ClusterHandle>,
     node: &NodeKey,
     encryption: Encryption,
     compression: Compression,
 ) -> Result<Taken, HostError> {
-    let cluster = cluster_handle::identify(handle, &mut Problems::new());
+    let cluster = cluster_handle::identify(&handle.encode(), &mut Problems::new());
     let job = cluster.and_then(|cluster| once(&cluster, node, encryption, compression));
     let job = job.ok_or_else(|| {
         HostError::refused(

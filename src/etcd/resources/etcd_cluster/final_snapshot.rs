@@ -71,7 +71,10 @@ pub(super) async fn take(
         return Ok(diagnostics);
     };
     let to = snapshot::destination(&block.storage(), &block.local)?;
-    let (handle, name) = (state.get("cluster"), target.desired.name());
+    let (handle, name) = (
+        &Attr::decode(state.get("cluster"), &mut Problems::new()),
+        target.desired.name(),
+    );
     let taken = snapshot::take(&target.hosts, handle, &to, None, None, FINAL_NAME).await;
     let location = match taken {
         Ok(taken) => taken.location,

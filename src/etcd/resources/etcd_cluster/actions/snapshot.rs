@@ -3,15 +3,19 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use model::{Block, Path, Problem, Problems, Schema, Value};
+use model::{Attr, Block, Model, Problem, Problems, Schema, Value};
+use planner::config::cluster_handle::ClusterHandle;
 use runtime::setup::ready;
-use tf_plugin::provider::{Action, Change, Progress, Resource};
+use tf_plugin::{
+    Typed,
+    provider::{Action, Change, Progress, Resource},
+};
 
 use super::argument;
 use crate::{
     config::ssh::{Role, WithSsh},
     context::Shared,
-    etcd_snapshot::EtcdSnapshot,
+    etcd_snapshot::{Config, EtcdSnapshot},
 };
 
 const DESCRIPTION: &str = "Takes a single encrypted snapshot of a cluster, and prints its location. It has the \
@@ -20,8 +24,17 @@ const DESCRIPTION: &str = "Takes a single encrypted snapshot of a cluster, and p
     action in a saved plan.\n\nThe action needs Terraform 1.14 or later; see \
     [Run a one-off operation](../guides/on-call.md#run-a-one-off-operation).";
 
+/// The argument in which the action differs from the resource.
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+struct Arguments {
+    cluster: Attr<Cluster>,
+}
+
 /// The attribute of `etcd_cluster` that the resource takes.
-const HANDLE: &str = "cluster";
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+struct Cluster {
+    cluster: Attr<ClusterHandle>,
+}
 
 pub(super) struct SnapshotAction {
     resource: Arc<dyn Resource>,
@@ -30,7 +43,7 @@ pub(super) struct SnapshotAction {
 
 impl SnapshotAction {
     pub(super) fn new(shared: &Arc<Shared>) -> Self {
-        let resource = EtcdSnapshot::new(Arc::clone(shared));
+        let resource = Typed::new(EtcdSnapshot::new(Arc::clone(shared)));
         Self {
             resource: WithSsh::wrap(resource, Role::Snapshot, shared),
             shared: Arc::clone(shared),
@@ -38,12 +51,17 @@ impl SnapshotAction {
     }
 }
 
+/// The arguments of the action as those of the resource.
+fn as_resource(config: &Value) -> Config {
+    Config {
+        cluster: Arguments::of(config).cluster.member(|whole| &whole.cluster),
+        ..Config::of(config)
+    }
+}
+
 /// The creation of a resource with the arguments of the action.
 fn creation(config: &Value) -> Change {
-    let (mut values, cluster) = (config.clone(), config.get(argument::NAME));
-    if !cluster.is_unknown() {
-        values.set(HANDLE, cluster.get(HANDLE).clone());
-    }
+    let values = as_resource(config).to_value();
     Change {
         prior: Value::Null,
         planned: values.clone(),
@@ -54,14 +72,17 @@ fn creation(config: &Value) -> Change {
 }
 
 /// Rejects a `node` that the cluster does not have.
-fn check_node(values: &Value) -> Problems {
-    let members = values.get(HANDLE).get("members").as_map();
-    match values.get("node").as_str().zip(members) {
+fn check_node(config: &Config) -> Problems {
+    let members = config
+        .cluster
+        .known()
+        .and_then(|cluster| cluster.members.known());
+    match config.node.known().zip(members) {
         Some((node, members)) if !members.contains_key(node) => {
             let detail =
                 format!("The cluster has no node \"{node}\". Set node to one of its node keys.");
             Problem::error("Unknown node", detail)
-                .at(Path::attribute("node"))
+                .at(Config::NODE)
                 .into()
         }
         _ => Problems::new(),
@@ -88,12 +109,13 @@ impl Action for SnapshotAction {
         let mut schema = self.resource.schema();
         let block = &mut schema.block;
         DESCRIPTION.clone_into(&mut block.description);
-        block
-            .attributes
-            .retain(|attribute| !attribute.is_computed() && attribute.name != "triggers");
+        block.attributes.retain(|attribute| {
+            !attribute.is_computed() && attribute.name != Config::TRIGGERS.as_str()
+        });
         for attribute in &mut block.attributes {
-            if attribute.name == HANDLE {
-                *attribute = argument::attribute([(HANDLE, attribute.ty.clone())]);
+            if attribute.name == Config::CLUSTER.as_str() {
+                *attribute =
+                    argument::attribute([(Cluster::CLUSTER.as_str(), attribute.ty.clone())]);
             }
         }
         hide_secrets(block);
@@ -101,10 +123,10 @@ impl Action for SnapshotAction {
     }
 
     async fn validate(&self, config: &Value) -> Problems {
-        let mut found = argument::check(config, HANDLE);
+        let mut found = argument::check(config, Cluster::CLUSTER.as_str());
         if !found.has_errors() {
-            let values = creation(config).config;
-            found = self.resource.validate(&values).await;
+            let values = as_resource(config);
+            found = self.resource.validate(&values.to_value()).await;
             found.extend(check_node(&values));
         }
         found
@@ -140,7 +162,7 @@ impl Action for SnapshotAction {
                 return Problem::error("The snapshot was canceled", detail).into();
             }
         };
-        if let Some(location) = outcome.state.get("location").as_str() {
+        if let Some(location) = Config::of(&outcome.state).facts.location.known() {
             progress.report(format!("Stored the snapshot at {location}"));
         }
         outcome.diagnostics
@@ -154,10 +176,19 @@ mod tests {
     #[test]
     fn rejects_a_node_that_the_cluster_lacks() {
         let has_errors = |node: &str| {
-            let members = Value::object([("1", Value::Null)]);
-            let cluster = Value::object([(HANDLE, Value::object([("members", members)]))]);
-            let config = Value::object([(argument::NAME, cluster), ("node", Value::string(node))]);
-            check_node(&creation(&config).config).has_errors()
+            let members = [("1", Attr::Null)].into_iter().collect();
+            let cluster = ClusterHandle {
+                members,
+                ..ClusterHandle::default()
+            }
+            .into();
+            let config = Config {
+                node: node.into(),
+                ..Config::default()
+            };
+            let mut config = config.to_value();
+            config.set(Arguments::CLUSTER.as_str(), Cluster { cluster }.to_value());
+            check_node(&as_resource(&config)).has_errors()
         };
         assert!(has_errors("2") && !has_errors("1"));
     }
