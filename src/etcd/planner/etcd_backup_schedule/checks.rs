@@ -1,10 +1,11 @@
 //! The checks of a backup schedule, each with the stages at which it runs.
 
-use model::Problems;
+use model::{Path, Problems};
 
-use super::{desired::Desired, findings::record, install::time_zones, time_zone};
+use super::{config::Config, desired::Desired, findings::record, install::time_zones, time_zone};
 use crate::{
     backup::job_file,
+    config::common::Common,
     host::paths,
     lifecycle::{
         admission,
@@ -57,7 +58,7 @@ const CHECKS: [Check<View>; 10] = [
                     desired.name,
                     desired.label(key)
                 );
-                problems.warning(&[], summary, warning.replace(char::is_control, " "));
+                problems.warning(Path::NONE, summary, warning.replace(char::is_control, " "));
             }
         }
     }),
@@ -70,7 +71,7 @@ fn check_hosts(configured: &Desired, observed: &Observed, problems: &mut Problem
             continue;
         };
         if let Some(path) = &configured.directory {
-            paths::check_root_only("directory", path, &node.host, host, problems);
+            paths::check_root_only(Config::DIRECTORY.as_str(), path, &node.host, host, problems);
         }
         for (place, zone) in time_zones(configured, key) {
             if time_zone::is_missing(&zone, host) {
@@ -95,13 +96,17 @@ fn refuse(view: &View, problems: &mut Problems) {
         return;
     };
     let names = [
-        ("name", &before.name, &configured.name),
-        ("cluster", &before.cluster.name, &configured.cluster.name),
+        (Common::NAME, &before.name, &configured.name),
+        (
+            Config::CLUSTER,
+            &before.cluster.name,
+            &configured.cluster.name,
+        ),
     ];
     for (attribute, old, new) in names.into_iter().filter(|(_, old, new)| old != new) {
         problems
             .error(
-                &[attribute],
+                attribute,
                 format!("{attribute} cannot be changed"),
                 format!(
                     "The plan would change it from \"{old}\" to \"{new}\". Nothing was \

@@ -5,16 +5,18 @@ use std::collections::BTreeMap;
 use model::Problems;
 
 use super::{
-    point_in_time::{self, PointInTimeConfig, Schedule},
-    retention::{self, RetentionConfig},
-    schedule,
+    config::{Config, RehearsalConfig, RetentionConfig},
+    point_in_time::{self, Schedule},
+    retention, schedule,
 };
 use crate::{
     backup::{
-        Compression, Deltas, Destination, Encryption, FINAL_NAME, Retention, S3, SNAPSHOT_NAME,
-        Storage, Tls,
+        Compression, Deltas, Destination, Encryption, FINAL_NAME, Retention, S3, SNAPSHOT_NAME, Tls,
     },
-    config::node::{self, Node, NodeConfig},
+    config::{
+        common::Common,
+        node::{self, Node},
+    },
     etcd_cluster::names::HOME,
     host::paths,
     name::{Name, NodeKey},
@@ -83,32 +85,6 @@ pub struct Member {
     pub configuration_file: String,
 }
 
-/// The configuration of a backup schedule, not yet validated.
-#[derive(Clone, Debug, Default)]
-#[allow(missing_docs, reason = "some names need no explanation")]
-pub struct Config {
-    /// Name, unique on its hosts.
-    pub name: String,
-    pub nodes: BTreeMap<String, NodeConfig>,
-    /// An interval or a calendar expression.
-    pub schedule: Option<String>,
-    /// Whether timers run.
-    pub enabled: Option<bool>,
-    pub storage: Storage,
-    /// The backup directory on each host.
-    pub directory: Option<String>,
-    pub retention: RetentionConfig,
-    /// The node whose host deletes expired backups from the bucket.
-    pub cleaner: Option<String>,
-    /// The node whose host runs restore tests.
-    pub rehearser: Option<String>,
-    /// When restore tests run: an interval or a calendar expression.
-    pub rehearsal_schedule: Option<String>,
-    pub point_in_time: Option<PointInTimeConfig>,
-    /// The version of the write-only attributes; `None` if there are none.
-    pub secrets_version: Option<i64>,
-}
-
 /// The validated configuration of a backup schedule, with defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "some names need no explanation")]
@@ -143,16 +119,16 @@ pub struct Desired {
 }
 
 impl Desired {
-    /// Validates a configuration and collects its problems.
+    /// Validates a configuration and collects its problems. `record` is left empty.
     pub fn read(config: &Config, cluster: Cluster, problems: &mut Problems) -> Option<Self> {
         let name = read_name(config, problems);
-        let nodes = node::resolve(&config.nodes, problems);
+        let nodes = node::resolve(&config.common.nodes, problems);
         for key in nodes
             .keys()
             .filter(|key| !cluster.members.contains_key(key))
         {
             problems.error(
-                &["nodes", key.as_str()],
+                Common::NODES.key(key.as_str()),
                 format!("Cluster {} has no node \"{key}\"", cluster.name),
                 "Backups run on the members' hosts, so nodes must use the cluster's node keys. \
                  Omit nodes to use all of them.",
@@ -167,23 +143,24 @@ impl Desired {
         let calendar = schedule::read(config.schedule.as_deref().unwrap_or(default_schedule));
         let destination = config
             .storage
-            .destination(config.directory.clone(), problems);
-        if let Some(path) = &config.directory {
+            .destination(config.directory.cloned(), problems);
+        if let Some(path) = config.directory.known() {
             paths::check(
-                "directory",
+                Config::DIRECTORY.as_str(),
                 path,
                 "Backups",
                 &format!("{HOME}/backups"),
                 problems,
             );
         }
-        let is_enforced = config.cleaner.is_some() || config.directory.is_some();
-        let retention = retention::read(&config.retention, days, is_enforced, problems);
-        let cleaner = config.cleaner.as_deref().and_then(|key| {
+        let rules = config.retention.or_default();
+        let is_enforced = !rules.node.is_null() || !config.directory.is_null();
+        let retention = retention::read(&rules, days, is_enforced, problems);
+        let cleaner = rules.node.as_deref().and_then(|key| {
             let found = nodes.keys().find(|node| node.as_str() == key).cloned();
             if found.is_none() {
                 problems.error(
-                    &["retention", "node"],
+                    Config::RETENTION.member(RetentionConfig::NODE),
                     "No such node",
                     format!("\"{key}\" is not a key of nodes."),
                 );
@@ -191,7 +168,7 @@ impl Desired {
             found
         });
         let rehearsal = read_rehearsal(config, &cluster, problems);
-        let deltas = config.point_in_time.as_ref().and_then(|block| {
+        let deltas = config.point_in_time_recovery.known().and_then(|block| {
             let schedule = Schedule {
                 has_bucket: config.storage.s3.known().is_some(),
                 is_of_ca: cluster.ca_directory.is_some(),
@@ -210,11 +187,11 @@ impl Desired {
         } = destination?;
         Some(Self {
             name: name?,
-            id: String::new(),
+            id: config.common.id.or_default(),
             nodes,
             cluster,
             calendar,
-            is_enabled: config.enabled.unwrap_or(true),
+            is_enabled: config.enabled.cloned().unwrap_or(true),
             encryption,
             compression,
             s3,
@@ -223,7 +200,7 @@ impl Desired {
             cleaner,
             rehearsal,
             deltas,
-            secrets_version: config.secrets_version,
+            secrets_version: config.secrets_version.cloned(),
             record: String::new(),
         })
     }
@@ -245,17 +222,17 @@ impl Desired {
 }
 
 fn read_name(config: &Config, problems: &mut Problems) -> Option<Name> {
-    let name = Name::parse(&config.name);
+    let text = config.common.name.or_default();
+    let name = Name::parse(&text);
     if let Err(error) = &name {
-        problems.error(&["name"], "Invalid name", format!("{error}."));
+        problems.error(Common::NAME, "Invalid name", format!("{error}."));
     }
-    if [SNAPSHOT_NAME, FINAL_NAME].contains(&&*config.name) {
+    if [SNAPSHOT_NAME, FINAL_NAME].contains(&&*text) {
         let detail = format!(
-            "The name \"{}\" is reserved for one-off snapshots, which no schedule may delete. \
-                 Choose a different name.",
-            config.name
+            "The name \"{text}\" is reserved for one-off snapshots, which no schedule may delete. \
+                 Choose a different name."
         );
-        problems.error(&["name"], "Reserved name", detail);
+        problems.error(Common::NAME, "Reserved name", detail);
     }
     name.ok()
 }
@@ -267,26 +244,31 @@ fn read_rehearsal(
     cluster: &Cluster,
     problems: &mut Problems,
 ) -> Option<(NodeKey, String)> {
-    let configured = config.rehearser.as_ref()?;
+    let rehearsal = config.rehearsal.known()?;
+    let configured = rehearsal.node.known()?;
     let key = NodeKey::parse(configured).ok();
-    let key = key.filter(|key| config.nodes.contains_key(key.as_str()));
+    let key = key.filter(|key| config.common.nodes.contains_key(key.as_str()));
     if key.is_none() {
         let detail = format!("\"{configured}\" is not a key of nodes.");
-        problems.error(&["rehearsal", "node"], "No such node", detail);
+        problems.error(
+            Config::REHEARSAL.member(RehearsalConfig::NODE),
+            "No such node",
+            detail,
+        );
     }
-    let calendar = schedule::read(config.rehearsal_schedule.as_deref().unwrap_or("Sun 04:00"));
+    let calendar = schedule::read(rehearsal.schedule.as_deref().unwrap_or("Sun 04:00"));
     if cluster.ca_directory.is_none() && cluster.members.len() < 3 {
         let detail = "A restore test uses memory and disk on a member's host, which is too risky in a \
              cluster of fewer than three members. Test restores on a separate machine instead.";
         problems.error(
-            &["rehearsal"],
+            Config::REHEARSAL,
             "Cluster is too small for a restore test",
             detail,
         );
     }
     if config.storage.s3.known().is_none() {
         let detail = "The restore test restores the latest backup in the bucket. Add an s3 block.";
-        problems.error(&["rehearsal"], "The restore test needs a bucket", detail);
+        problems.error(Config::REHEARSAL, "The restore test needs a bucket", detail);
     }
     Some((key?, calendar))
 }
@@ -298,7 +280,7 @@ mod tests {
     use super::*;
     use crate::{
         backup::{Keys, S3Place},
-        etcd_backup_schedule::fixture::{config, problems},
+        etcd_backup_schedule::fixture::{config, problems, retention},
     };
 
     fn summaries(change: impl Fn(&mut Config)) -> Vec<String> {
@@ -325,9 +307,9 @@ mod tests {
         assert_eq!(open, ["recipients: Backups would not be encrypted"]);
         let both = summaries(|config| config.storage.keys.kms_key_id = "alias/a".into());
         assert_eq!(both, ["recipients: Conflicting encryption settings"]);
-        let reserved = summaries(|config| config.name = "final".to_owned());
+        let reserved = summaries(|config| config.common.name = "final".into());
         assert_eq!(reserved, ["name: Reserved name"]);
-        let lost = summaries(|config| config.directory = Some("/tmp/backups".to_owned()));
+        let lost = summaries(|config| config.directory = "/tmp/backups".into());
         assert_eq!(lost, ["directory: Unusable directory"]);
         let gzip = summaries(|config| config.storage.keys.compression = "gzip".into());
         assert_eq!(gzip, ["compression: Invalid compression"]);
@@ -357,7 +339,11 @@ mod tests {
     fn validates_the_restore_test() {
         let rehearse = |node: &str, change: fn(&mut Config)| {
             summaries(|config| {
-                config.rehearser = Some(node.to_owned());
+                config.rehearsal = RehearsalConfig {
+                    node: node.into(),
+                    ..RehearsalConfig::default()
+                }
+                .into();
                 change(config);
             })
         };
@@ -365,29 +351,29 @@ mod tests {
         assert_eq!(rehearse("9", |_| {}), ["rehearsal.node: No such node"]);
         let nowhere = rehearse("3", |config| {
             config.storage.s3 = Attr::Null;
-            config.directory = Some("/var/lib/etcd/backups".to_owned());
+            config.directory = "/var/lib/etcd/backups".into();
         });
         assert_eq!(nowhere, ["rehearsal: The restore test needs a bucket"]);
     }
 
     #[test]
     fn a_state_with_an_invalid_schedule_stays_readable() {
-        let cron = summaries(|config| config.schedule = Some("0 3 * * *".to_owned()));
+        let cron = summaries(|config| config.schedule = "0 3 * * *".into());
         assert_eq!(cron, [""; 0]);
     }
 
     #[test]
     fn the_last_backup_never_expires() {
         assert_eq!(
-            summaries(|config| config.retention.keep_last = Some(0)),
+            summaries(|config| retention(config).keep_last = 0.into()),
             ["retention.keep_last: Invalid number of backups"]
         );
         assert_eq!(
-            summaries(|config| config.retention.days = Some(0)),
+            summaries(|config| retention(config).days = 0.into()),
             ["retention.days: Invalid number of days"]
         );
         assert_eq!(
-            summaries(|config| config.cleaner = Some("9".to_owned())),
+            summaries(|config| retention(config).node = "9".into()),
             ["retention.node: No such node"]
         );
     }

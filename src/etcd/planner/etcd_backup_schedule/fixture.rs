@@ -5,13 +5,15 @@ use std::collections::BTreeMap;
 use model::{Problem, Problems};
 
 use super::{
-    desired::{Cluster, Config, Desired, Member},
+    config::{Config, RetentionConfig},
+    desired::{Cluster, Desired, Member},
     install::{files, job, timers},
     step::Manifest,
 };
 pub(super) use crate::fixture::key;
 use crate::{
     backup::{RECORD_FORMAT, Record, S3Upload, Storage, Tls, record_file, secrets_file},
+    config::common::Common,
     fixture::{nodes, running, written},
     name::{Name, NodeKey},
     observation::{
@@ -27,12 +29,21 @@ pub(super) fn config() -> Config {
     storage.s3 = s3.into();
     storage.keys.recipients = ["age1recipient"].into_iter().collect();
     Config {
-        name: "k8s".to_owned(),
-        nodes: nodes(3),
+        common: Common {
+            name: "k8s".into(),
+            nodes: nodes(3).into(),
+            ..Common::default()
+        },
         storage,
-        secrets_version: Some(1),
+        secrets_version: 1.into(),
         ..Config::default()
     }
+}
+
+/// The `retention` block, which is added if it is missing.
+pub(super) fn retention(config: &mut Config) -> &mut RetentionConfig {
+    config.retention = config.retention.or_default().into();
+    config.retention.known_mut().expect("a block")
 }
 
 fn read(config: &Config) -> (Option<Desired>, Problems) {

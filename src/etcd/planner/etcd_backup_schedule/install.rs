@@ -1,7 +1,10 @@
 //! The files and units of a backup schedule.
 
+use model::Path;
+
 use super::{
     calendar::Calendar,
+    config::{Config, RehearsalConfig},
     desired::{Cluster, Desired},
     point_in_time,
     schedule::interval_bound_days,
@@ -127,13 +130,13 @@ pub(super) fn rehearsal_days(desired: &Desired, key: &NodeKey) -> Option<u32> {
 }
 
 /// The time zones that the timers on the host of a node need, each with the attribute that names it.
-pub(super) fn time_zones(
-    desired: &Desired,
-    key: &NodeKey,
-) -> Vec<(&'static [&'static str], String)> {
-    let schedules: [(&[&str], _); 2] = [
-        (&["schedule"], Some(desired.calendar.as_str())),
-        (&["rehearsal", "schedule"], rehearsal(desired, key)),
+pub(super) fn time_zones(desired: &Desired, key: &NodeKey) -> Vec<(Path, String)> {
+    let schedules = [
+        (Config::SCHEDULE.into(), Some(desired.calendar.as_str())),
+        (
+            Config::REHEARSAL.member(RehearsalConfig::SCHEDULE),
+            rehearsal(desired, key),
+        ),
     ];
     let zones = schedules
         .into_iter()

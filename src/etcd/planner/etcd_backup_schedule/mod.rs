@@ -2,6 +2,7 @@
 
 mod calendar;
 mod checks;
+mod config;
 mod cron;
 mod desired;
 mod findings;
@@ -19,12 +20,13 @@ mod step;
 mod time_zone;
 
 pub use checks::View;
-pub use desired::{Cluster, Config, Desired, Member, ca_subject};
+pub use config::{
+    Config, PingConfig, PointInTimeConfig, ProxyConfig, RehearsalConfig, RetentionConfig,
+};
+pub use desired::{Cluster, Desired, Member, ca_subject};
 pub use findings::{newest, recovery_point};
 pub use install::{delta_service, installed, observed_paths, once, service, timers};
 pub(crate) use plan::drift_on;
 pub use plan::plan;
-pub use point_in_time::PointInTimeConfig;
-pub use retention::RetentionConfig;
 pub use schedule::check as check_schedule;
 pub use step::{Manifest, Step};

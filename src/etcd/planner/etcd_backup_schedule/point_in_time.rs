@@ -1,24 +1,16 @@
 //! Validates the `point_in_time_recovery` block.
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
+use super::config::{Config, PointInTimeConfig};
 use crate::{backup::Deltas, config::duration};
 
-const BLOCK: &str = "point_in_time_recovery";
+const BLOCK: AttributeName = Config::POINT_IN_TIME_RECOVERY;
 
 /// The intervals in minutes. Each divides an hour.
 const MINUTES: [u32; 9] = [1, 2, 3, 4, 5, 6, 10, 12, 15];
 
 const DEFAULT_DAYS: u32 = 7;
-
-/// The `point_in_time_recovery` block, not yet validated.
-#[derive(Clone, Debug, Default)]
-pub struct PointInTimeConfig {
-    /// The time between two deltas.
-    pub interval: Option<String>,
-    /// For how many days recovery points are kept.
-    pub days: Option<i64>,
-}
 
 /// What the block depends on in the rest of the schedule.
 #[derive(Clone, Copy)]
@@ -37,11 +29,11 @@ pub(super) fn read(
     if schedule.is_of_ca {
         let detail =
             "Only an etcd cluster has revisions. Remove the block from the schedule of a CA.";
-        problems.error(&[BLOCK], "A CA has no point-in-time recovery", detail);
+        problems.error(BLOCK, "A CA has no point-in-time recovery", detail);
     } else if !schedule.has_bucket {
         let detail = "Any host must be able to continue the chain of deltas, so they are stored only in a bucket. Add an \
              s3 block.";
-        problems.error(&[BLOCK], "Point-in-time recovery needs a bucket", detail);
+        problems.error(BLOCK, "Point-in-time recovery needs a bucket", detail);
     }
     let interval_ms = duration::milliseconds(config.interval.as_deref().unwrap_or("1m"));
     let minutes = MINUTES
@@ -49,31 +41,35 @@ pub(super) fn read(
         .find(|minutes| interval_ms == Some(u64::from(*minutes) * 60_000));
     if minutes.is_none() {
         let detail = "The interval must be one of 1m, 2m, 3m, 4m, 5m, 6m, 10m, 12m and 15m.";
-        problems.error(&[BLOCK, "interval"], "Invalid interval", detail);
+        problems.error(
+            BLOCK.member(PointInTimeConfig::INTERVAL),
+            "Invalid interval",
+            detail,
+        );
     }
     // The default never keeps data for longer than the retention block allows.
     let default_days = schedule
         .days
         .map_or(DEFAULT_DAYS, |days| days.min(DEFAULT_DAYS));
-    if config.days.is_none() && (1..DEFAULT_DAYS).contains(&default_days) {
+    if config.days.is_null() && (1..DEFAULT_DAYS).contains(&default_days) {
         let detail = format!(
             "Because of retention.days, recovery points are kept for {default_days} instead of {DEFAULT_DAYS} days."
         );
         let hint = "Set \
              point_in_time_recovery.days to the window that you need.";
         problems
-            .warning(
-                &[BLOCK],
-                "The retention shortens the recovery window",
-                detail,
-            )
+            .warning(BLOCK, "The retention shortens the recovery window", detail)
             .hint(hint);
     }
-    let days = u32::try_from(config.days.unwrap_or_else(|| default_days.into())).ok();
+    let days = u32::try_from(config.days.cloned().unwrap_or_else(|| default_days.into())).ok();
     let days = days.filter(|days| (1..=90).contains(days));
     if days.is_none() {
         let detail = "point_in_time_recovery.days must be between 1 and 90.";
-        problems.error(&[BLOCK, "days"], "Invalid number of days", detail);
+        problems.error(
+            BLOCK.member(PointInTimeConfig::DAYS),
+            "Invalid number of days",
+            detail,
+        );
     }
     Some(Deltas {
         interval_s: minutes? * 60,
@@ -102,8 +98,8 @@ mod tests {
         schedule: Schedule,
     ) -> Result<(u32, u32), String> {
         let config = PointInTimeConfig {
-            interval: interval.map(str::to_owned),
-            days,
+            interval: interval.into(),
+            days: days.into(),
         };
         let mut problems = Problems::default();
         let settings = read(&config, schedule, &mut problems);
@@ -122,13 +118,7 @@ mod tests {
             days: Some(2),
             ..SCHEDULE
         };
-        let (config, mut problems) = (
-            PointInTimeConfig {
-                interval: None,
-                days: None,
-            },
-            Problems::default(),
-        );
+        let (config, mut problems) = (PointInTimeConfig::default(), Problems::default());
         assert_eq!(
             read(&config, short, &mut problems).map(|settings| settings.days),
             Some(2)

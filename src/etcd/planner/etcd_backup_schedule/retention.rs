@@ -1,23 +1,9 @@
 //! Validates the `retention` block.
 
-use model::Problems;
+use model::{Attr, AttributeName, Problems};
 
+use super::config::{Config, RetentionConfig};
 use crate::backup::{Retention, Tiers};
-
-/// The rules of the `retention` block, not yet validated.
-#[derive(Clone, Debug, Default)]
-#[allow(missing_docs, reason = "some names need no explanation")]
-pub struct RetentionConfig {
-    /// Days for which all backups are kept.
-    pub days: Option<i64>,
-    /// How many backups are kept regardless of their age.
-    pub keep_last: Option<i64>,
-    pub hourly: Option<i64>,
-    pub daily: Option<i64>,
-    pub weekly: Option<i64>,
-    pub monthly: Option<i64>,
-    pub deletes_versions: bool,
-}
 
 /// `days` is the default. `is_enforced` is whether any host deletes backups.
 pub(super) fn read(
@@ -26,22 +12,22 @@ pub(super) fn read(
     is_enforced: bool,
     problems: &mut Problems,
 ) -> Option<Retention> {
-    let days = u32::try_from(config.days.unwrap_or(days))
+    let days = u32::try_from(config.days.cloned().unwrap_or(days))
         .ok()
         .filter(|days| (1..=36_500).contains(days));
     if days.is_none() {
         problems.error(
-            &["retention", "days"],
+            Config::RETENTION.member(RetentionConfig::DAYS),
             "Invalid number of days",
             "retention.days must be between 1 and 36500.",
         );
     }
-    let keep_last = usize::try_from(config.keep_last.unwrap_or(10))
+    let keep_last = usize::try_from(config.keep_last.cloned().unwrap_or(10))
         .ok()
         .filter(|count| (1..=100_000).contains(count));
     if keep_last.is_none() {
         problems.error(
-            &["retention", "keep_last"],
+            Config::RETENTION.member(RetentionConfig::KEEP_LAST),
             "Invalid number of backups",
             "retention.keep_last must be between 1 and 100000. The latest backup is never deleted.",
         );
@@ -51,29 +37,33 @@ pub(super) fn read(
         days: days?,
         keep_last: keep_last?,
         tiers,
-        deletes_versions: config.deletes_versions,
+        deletes_versions: config.delete_versions.is_true(),
     })
 }
 
 fn read_tiers(config: &RetentionConfig, is_enforced: bool, problems: &mut Problems) -> Tiers {
-    let mut count = |name: &str, count: Option<i64>| {
-        let count = usize::try_from(count.unwrap_or(0)).ok();
+    let mut count = |name: AttributeName, count: &Attr<i64>| {
+        let count = usize::try_from(count.or_default()).ok();
         count.filter(|count| *count <= 100_000).unwrap_or_else(|| {
             let detail = format!("retention.{name} must be between 0 and 100000.");
-            problems.error(&["retention", name], "Invalid number of backups", detail);
+            problems.error(
+                Config::RETENTION.member(name),
+                "Invalid number of backups",
+                detail,
+            );
             0
         })
     };
     let tiers = Tiers {
-        hourly: count("hourly", config.hourly),
-        daily: count("daily", config.daily),
-        weekly: count("weekly", config.weekly),
-        monthly: count("monthly", config.monthly),
+        hourly: count(RetentionConfig::HOURLY, &config.hourly),
+        daily: count(RetentionConfig::DAILY, &config.daily),
+        weekly: count(RetentionConfig::WEEKLY, &config.weekly),
+        monthly: count(RetentionConfig::MONTHLY, &config.monthly),
     };
     // The default would hide the tiers, and a shorter one would delete backups when a tier is added.
-    if !tiers.is_empty() && config.days.is_none() {
+    if !tiers.is_empty() && config.days.is_null() {
         problems.error(
-            &["retention"],
+            Config::RETENTION,
             "Missing retention.days",
             "hourly, daily, weekly and monthly select among the backups that are older than days. \
              Set days to the number of days for which to keep every backup, such as days = 2.",
@@ -81,7 +71,7 @@ fn read_tiers(config: &RetentionConfig, is_enforced: bool, problems: &mut Proble
     }
     if !tiers.is_empty() && !is_enforced {
         problems.error(
-            &["retention"],
+            Config::RETENTION,
             "Missing retention.node",
             "No host would delete backups from the bucket, so hourly, daily, weekly and monthly \
              would have no effect. Set node to the key of the node whose host deletes them.",
@@ -93,8 +83,8 @@ fn read_tiers(config: &RetentionConfig, is_enforced: bool, problems: &mut Proble
 #[cfg(test)]
 mod tests {
     use crate::etcd_backup_schedule::{
-        desired::Config,
-        fixture::{config, desired, key, problems},
+        Config,
+        fixture::{config, desired, key, problems, retention},
         install::job,
     };
 
@@ -105,14 +95,15 @@ mod tests {
             problems.map(|problem| problem.summary).collect()
         };
         let mut config = config();
-        config.retention.weekly = Some(4);
+        retention(&mut config).weekly = 4.into();
         assert_eq!(
             summaries(&config),
             ["Missing retention.days", "Missing retention.node"]
         );
-        (config.retention.days, config.cleaner) = (Some(2), Some("1".to_owned()));
+        retention(&mut config).days = 2.into();
+        retention(&mut config).node = "1".into();
         assert_eq!(summaries(&config), [""; 0]);
-        config.retention.hourly = Some(-1);
+        retention(&mut config).hourly = (-1).into();
         assert_eq!(summaries(&config), ["Invalid number of backups"]);
     }
 

@@ -4,6 +4,7 @@ use model::Problems;
 
 use super::{
     calendar::{Calendar, Error},
+    config::Config,
     cron, time_zone,
 };
 use crate::config::duration;
@@ -40,11 +41,14 @@ pub fn check(text: &str) -> Problems {
     let mut problems = Problems::default();
     match Calendar::parse(&read(text)) {
         Err(error) => {
-            problems.error(&["schedule"], "Invalid schedule", explain(text, &error));
+            let (cause, hint) = explain(text, &error);
+            problems
+                .error(Config::SCHEDULE, "Invalid schedule", cause)
+                .hint(hint);
         }
         Ok(calendar) if calendar.never_elapses() => {
             problems.warning(
-            &["schedule"],
+            Config::SCHEDULE,
             "The schedule never runs",
             format!(
                 "No date matches {text:?}, so the timer has no next run. Choose a date that exists."
@@ -54,7 +58,7 @@ pub fn check(text: &str) -> Problems {
         Ok(calendar) => {
             if let Some(year) = calendar.last_year() {
                 problems.warning(
-                    &["schedule"],
+                    Config::SCHEDULE,
                     format!("The schedule ends in {year}"),
                     format!("After the last date that matches {text:?}, the timer has no next run. Use * as the year."),
                 );
@@ -64,22 +68,25 @@ pub fn check(text: &str) -> Problems {
     problems
 }
 
-fn explain(text: &str, error: &Error) -> String {
+/// The cause and the hint.
+fn explain(text: &str, error: &Error) -> (String, String) {
     // All hosts start at the same moment, so an interval must divide the hour or the day.
     if duration::milliseconds(text).is_some() {
-        return format!(
-            "The interval {text:?} is not a whole number of minutes that divides an hour, or of hours that divides a \
-             day.\nHint: Use \"10m\", \"30m\", \"1h\", \"6h\" or \"24h\", for example, or a systemd calendar expression."
+        let cause = format!(
+            "The interval {text:?} is not a whole number of minutes that divides an hour, or of hours that divides a day."
         );
+        let hint = "Use \"10m\", \"30m\", \"1h\", \"6h\" or \"24h\", for example, or a systemd calendar expression.";
+        return (cause, hint.to_owned());
     }
-    let cron = format!("{text:?} is cron syntax, which systemd timers do not accept.\nHint:");
+    let cron = format!("{text:?} is cron syntax, which systemd timers do not accept.");
     match cron::translate(text).as_deref() {
-        Some([calendar]) => return format!("{cron} The equivalent is {calendar:?}."),
+        Some([calendar]) => return (cron, format!("The equivalent is {calendar:?}.")),
         Some([by_date, by_weekday]) => {
-            return format!(
-                "{cron} It has no single equivalent, because cron runs when the day or the weekday matches. Choose \
+            let hint = format!(
+                "It has no single equivalent, because cron runs when the day or the weekday matches. Choose \
                  {by_date:?} or {by_weekday:?}."
             );
+            return (cron, hint);
         }
         _ => {}
     }
@@ -91,9 +98,9 @@ fn explain(text: &str, error: &Error) -> String {
         _ => "Use \"30m\", \"*:0/30\" or \"Mon..Fri 04:00\", for example. `systemd-analyze calendar` tests an expression."
             .to_owned(),
     };
-    format!(
-        "{text:?} is neither an interval nor a systemd calendar expression: {error}.\nHint: {hint}"
-    )
+    let cause =
+        format!("{text:?} is neither an interval nor a systemd calendar expression: {error}.");
+    (cause, hint)
 }
 
 /// The longest time between two runs. A schedule that does not repeat counts as daily, so that the age of its backups is

@@ -3,8 +3,9 @@
 
 use model::Problems;
 
-use super::{desired::Desired, names, observed::Observed, render, takeover};
+use super::{config::Config, desired::Desired, names, observed::Observed, render, takeover};
 use crate::{
+    config::common::Common,
     host::unmanaged,
     observation::facts::{Fact, HostFacts},
     pki::issuer::root_path,
@@ -44,7 +45,7 @@ pub(super) fn admit(
             if Some(owner.id.as_str()) != id {
                 problems
                     .error(
-                        &["name"],
+                        Common::NAME,
                         format!("CA {} already exists on {}", desired.name, node.host),
                         "This provider created it, but it is not in this state. Nothing was \
                          changed.",
@@ -67,7 +68,7 @@ pub(super) fn admit(
                 .get(&directory)
                 .is_some_and(|file| file.populated)
         {
-            problems.error(&["instance"], format!("{directory} on {} is not empty", node.host), "The directory belongs to another CA, or to a CA that is missing from the host's \
+            problems.error(Config::INSTANCE, format!("{directory} on {} is not empty", node.host), "The directory belongs to another CA, or to a CA that is missing from the host's \
                  ledger. Nothing was changed.").hint("To run a second CA on this host, set an \
                  instance name, such as instance = \"b\", and a different port. To keep that CA's root, set \
                  instance and take_over_unit. If the ledger was lost, restore /var/lib/etcd-node/ledger.json from a backup and import the CA.");
@@ -81,7 +82,7 @@ pub(super) fn admit(
                 .find(|who| !who.is_empty())
                 .map_or("Another process", String::as_str);
             problems.error(
-                &["port"],
+                Config::PORT,
                 format!("Port {} on {} is in use", desired.port, node.host),
                 format!("{who} uses it. Choose a different port for this CA. Nothing was changed."),
             );
@@ -95,7 +96,7 @@ pub(super) fn admit(
             &node.host,
             host,
             |path| path == unit,
-            &["instance"],
+            &[Config::INSTANCE.as_str()],
             problems,
         );
     }
@@ -119,7 +120,7 @@ fn check_consumers(desired: &Desired, name: &str, host: &HostFacts, problems: &m
         return;
     }
     problems.error(
-        &["name"],
+        Common::NAME,
         format!("{owner} on {name} trusts another CA named {}", desired.name),
         format!(
             "{path} on that host is the root certificate of a CA on other hosts. Clusters that \

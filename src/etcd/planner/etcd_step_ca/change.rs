@@ -2,8 +2,8 @@
 
 use model::Problems;
 
-use super::{copies, desired::Desired, observed::Observed};
-use crate::lifecycle::on_hosts::OnHosts as _;
+use super::{config::Config, copies, desired::Desired, observed::Observed};
+use crate::{config::common::Common, lifecycle::on_hosts::OnHosts as _};
 
 /// Rejects changes to immutable attributes, and a change that would leave no node with the keys.
 pub(super) fn refuse(
@@ -13,9 +13,13 @@ pub(super) fn refuse(
     problems: &mut Problems,
 ) {
     for (attribute, current, configured) in [
-        ("name", prior.name.to_string(), desired.name.to_string()),
         (
-            "instance",
+            Common::NAME,
+            prior.name.to_string(),
+            desired.name.to_string(),
+        ),
+        (
+            Config::INSTANCE,
             prior
                 .instance
                 .as_ref()
@@ -28,20 +32,24 @@ pub(super) fn refuse(
                 .unwrap_or_default(),
         ),
         (
-            "certificate_domain",
+            Config::CERTIFICATE_DOMAIN,
             prior.certificate_domain.clone().unwrap_or_default(),
             desired.certificate_domain.clone().unwrap_or_default(),
         ),
-        ("port", prior.port.to_string(), desired.port.to_string()),
         (
-            "provisioner_name",
+            Config::PORT,
+            prior.port.to_string(),
+            desired.port.to_string(),
+        ),
+        (
+            Config::PROVISIONER_NAME,
             prior.provisioner.clone(),
             desired.provisioner.clone(),
         ),
     ] {
         if current != configured {
             problems.error(
-                &[attribute],
+                attribute,
                 format!("{attribute} cannot be changed"),
                 format!(
                     "The plan would change it from \"{current}\" to \"{configured}\", but all \
@@ -53,7 +61,7 @@ pub(super) fn refuse(
     let is_restored = desired.restore.is_some() && copies::source(prior, known).is_none();
     if prior.leaving(desired).len() == prior.nodes.len() && !is_restored {
         problems.error(
-            &["nodes"],
+            Common::NODES,
             "The CA cannot move in one apply",
             "This change would remove every host that has the CA's keys. First add the new host \
              to nodes and apply, which copies the keys. Then set active_node to it and remove the \
@@ -93,19 +101,19 @@ mod tests {
 
     #[test]
     fn refuses_changes_that_certificates_depend_on() {
-        let name = check(|config| config.name = "other".to_owned());
+        let name = check(|config| config.common.name = "other".into());
         assert_eq!(name, ["name: name cannot be changed"]);
-        let instance = check(|config| config.instance = Some("b".to_owned()));
+        let instance = check(|config| config.instance = "b".into());
         assert_eq!(instance, ["instance: instance cannot be changed"]);
-        let port = check(|config| config.port = Some(9001));
+        let port = check(|config| config.port = 9001.into());
         assert_eq!(port, ["port: port cannot be changed"]);
-        let provisioner = check(|config| config.provisioner = Some("p".to_owned()));
+        let provisioner = check(|config| config.provisioner_name = "p".into());
         assert_eq!(
             provisioner,
             ["provisioner_name: provisioner_name cannot be changed"]
         );
         let moved = check(|config| {
-            config.nodes.get_mut("1").expect("a node").host = "10.0.1.20".to_owned();
+            config.common.nodes.get_mut("1").expect("a node").host = "10.0.1.20".to_owned();
         });
         assert_eq!(moved, ["nodes: The CA cannot move in one apply"]);
     }
@@ -117,8 +125,8 @@ mod tests {
                 host: "10.0.1.20".to_owned(),
                 ..NodeConfig::default()
             };
-            config.nodes.insert("2".to_owned(), node);
-            config.active_node = "2".to_owned();
+            config.common.nodes.insert("2".to_owned(), node);
+            config.active_node = "2".into();
         });
         assert_eq!(two, Vec::<String>::new());
     }
@@ -126,8 +134,8 @@ mod tests {
     #[test]
     fn allows_changes_of_lifetimes_and_sans() {
         let harmless = check(|config| {
-            config.default_lifetime = Some("24h".to_owned());
-            let node = config.nodes.get_mut("1").expect("a node");
+            config.default_lifetime = "24h".into();
+            let node = config.common.nodes.get_mut("1").expect("a node");
             node.server_sans = vec!["ca.example".to_owned()];
             node.address = Some("10.0.1.10".to_owned());
             node.host = "ca1.example".to_owned();

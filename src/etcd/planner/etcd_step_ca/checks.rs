@@ -1,15 +1,18 @@
 //! The checks of a CA, each with the stages at which it runs.
 
-use model::Problems;
+use model::{Problems, Severity};
 
 use super::{
     admission::admit, change::refuse, desired::Desired, machine::check_machines,
     observed::Observed, origin_checks, render::file as unit_file, root::other_root, takeover,
     warnings::warnings,
 };
-use crate::lifecycle::{
-    check::{self, CREATIONS, Check, JOINS, Stage, row},
-    creation, on_hosts,
+use crate::{
+    config::common::Common,
+    lifecycle::{
+        check::{self, CREATIONS, Check, JOINS, Stage, row},
+        creation, on_hosts,
+    },
 };
 
 /// The input of every decision about a CA.
@@ -53,14 +56,12 @@ const CHECKS: [Check<View>; 18] = [
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
     // Only a warning during a refresh, so that a destroy can proceed.
     row(&[Stage::Read], |view, problems| {
-        if let Some((summary, detail)) = other_root(&view.desired, &view.observed) {
-            problems.warning(&[], summary, detail);
+        if let Some(problem) = other_root(&view.desired, &view.observed) {
+            problems.push(problem).severity = Severity::Warning;
         }
     }),
     row(&[Stage::Change], |view, problems| {
-        if let Some((summary, detail)) = other_root(&view.desired, &view.observed) {
-            problems.error(&[], summary, detail);
-        }
+        problems.0.extend(other_root(&view.desired, &view.observed));
     }),
     // A plan observes a host only if its connection settings have changed.
     row(&[Stage::PlanChange], |view, problems| {
@@ -90,12 +91,12 @@ fn check_unfinished_creation(desired: &Desired, observed: &Observed, problems: &
         let consumers = host.ca.as_ref().map(|ca| ca.consumers.join(", "));
         let label = desired.label(key);
         match consumers.filter(|consumers| !consumers.is_empty()) {
-            Some(consumers) => problems.error(&["name"], format!("An unfinished creation of CA {name} is in use"), format!("An apply by {} started to create it on {label} with different settings and \
+            Some(consumers) => problems.error(Common::NAME, format!("An unfinished creation of CA {name} is in use"), format!("An apply by {} started to create it on {label} with different settings and \
                      did not finish. It has issued certificates to {consumers}. Nothing was \
                      changed.", journal.by)).hint("Restore the previous settings and apply to complete the \
                      creation."),
             None => { problems.warning(
-                &["name"],
+                Common::NAME,
                 format!("An unfinished creation of CA {name} will be removed first"),
                 format!(
                     "An apply by {} started to create it on {label} with different settings and \

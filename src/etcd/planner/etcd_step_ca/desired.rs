@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
 use crate::{
     config::{
-        address, duration,
-        node::{self, Node, NodeConfig},
+        address,
+        common::Common,
+        duration,
+        node::{self, Node},
     },
     host::rendered_file::sha256,
     name::{Name, NodeKey},
@@ -21,41 +23,10 @@ use crate::{
 };
 
 use super::{
+    config::Config,
     names,
-    origin::{Origin, OriginConfig},
+    origin::{Certificates, Origin},
 };
-
-/// The configuration of a CA, not yet validated.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "some names need no explanation")]
-pub struct Config {
-    pub name: String,
-    /// Distinguishes a second CA on the same host.
-    pub instance: Option<String>,
-    pub nodes: BTreeMap<String, NodeConfig>,
-    /// Key of the node that signs.
-    pub active_node: String,
-    /// Whether step-ca also runs on the standbys.
-    pub standbys_renew: bool,
-    /// Users and `%groups` on the CA's hosts that may issue client certificates, by cluster.
-    pub may_issue: BTreeMap<String, Vec<String>>,
-    pub port: Option<i64>,
-    pub provisioner: Option<String>,
-    /// Minimum lifetime of leaf certificates.
-    pub min_lifetime: Option<String>,
-    /// Lifetime of leaf certificates whose request specifies none.
-    pub default_lifetime: Option<String>,
-    /// Maximum lifetime of leaf certificates.
-    pub max_lifetime: Option<String>,
-    pub origin: OriginConfig,
-    /// The unit with which another tool runs the CA that is to be taken over.
-    pub previous_unit: Option<String>,
-    pub certificate_domain: Option<String>,
-    /// `restore.from`.
-    pub restore: Option<String>,
-    /// Known checksums of release archives.
-    pub archives: Archives,
-}
 
 /// The validated configuration of a CA, with defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,86 +70,91 @@ pub struct Desired {
 pub(super) const CA_LIFETIME_HOURS: u32 = 87_600;
 
 impl Desired {
-    /// Validates a configuration and collects its problems.
-    pub fn read(config: &Config, problems: &mut Problems) -> Option<Self> {
-        let mut name = |attribute: &str, text: &str| {
+    /// Validates a configuration and collects its problems. `root` and `record` are left empty.
+    pub fn read(
+        config: &Config,
+        certificates: &Certificates,
+        archives: &Archives,
+        problems: &mut Problems,
+    ) -> Option<Self> {
+        let (entries, active) = (&config.common.nodes, config.active_node.or_default());
+        let mut name = |attribute: AttributeName, text: &str| {
             Name::parse(text)
                 .map_err(|error| {
-                    problems.error(&[attribute], "Invalid name", format!("{error}."));
+                    problems.error(attribute, "Invalid name", format!("{error}."));
                 })
                 .ok()
         };
-        let parsed = name("name", &config.name);
+        let parsed = name(Common::NAME, &config.common.name.or_default());
         let instance = config
             .instance
             .as_deref()
-            .map(|text| name("instance", text));
-        let nodes = node::resolve(&config.nodes, problems);
-        if config.nodes.is_empty() {
-            problems.error(&["nodes"], "No nodes", "A CA needs at least one node.");
+            .map(|text| name(Config::INSTANCE, text));
+        let nodes = node::resolve(entries, problems);
+        if entries.is_empty() {
+            problems.error(Common::NODES, "No nodes", "A CA needs at least one node.");
         }
-        if !config.nodes.contains_key(&config.active_node) {
+        if !entries.contains_key(&active) {
             problems.error(
-                &["active_node"],
+                Config::ACTIVE_NODE,
                 "No such node",
                 format!(
-                    "\"{}\" is not a key of nodes ({}).",
-                    config.active_node,
-                    config.nodes.keys().cloned().collect::<Vec<_>>().join(", ")
+                    "\"{active}\" is not a key of nodes ({}).",
+                    entries.keys().cloned().collect::<Vec<_>>().join(", ")
                 ),
             );
         }
-        let port = config.port.map_or(Some(9000), |number| {
+        let port = config.port.cloned().map_or(Some(9000), |number| {
             u16::try_from(number).ok().filter(|port| *port > 0)
         });
         if port.is_none() {
             problems.error(
-                &["port"],
+                Config::PORT,
                 "Invalid port",
                 "The port must be between 1 and 65535.",
             );
         }
         let provisioner = config
-            .provisioner
-            .clone()
+            .provisioner_name
+            .cloned()
             .unwrap_or_else(|| "etcd-provisioner".to_owned());
         if provisioner.is_empty() {
             problems.error(
-                &["provisioner_name"],
+                Config::PROVISIONER_NAME,
                 "Invalid name",
                 "provisioner_name must not be empty.",
             );
         }
         let lifetimes = read_lifetimes(config, problems);
-        check_may_issue(config, problems);
-        check_previous_unit(config, problems);
+        let may_issue = read_may_issue(config, problems);
+        check_previous_unit(config, certificates, problems);
         check_domain(config.certificate_domain.as_deref(), problems);
-        let origin = Origin::read(&config.origin, problems);
+        let origin = Origin::read(config, certificates, problems);
         if problems.has_errors() {
             return None;
         }
         Some(Self {
             name: parsed?,
-            id: String::new(),
+            id: config.common.id.or_default(),
             instance: match instance {
                 None => None,
                 Some(instance) => Some(instance?),
             },
-            active: NodeKey::parse(&config.active_node).ok()?,
-            standbys_renew: config.standbys_renew,
-            may_issue: config.may_issue.clone(),
+            active: NodeKey::parse(&active).ok()?,
+            standbys_renew: config.standbys_renew.is_true(),
+            may_issue,
             nodes,
             port: port?,
             provisioner,
             lifetimes,
-            archives: config.archives.clone(),
+            archives: archives.clone(),
             record: String::new(),
-            root_fingerprint: None,
+            root_fingerprint: config.root_fingerprint.cloned(),
             root: None,
             origin,
-            previous_unit: config.previous_unit.clone(),
-            certificate_domain: config.certificate_domain.clone(),
-            restore: config.restore.clone(),
+            previous_unit: config.take_over_unit.cloned(),
+            certificate_domain: config.certificate_domain.cloned(),
+            restore: config.restore.or_default().from.cloned(),
             former_active: None,
         })
     }
@@ -273,15 +249,15 @@ impl Desired {
 /// The minimum, default and maximum lifetime.
 fn read_lifetimes(config: &Config, problems: &mut Problems) -> [String; 3] {
     let lifetimes = [
-        ("min_lifetime", &config.min_lifetime, "1h"),
-        ("default_lifetime", &config.default_lifetime, "17520h"),
-        ("max_lifetime", &config.max_lifetime, "26280h"),
+        (Config::MIN_LIFETIME, &config.min_lifetime, "1h"),
+        (Config::DEFAULT_LIFETIME, &config.default_lifetime, "17520h"),
+        (Config::MAX_LIFETIME, &config.max_lifetime, "26280h"),
     ]
     .map(|(attribute, text, default)| {
-        let text = text.clone().unwrap_or_else(|| default.to_owned());
+        let text = text.cloned().unwrap_or_else(|| default.to_owned());
         if duration::milliseconds(&text).is_none() {
             problems.error(
-                &[attribute],
+                attribute,
                 "Invalid lifetime",
                 format!("\"{text}\" is not a duration such as \"{default}\"."),
             );
@@ -294,7 +270,7 @@ fn read_lifetimes(config: &Config, problems: &mut Problems) -> [String; 3] {
         && (min > default || default > max || max > u64::from(CA_LIFETIME_HOURS) * 3_600_000)
     {
         problems.error(
-            &["default_lifetime"],
+            Config::DEFAULT_LIFETIME,
             "Inconsistent lifetimes",
             format!(
                 "min_lifetime ({}), default_lifetime ({}) and max_lifetime ({}) must be in \
@@ -306,8 +282,8 @@ fn read_lifetimes(config: &Config, problems: &mut Problems) -> [String; 3] {
     lifetimes
 }
 
-fn check_previous_unit(config: &Config, problems: &mut Problems) {
-    let Some(unit) = &config.previous_unit else {
+fn check_previous_unit(config: &Config, certificates: &Certificates, problems: &mut Problems) {
+    let Some(unit) = config.take_over_unit.known() else {
         return;
     };
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.@".contains(letter);
@@ -320,10 +296,13 @@ fn check_previous_unit(config: &Config, problems: &mut Problems) {
         .and_then(|text| Name::parse(text).ok());
     if !is_name {
         let detail = format!("{unit:?} is not the name of a service, such as \"step-ca.service\".");
-        problems.error(&["take_over_unit"], "Invalid unit name", detail);
-    } else if config.origin != OriginConfig::default() {
+        problems.error(Config::TAKE_OVER_UNIT, "Invalid unit name", detail);
+    } else if *certificates != Certificates::default()
+        || !config.import_certificate_file.is_null()
+        || !config.import_key_file.is_null()
+    {
         problems.error(
-            &["take_over_unit"],
+            Config::TAKE_OVER_UNIT,
             "take_over_unit conflicts with an import or a parent CA",
             "A CA that is taken over keeps its own keys and root. Remove the import_ attributes, parent_root and \
              signed_chain.",
@@ -331,7 +310,7 @@ fn check_previous_unit(config: &Config, problems: &mut Problems) {
     } else if *unit == names::unit(instance.as_ref()) {
         problems
             .error(
-                &["instance"],
+                Config::INSTANCE,
                 format!("The CA needs a unit other than {unit}"),
                 "The previous unit and its directory are left in place.",
             )
@@ -343,20 +322,29 @@ fn check_previous_unit(config: &Config, problems: &mut Problems) {
 }
 
 /// These names go into sudoers rules, where anything but a plain word could grant extra rights.
-fn check_may_issue(config: &Config, problems: &mut Problems) {
-    for (cluster, users) in &config.may_issue {
+fn read_may_issue(config: &Config, problems: &mut Problems) -> BTreeMap<String, Vec<String>> {
+    let clusters = config.may_issue.or_default().into_iter();
+    let may_issue: BTreeMap<_, _> = clusters
+        .map(|(cluster, users)| (cluster, users.to_vec()))
+        .collect();
+    for (cluster, users) in &may_issue {
         if let Err(error) = Name::parse(cluster) {
-            problems.error(&["may_issue"], "Invalid cluster name", format!("{error}."));
+            problems.error(
+                Config::MAY_ISSUE,
+                "Invalid cluster name",
+                format!("{error}."),
+            );
         }
         for user in users {
             if !system_user::is_name(user.strip_prefix('%').unwrap_or(user)) {
                 let detail = format!(
                     "{user:?} is neither a user such as \"ada\" nor a group such as \"%oncall\"."
                 );
-                problems.error(&["may_issue"], "Invalid user", detail);
+                problems.error(Config::MAY_ISSUE, "Invalid user", detail);
             }
         }
     }
+    may_issue
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! The drift of a CA.
 
+use model::Problem;
+
 use super::{
     desired::Desired,
     findings::{Finding, findings},
@@ -10,7 +12,7 @@ use super::{
 /// The sorted differences on the observed hosts, one sentence each.
 pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     // With a different root, the rest of the CA is not ours either.
-    if let Some((summary, _)) = other_root(desired, observed) {
+    if let Some(Problem { summary, .. }) = other_root(desired, observed) {
         return vec![summary];
     }
     let mut sentences = Vec::new();

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use model::{Problem, Problems};
 
-use super::{Config, Desired, Manifest, Observed, directory, unit, unit_file};
+use super::{Certificates, Config, Desired, Manifest, Observed, directory, unit, unit_file};
 use crate::{
+    config::common::Common,
     fixture::{self, node, running, written},
     host::rendered_file::sha256,
     name::NodeKey,
     observation::facts::{CaFact, Fact, FileFact, HostFacts, OwnerFact, UnitFact},
-    release::version,
+    release::{checksums::Archives, version},
 };
 
 pub(super) fn key() -> NodeKey {
@@ -19,23 +20,34 @@ pub(super) fn key() -> NodeKey {
 
 pub(crate) fn config() -> Config {
     Config {
-        name: "main".to_owned(),
-        nodes: [("1".to_owned(), node("10.0.1.10"))].into(),
-        active_node: "1".to_owned(),
+        common: Common {
+            name: "main".into(),
+            nodes: [("1".to_owned(), node("10.0.1.10"))].into_iter().collect(),
+            ..Common::default()
+        },
+        active_node: "1".into(),
         ..Config::default()
     }
 }
 
 pub(super) fn problems(config: &Config) -> Vec<Problem> {
+    problems_with(config, &Certificates::default())
+}
+
+pub(super) fn problems_with(config: &Config, certificates: &Certificates) -> Vec<Problem> {
     let mut problems = Problems::default();
-    let desired = Desired::read(config, &mut problems);
+    let desired = Desired::read(config, certificates, &Archives::default(), &mut problems);
     assert_eq!(desired.is_none(), problems.has_errors());
     problems.0
 }
 
 pub(crate) fn read(config: &Config) -> Desired {
+    read_with(config, &Certificates::default())
+}
+
+pub(super) fn read_with(config: &Config, certificates: &Certificates) -> Desired {
     let mut problems = Problems::default();
-    let desired = Desired::read(config, &mut problems);
+    let desired = Desired::read(config, certificates, &Archives::default(), &mut problems);
     let mut desired = desired.unwrap_or_else(|| panic!("{problems:?}"));
     desired.id = "0123456789abcdef".to_owned();
     desired
@@ -149,7 +161,7 @@ pub(super) fn describe_plan(desired: &Desired, observed: &Observed) -> String {
 /// Two nodes, the first of them active.
 pub(super) fn two() -> Config {
     let mut two = config();
-    two.nodes.insert("2".to_owned(), node("10.0.1.20"));
+    two.common.nodes.insert("2".to_owned(), node("10.0.1.20"));
     two
 }
 

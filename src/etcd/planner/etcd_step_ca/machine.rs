@@ -4,6 +4,7 @@
 use model::Problems;
 
 use super::{copies, desired::Desired, observed::Observed};
+use crate::config::common::Common;
 
 /// Refuses a run that may destroy the machines of `nodes`, if they have every known copy of the keys.
 pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -> Problems {
@@ -28,7 +29,7 @@ pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -
              with -target=MACHINES.";
         problems
             .error(
-                &["nodes"],
+                Common::NODES,
                 format!("CA {} could lose its keys in this run", before.name),
                 detail,
             )
@@ -55,7 +56,7 @@ pub(super) fn check_machines(
         let is_known = !now.machine_id.is_empty() && !known.machine_id.is_empty();
         if is_known && now.machine_id != known.machine_id {
             problems.error(
-                &["nodes", key.as_str(), "host"],
+                Common::NODES.key(key.as_str()),
                 format!("Host {} is not the machine of node \"{key}\"", node.host),
                 format!(
                     "Its machine ID is {}, but the keys of CA {} are on machine {}. Set the \

@@ -4,6 +4,7 @@
 mod admission;
 mod change;
 mod checks;
+mod config;
 mod copies;
 mod desired;
 mod drift;
@@ -28,11 +29,12 @@ mod takeover;
 mod warnings;
 
 pub use checks::View;
+pub use config::Config;
 pub use copies::backup_to_restore;
-pub use desired::{Config, Desired};
+pub use desired::Desired;
 pub use names::{LINK, SPARE_LINK, binary_directories, directory, link, owner, unit, user};
 pub use observed::{Manifest, Observed};
-pub use origin::{Import, Origin, OriginConfig, check_period, check_usable};
+pub use origin::{Certificates, Import, Origin, check_period, check_usable};
 pub use origin_checks::Answers;
 pub use plan::{plan, wave};
 pub use render::{file as unit_file, starting as unit_file_starting};

@@ -1,21 +1,20 @@
 //! Where a CA's key comes from and who certifies it: the CA itself, a parent CA, or an import.
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
+use super::config::Config;
 use crate::{
     pki::{certificate::Certificate, name_constraints::Subtree},
     timestamp::rfc3339,
 };
 
-/// The attributes about the origin, not yet validated.
+/// The attributes that contain certificates, parsed but not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the fields have the names of the attributes")]
-pub struct OriginConfig {
+pub struct Certificates {
     pub parent_root: Option<Certificate>,
     pub signed_chain: Vec<Certificate>,
     pub import_certificate: Option<Certificate>,
-    pub import_certificate_file: Option<String>,
-    pub import_key_file: Option<String>,
 }
 
 /// An existing CA that the creation imports.
@@ -41,9 +40,13 @@ pub struct Origin {
 
 impl Origin {
     /// Validates everything that needs neither a host nor a clock.
-    pub(super) fn read(config: &OriginConfig, problems: &mut Problems) -> Self {
-        let root = config.parent_root.as_ref();
-        let mut chain = config.signed_chain.clone();
+    pub(super) fn read(
+        config: &Config,
+        certificates: &Certificates,
+        problems: &mut Problems,
+    ) -> Self {
+        let root = certificates.parent_root.as_ref();
+        let mut chain = certificates.signed_chain.clone();
         // Many CAs append their root.
         if chain.len() > 1 {
             chain.pop_if(|last| root.is_some_and(|root| root.fingerprint == last.fingerprint));
@@ -53,7 +56,7 @@ impl Origin {
             None if chain.is_empty() => {}
             None => {
                 problems.error(
-                    &["signed_chain"],
+                    Config::SIGNED_CHAIN,
                     "signed_chain requires parent_root",
                     "Set parent_root to the root certificate that the chain leads to.",
                 );
@@ -62,7 +65,7 @@ impl Origin {
         Self {
             parent_root: root.cloned(),
             chain,
-            import: read_import(config, problems),
+            import: read_import(config, certificates, problems),
         }
     }
 
@@ -72,19 +75,23 @@ impl Origin {
     }
 
     /// The configured certificates above those that the CA signs, each with its attribute.
-    pub fn certificates(&self) -> impl Iterator<Item = (&'static str, &Certificate)> {
+    pub fn certificates(&self) -> impl Iterator<Item = (AttributeName, &Certificate)> {
         let imported = match &self.import {
             Some(Import::Inline(certificate)) if self.chain.is_empty() => {
-                Some(("import_certificate", &**certificate))
+                Some((Config::IMPORT_CERTIFICATE, &**certificate))
             }
             _ => None,
         };
         let chain = self
             .chain
             .iter()
-            .map(|certificate| ("signed_chain", certificate));
+            .map(|certificate| (Config::SIGNED_CHAIN, certificate));
         chain
-            .chain(self.parent_root.iter().map(|root| ("parent_root", root)))
+            .chain(
+                self.parent_root
+                    .iter()
+                    .map(|root| (Config::PARENT_ROOT, root)),
+            )
             .chain(imported)
     }
 
@@ -99,23 +106,30 @@ impl Origin {
     }
 }
 
-fn read_import(config: &OriginConfig, problems: &mut Problems) -> Option<Import> {
-    let files = (&config.import_certificate_file, &config.import_key_file);
-    match (&config.import_certificate, files) {
+fn read_import(
+    config: &Config,
+    certificates: &Certificates,
+    problems: &mut Problems,
+) -> Option<Import> {
+    let files = (
+        config.import_certificate_file.known(),
+        config.import_key_file.known(),
+    );
+    match (&certificates.import_certificate, files) {
         (None, (None, None)) => None,
         (Some(certificate), (None, None)) => {
-            check_usable("import_certificate", certificate, problems);
+            check_usable(Config::IMPORT_CERTIFICATE, certificate, problems);
             Some(Import::Inline(Box::new(certificate.clone())))
         }
         (None, (Some(certificate), Some(key))) => {
             for (attribute, path) in [
-                ("import_certificate_file", certificate),
-                ("import_key_file", key),
+                (Config::IMPORT_CERTIFICATE_FILE, certificate),
+                (Config::IMPORT_KEY_FILE, key),
             ] {
                 let mut parts = path.split('/').skip(1);
                 if !path.starts_with('/') || parts.any(|part| matches!(part, "" | "." | "..")) {
                     let detail = format!("\"{path}\" is not a normalized absolute path.");
-                    problems.error(&[attribute], "Invalid path", detail);
+                    problems.error(attribute, "Invalid path", detail);
                 }
             }
             Some(Import::Files {
@@ -125,11 +139,11 @@ fn read_import(config: &OriginConfig, problems: &mut Problems) -> Option<Import>
         }
         (_, (certificate, _)) => {
             let attribute = match certificate {
-                Some(_) => "import_certificate_file",
-                None => "import_key_file",
+                Some(_) => Config::IMPORT_CERTIFICATE_FILE,
+                None => Config::IMPORT_KEY_FILE,
             };
             problems.error(
-                &[attribute],
+                attribute,
                 "Incomplete or conflicting import",
                 "Set either import_certificate and import_key, or import_certificate_file and \
                  import_key_file.",
@@ -140,7 +154,7 @@ fn read_import(config: &OriginConfig, problems: &mut Problems) -> Option<Import>
 }
 
 /// Checks that a certificate can stand above the certificates of members and clients.
-pub fn check_usable(attribute: &str, certificate: &Certificate, problems: &mut Problems) {
+pub fn check_usable(attribute: AttributeName, certificate: &Certificate, problems: &mut Problems) {
     let detail = if !certificate.is_ca {
         "It needs the basic constraint CA:TRUE and, if it has a key usage, keyCertSign."
     } else if certificate
@@ -155,19 +169,19 @@ pub fn check_usable(attribute: &str, certificate: &Certificate, problems: &mut P
         return;
     };
     let summary = format!("{} cannot be a CA for etcd", certificate.subject);
-    problems.error(&[attribute], summary, detail);
+    problems.error(attribute, summary, detail);
 }
 
 /// Checks that a certificate is valid at `now_ms`.
 pub fn check_period(
-    attribute: &str,
+    attribute: AttributeName,
     certificate: &Certificate,
     now_ms: i64,
     problems: &mut Problems,
 ) {
     if !(certificate.not_before_ms..certificate.not_after_ms).contains(&now_ms) {
         problems.error(
-            &[attribute],
+            attribute,
             format!("{} is not currently valid", certificate.subject),
             format!(
                 "It is valid from {} to {}. Get a current certificate, or correct the \
@@ -180,13 +194,13 @@ pub fn check_period(
 }
 
 fn check_chain(chain: &[Certificate], root: &Certificate, problems: &mut Problems) {
-    check_usable("parent_root", root, problems);
+    check_usable(Config::PARENT_ROOT, root, problems);
     let issuers = chain.iter().skip(1).chain([root]);
     for ((certificate, issuer), below) in chain.iter().zip(issuers).zip(1_u32..) {
-        check_usable("signed_chain", certificate, problems);
+        check_usable(Config::SIGNED_CHAIN, certificate, problems);
         if !certificate.signers.contains(&issuer.fingerprint) {
             problems.error(
-                &["signed_chain"],
+                Config::SIGNED_CHAIN,
                 "signed_chain does not lead to parent_root",
                 format!(
                     "{} is not signed by {}, or its signature algorithm is not supported. List \
@@ -196,7 +210,7 @@ fn check_chain(chain: &[Certificate], root: &Certificate, problems: &mut Problem
             );
         } else if let Some(length) = issuer.path_length.filter(|length| *length < below) {
             problems.error(
-                &["signed_chain"],
+                Config::SIGNED_CHAIN,
                 format!("{} may not certify this CA", issuer.subject),
                 format!(
                     "Its path length constraint is {length}, but this chain needs {below}. Have \
@@ -227,7 +241,7 @@ pub(super) fn check_same_ca(signed: &Certificate, root: &Certificate, problems: 
         return;
     };
     problems.error(
-        &["signed_chain"],
+        Config::SIGNED_CHAIN,
         "The first certificate of signed_chain is not for this CA",
         format!("{why} Nothing was changed."),
     );

@@ -3,6 +3,7 @@
 use model::Problems;
 
 use super::{
+    config::Config,
     desired::Desired,
     origin::{Import, check_period, check_same_ca},
 };
@@ -18,7 +19,7 @@ pub struct Answers {
 /// step-ca does not start if it may not certify its own names.
 pub(super) fn check_names(view: &View<Desired>, problems: &mut Problems) {
     for (attribute, certificate) in view.desired.origin.certificates() {
-        certificate.check_names(attribute, &view.desired.dns_names(), problems);
+        certificate.check_names(attribute.as_str(), &view.desired.dns_names(), problems);
     }
 }
 
@@ -27,7 +28,7 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
     let (desired, origin) = (&view.desired, &view.desired.origin);
     if origin.intermediate().is_some() {
         problems.error(
-            &["signed_chain"],
+            Config::SIGNED_CHAIN,
             "signed_chain cannot be set when the CA is created",
             "Apply without signed_chain, have intermediate_csr signed, and then set it. Nothing \
              was changed.",
@@ -38,17 +39,22 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
     };
     match &origin.import {
         Some(Import::Inline(certificate)) => {
-            check_period("import_certificate", certificate, host.now_ms, problems);
+            check_period(
+                Config::IMPORT_CERTIFICATE,
+                certificate,
+                host.now_ms,
+                problems,
+            );
         }
         Some(Import::Files { certificate, key }) => {
             let fact = host.certificates.get(certificate);
             let (attribute, why) = match fact.filter(|fact| fact.present && fact.error.is_empty()) {
                 None => (
-                    "import_certificate_file",
+                    Config::IMPORT_CERTIFICATE_FILE,
                     format!("{certificate} is not a regular file with a PEM certificate"),
                 ),
                 Some(fact) if !fact.key_matches => (
-                    "import_key_file",
+                    Config::IMPORT_KEY_FILE,
                     format!(
                         "{key} is not a regular file with the unencrypted key of {certificate}"
                     ),
@@ -56,7 +62,7 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
                 Some(_) => return,
             };
             problems.error(
-                &[attribute],
+                attribute,
                 format!("Cannot import the CA on {}", desired.label(&desired.active)),
                 format!("{why}. Nothing was changed."),
             );
@@ -75,17 +81,19 @@ pub(super) fn check_change(view: &View<Desired>, problems: &mut Problems) {
     let is_own_anchor =
         !before.origin.identity().is_empty() || cas().any(|ca| !ca.request_pem.is_empty());
     let attribute = match &origin.import {
-        Some(Import::Inline(_)) if origin.import != before.origin.import => "import_certificate",
-        Some(Import::Files { .. }) if origin.import != before.origin.import => {
-            "import_certificate_file"
+        Some(Import::Inline(_)) if origin.import != before.origin.import => {
+            Some(Config::IMPORT_CERTIFICATE)
         }
-        _ if origin.parent_root.is_some() && !is_own_anchor => "parent_root",
-        _ => "",
+        Some(Import::Files { .. }) if origin.import != before.origin.import => {
+            Some(Config::IMPORT_CERTIFICATE_FILE)
+        }
+        _ if origin.parent_root.is_some() && !is_own_anchor => Some(Config::PARENT_ROOT),
+        _ => None,
     };
-    if !attribute.is_empty() {
+    if let Some(attribute) = attribute {
         problems
             .error(
-                &[attribute],
+                attribute,
                 format!("{attribute} applies only to a new CA"),
                 "It would replace the root that the members trust. Nothing was changed.",
             )
@@ -105,7 +113,7 @@ pub(super) fn check_change(view: &View<Desired>, problems: &mut Problems) {
     let is_installed = cas().any(|ca| ca.intermediate_fingerprint == signed.fingerprint);
     if let Some(now_ms) = view.answers.now_ms.filter(|_| !is_installed) {
         for certificate in origin.chain.iter().chain(&origin.parent_root) {
-            check_period("signed_chain", certificate, now_ms, problems);
+            check_period(Config::SIGNED_CHAIN, certificate, now_ms, problems);
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Orders the steps that the findings call for.
 
+use model::Problem;
+
 use super::{
     desired::Desired,
     findings::{Finding, findings},
@@ -12,7 +14,7 @@ use crate::{name::NodeKey, observation::facts::Fact, release::version};
 
 /// The ordered steps from `observed` to `desired`, and the blockers.
 pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
-    if let Some((summary, _)) = other_root(desired, observed) {
+    if let Some(Problem { summary, .. }) = other_root(desired, observed) {
         return (Vec::new(), vec![summary]);
     }
     let (mut steps, mut blocked) = (Vec::new(), Vec::new());

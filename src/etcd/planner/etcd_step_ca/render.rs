@@ -86,7 +86,7 @@ mod tests {
     #[test]
     fn a_second_ca_has_its_own_directory_and_unit() {
         let second = Config {
-            instance: Some("b".to_owned()),
+            instance: "b".into(),
             ..config()
         };
         let file = file(&read(&second));
@@ -98,7 +98,7 @@ mod tests {
     #[test]
     fn only_a_low_port_needs_a_capability() {
         let low = Config {
-            port: Some(443),
+            port: 443.into(),
             ..config()
         };
         let may_bind =

@@ -6,6 +6,7 @@ use model::Problems;
 
 use super::{
     checks::{View, check},
+    config::Config,
     desired::Desired,
     drift::drift,
     machine,
@@ -74,7 +75,7 @@ impl OnHosts for Desired {
     }
 
     fn claimed_ports(&self) -> Vec<(&'static str, u16)> {
-        vec![("port", self.port)]
+        vec![(Config::PORT.as_str(), self.port)]
     }
 
     fn settings(&self) -> Self {

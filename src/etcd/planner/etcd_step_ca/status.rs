@@ -1,11 +1,13 @@
 //! The `status` of a CA.
 
+use model::Problem;
+
 use super::{copies, desired::Desired, names, observed::Observed, root::other_root};
 use crate::{host::drop_in, observation::facts::Fact};
 
 /// `ready`, or what is wrong.
 pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
-    if let Some((summary, _)) = other_root(desired, observed) {
+    if let Some(Problem { summary, .. }) = other_root(desired, observed) {
         return summary;
     }
     let label = desired.label(&desired.active);

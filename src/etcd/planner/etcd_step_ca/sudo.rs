@@ -72,9 +72,7 @@ mod tests {
     fn a_rule_has_one_user_and_one_command() {
         let with = |cluster: &str, user: &str| {
             let mut config = config();
-            config
-                .may_issue
-                .insert(cluster.to_owned(), vec![user.to_owned()]);
+            config.may_issue = [(cluster, vec![user.into()])].into_iter().collect();
             config
         };
         let rules = file(&read(&with("k8s", "%oncall"))).expect("rules").content;

@@ -1,6 +1,6 @@
 //! Warnings about problems of a CA that no apply can repair.
 
-use model::Problems;
+use model::{Path, Problem, Problems};
 
 use super::{desired::Desired, names, observed::Observed, render};
 use crate::host::drop_in;
@@ -11,19 +11,21 @@ const SOON_MS: i64 = 365 * 24 * 3_600_000;
 /// A parent CA may sign for as little as a year, and signing again needs no rotation.
 const SIGN_AGAIN_MS: i64 = 90 * 24 * 3_600_000;
 
-/// The summary and detail of the warning that the CA's root or intermediate is expiring.
-fn expiry_warning(desired: &Desired, host: &str, what: &str, left_ms: i64) -> (String, String) {
+/// The warning that the CA's root or intermediate is expiring.
+fn expiry_warning(desired: &Desired, host: &str, what: &str, left_ms: i64) -> Problem {
     let when = if left_ms <= 0 {
         "has expired".to_owned()
     } else {
         format!("expires in {} days", left_ms / (24 * 3_600_000))
     };
-    (
+    Problem::warning(
         format!("CA {}: its {what} on {host} {when}", desired.name),
         "When it expires, every certificate that it signed becomes invalid and the members reject \
-         each other.\nHint: Before then, create a CA with a different name and set it as the \
-         issuer of the clusters. They switch to it without downtime."
-            .to_owned(),
+         each other.",
+    )
+    .with_hint(
+        "Before then, create a CA with a different name and set it as the \
+         issuer of the clusters. They switch to it without downtime.",
     )
 }
 
@@ -51,13 +53,13 @@ pub(super) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
                 SOON_MS
             };
             if not_after_ms != 0 && host.now_ms != 0 && left_ms < soon_ms {
-                let (summary, mut detail) = expiry_warning(desired, &node.host, what, left_ms);
+                let warning = problems.push(expiry_warning(desired, &node.host, what, left_ms));
                 if is_signed_by_parent {
                     "Have intermediate_csr signed again by the parent CA, and set signed_chain to \
                      the result. The key and the root stay the same, and no member restarts."
-                        .clone_into(&mut detail);
+                        .clone_into(&mut warning.cause);
+                    warning.hint.clear();
                 }
-                problems.warning(&[], summary, detail);
             }
         }
         let file = host.files.get(&render::file(desired).path);
@@ -66,7 +68,7 @@ pub(super) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
         {
             let what = format!("CA {}", desired.name);
             let (summary, detail) = drop_in::warning(&what, &name, &node.host, unit, &drop_ins);
-            problems.warning(&[], summary, detail);
+            problems.warning(Path::NONE, summary, detail);
         }
     }
 }

@@ -1,16 +1,15 @@
 //! The `etcd_backup_schedule` resource: backups by systemd timers on a cluster's hosts.
 
 mod config;
-mod schema;
 mod work;
 
 use async_trait::async_trait;
 use host::proto::{FileQuery, ObserveRequest};
-use model::{Path, Problems, Schema, Value};
+use model::{AttributeName, Model as _, Path, Problems, Schema, Value};
 use planner::{
     backup::{delta::progress_file, record_file},
     etcd_backup_schedule::{
-        Desired, Step, View, delta_service, observed_paths, plan, service, timers,
+        Config, Desired, Step, View, delta_service, observed_paths, plan, service, timers,
     },
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
@@ -33,7 +32,7 @@ pub(crate) struct EtcdBackupSchedule;
 impl Kind for EtcdBackupSchedule {
     type Desired = Desired;
 
-    const DERIVED: &'static [&'static str] = &["location"];
+    const DERIVED: &'static [&'static str] = &[Config::LOCATION.as_str()];
 
     const POSSIBLE_EFFECT: &'static str = "take a backup";
 
@@ -41,31 +40,36 @@ impl Kind for EtcdBackupSchedule {
     const ROLLS_BACK_CREATION: bool = true;
 
     fn schema() -> Schema {
-        schema::schema()
+        Config::schema()
     }
 
     fn read(values: &Value, _archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
-        config::read(values, diagnostics)
+        config::read(&Config::from_value(values, diagnostics), diagnostics)
     }
 
     fn unknown(values: &Value) -> Vec<&'static str> {
-        config::unknown(values)
+        let unknown = Config::of(values).unknown_inputs().into_iter();
+        unknown.map(AttributeName::as_str).collect()
     }
 
     fn complete(change: &Change, planned: &mut Value, _archives: &Archives) {
-        config::complete(&change.config, planned);
+        let mut config = Config::of(planned);
+        config::complete(&Config::of(&change.config), &mut config);
+        *planned = config.to_value();
     }
 
     fn check(values: &Value, _archives: &Archives) -> Problems {
-        config::check(values)
+        config::check(&Config::of(values))
     }
 
     fn check_write_only(config: &Value) -> Problems {
-        config::check_write_only(config)
+        config::check_write_only(&Config::of(config))
     }
 
     fn set_derived(state: &mut Value, desired: &Desired) {
-        state.set("location", Value::string(desired.location()));
+        let mut config = Config::of(state);
+        config.location = desired.location().into();
+        *state = config.to_value();
     }
 
     fn request(desired: &Desired, key: &NodeKey, _stage: Stage) -> ObserveRequest {
@@ -148,7 +152,7 @@ impl Steps for EtcdBackupSchedule {
 
     async fn take(job: &Job<'_, Desired>, step: &Step) -> Result<Ensure, HostError> {
         match step {
-            Step::Install { node } => work::install(job, node).await,
+            Step::Install { node } => work::install(job, &Config::of(job.config), node).await,
             Step::TakeBackup { node } => work::run(job, node, &service(&job.desired.name)).await,
             Step::SaveDelta { node } => {
                 work::run(job, node, &delta_service(&job.desired.name)).await

@@ -5,7 +5,7 @@ use std::time::Duration;
 use host::proto::{Absent, EnsureRequest, File, Item, control_unit_request::Verb, item};
 use planner::{
     backup::{Encryption, secrets_file},
-    etcd_backup_schedule::{Desired, Manifest, installed, timers},
+    etcd_backup_schedule::{Config, Desired, Manifest, installed, timers},
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
@@ -22,7 +22,11 @@ use crate::{
 const BACKUP_TIMEOUT: Duration = Duration::from_mins(14);
 
 /// Writes the job, the secrets and the timers.
-pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensure, HostError> {
+pub(super) async fn install(
+    job: &Job<'_, Desired>,
+    config: &Config,
+    key: &NodeKey,
+) -> Result<Ensure, HostError> {
     let (hosts, desired) = (&job.target.hosts, job.desired);
     let manifest = Manifest {
         format: 1,
@@ -32,7 +36,7 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
         record: desired.record.clone(),
     };
     let owner = desired.owner();
-    let mut items = vec![secrets(job, key).await?];
+    let mut items = vec![secrets(job, config, key).await?];
     items.splice(0..0, requests::items(installed(desired, key)));
     let request = EnsureRequest {
         owner: owner.clone(),
@@ -58,13 +62,17 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
 }
 
 /// The secrets file. Only the configuration of the current apply has its content.
-async fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostError> {
+async fn secrets(
+    job: &Job<'_, Desired>,
+    config: &Config,
+    key: &NodeKey,
+) -> Result<Item, HostError> {
     let path = secrets_file(&job.desired.name);
     if job.desired.secrets_version.is_none() {
         let item = Some(item::Item::Absent(Absent { path }));
         return Ok(Item { item });
     }
-    let mut secrets = config::secrets(job.config);
+    let mut secrets = config::secrets(config);
     if !config::has_any(&secrets) {
         return Err(HostError::refused(
             "secrets_version is set, but the configuration has no secrets",

@@ -6,7 +6,6 @@ mod consumers;
 mod observe;
 mod origin;
 mod restore;
-mod schema;
 mod state;
 mod work;
 
@@ -14,9 +13,9 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
-use model::{Problem, Problems, Schema, Value};
+use model::{AttributeName, Model as _, Problem, Problems, Schema, Value};
 use planner::{
-    etcd_step_ca::Desired,
+    etcd_step_ca::{Config, Desired},
     lifecycle::{check::Stage, on_hosts::View},
     name::NodeKey,
     observation::observed::Observed,
@@ -37,7 +36,7 @@ pub(crate) struct EtcdStepCa;
 impl Kind for EtcdStepCa {
     type Desired = Desired;
 
-    const DERIVED: &'static [&'static str] = &["issuer", "urls"];
+    const DERIVED: &'static [&'static str] = &[Config::ISSUER.as_str(), Config::URLS.as_str()];
 
     const POSSIBLE_EFFECT: &'static str = "restart step-ca";
 
@@ -45,30 +44,37 @@ impl Kind for EtcdStepCa {
          this CA.";
 
     fn schema() -> Schema {
-        schema::schema()
+        Config::schema()
     }
 
     fn read(values: &Value, archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
-        config::read(values, archives, diagnostics)
-    }
-
-    fn unknown(values: &Value) -> Vec<&'static str> {
-        config::unknown(values)
-    }
-
-    fn check_change(prior: &Value, planned: &Value) -> Problems {
-        crate::restore::check_change(
-            &<planner::backup::RestoreConfig as model::Model>::of(prior.get("restore")),
-            &<planner::backup::RestoreConfig as model::Model>::of(planned.get("restore")),
+        config::read(
+            &Config::from_value(values, diagnostics),
+            archives,
+            diagnostics,
         )
     }
 
+    fn unknown(values: &Value) -> Vec<&'static str> {
+        let unknown = Config::of(values).unknown_inputs().into_iter();
+        unknown.map(AttributeName::as_str).collect()
+    }
+
+    fn check_change(prior: &Value, planned: &Value) -> Problems {
+        let restore = |values| Config::of(values).restore.or_default().into();
+        crate::restore::check_change(&restore(prior), &restore(planned))
+    }
+
     fn set_derived(state: &mut Value, desired: &Desired) {
-        state::set_derived(state, desired);
+        let mut config = Config::of(state);
+        state::set_derived(&mut config, desired);
+        *state = config.to_value();
     }
 
     fn set_observed(state: &mut Value, desired: &Desired, observed: &Observed) {
-        state::set_observed(state, desired, observed);
+        let mut config = Config::of(state);
+        state::set_observed(&mut config, desired, observed);
+        *state = config.to_value();
     }
 
     fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
@@ -86,6 +92,7 @@ impl Kind for EtcdStepCa {
         config: &Value,
         diagnostics: &mut Problems,
     ) {
+        let config = &Config::of(config);
         authorities::note(target.hosts.context(), &view.desired);
         view.answers.now_ms = Some(clock::now_ms());
         if stage == Stage::PlanCreation {
@@ -102,7 +109,8 @@ impl Kind for EtcdStepCa {
     }
 
     async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
-        work::run(job, limits).await
+        let config = Config::of(job.config);
+        work::run(job, &config, limits).await
     }
 
     fn failed_creation_hint(desired: &Desired) -> String {
@@ -119,7 +127,7 @@ impl Kind for EtcdStepCa {
     }
 
     fn check_removal(state: &Value) -> Problems {
-        let Some(unit) = state.get("take_over_unit").as_str() else {
+        let Some(unit) = Config::of(state).take_over_unit.cloned() else {
             return Problems::new();
         };
         let detail = format!(

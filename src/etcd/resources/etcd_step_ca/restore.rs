@@ -1,9 +1,10 @@
 //! The `restore` block of a CA: finds the backup of its keys, and encrypts it to a helper.
 
-use model::{Path, Problem, Problems, Value};
+use model::{Problem, Problems};
 use planner::{
+    backup::CaRestore,
     etcd_backup_schedule::ca_subject,
-    etcd_step_ca::{Desired, View, backup_to_restore},
+    etcd_step_ca::{Config, Desired, View, backup_to_restore},
     timestamp::rfc3339,
 };
 use runtime::diagnostics::HostError;
@@ -15,14 +16,14 @@ use crate::restore::{self, Backup, Error, Subject};
 /// Larger than all of a CA's files together, so that no reallocation leaves a copy in memory.
 const MAX_BYTES: usize = 1 << 20;
 
-async fn find(desired: &Desired, config: &Value) -> Result<Backup, Error> {
+async fn find(desired: &Desired, config: &Config) -> Result<Backup, Error> {
     let subject = ca_subject(&desired.issuer());
     let (name, id) = subject.ok_or_else(|| {
         Error::Config("the name of this CA is too long for it to have backups".to_owned())
     })?;
     let from = desired.restore.as_deref().unwrap_or_default();
     let backup = restore::find(
-        &<planner::backup::RestoreConfig as model::Model>::of(config.get("restore")),
+        &config.restore.or_default().into(),
         Subject::named(&name, id.as_deref().unwrap_or_default()),
         from,
     )
@@ -37,7 +38,7 @@ async fn find(desired: &Desired, config: &Value) -> Result<Backup, Error> {
 }
 
 /// Reports the backup that an apply would restore, or why it cannot.
-pub(super) async fn announce(view: &View, config: &Value) -> Problems {
+pub(super) async fn announce(view: &View, config: &Config) -> Problems {
     let desired = &view.desired;
     if backup_to_restore(desired, &view.observed).is_none() {
         return Problems::new();
@@ -55,7 +56,7 @@ pub(super) async fn announce(view: &View, config: &Value) -> Problems {
                 format!("CA {} will be restored from {}", desired.name, backup.name),
                 detail,
             )
-            .at(Path::attribute("restore").member("from"))
+            .at(Config::RESTORE.member(CaRestore::FROM))
             .into()
         }
         Err(error) => error.problem(false).into(),
@@ -65,7 +66,7 @@ pub(super) async fn announce(view: &View, config: &Value) -> Problems {
 /// Decrypts the backup, and encrypts it to the recipient that a helper has offered. The helper verifies the content.
 pub(super) async fn seal(
     desired: &Desired,
-    config: &Value,
+    config: &Config,
     recipient: String,
 ) -> Result<Vec<u8>, HostError> {
     let backup = find(desired, config)

@@ -8,9 +8,9 @@ use host::proto::{
     EnsureRequest, InitialiseCaRequest, OfferKeyRequest, PlaceCaRequest, RetireCaRequest,
     SealCaRequest, control_unit_request::Verb,
 };
-use model::Value;
 use planner::{
-    etcd_step_ca::{self as planner_ca, Desired, Observed, Step},
+    etcd_step_ca as planner_ca,
+    etcd_step_ca::{Config, Desired, Observed, Step},
     host::item::Item,
     name::NodeKey,
     observation::facts::Fact,
@@ -52,7 +52,7 @@ struct CaWork<'a> {
     locked: &'a Locked<'a>,
     desired: &'a Desired,
     /// The only source of write-only values.
-    config: &'a Value,
+    config: &'a Config,
     /// Whether the CA is in a state, so that the creation's journal may be closed.
     claims: bool,
     /// Standbys that were unreachable when the change began. They are skipped without another
@@ -63,12 +63,12 @@ struct CaWork<'a> {
 }
 
 /// Runs the CA's steps until none is left.
-pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
+pub(super) async fn run(job: Job<'_, Desired>, config: &Config, limits: Limits) -> RunResult {
     let work = CaWork {
         hosts: &job.target.hosts,
         locked: job.locked,
         desired: job.desired,
-        config: job.config,
+        config,
         claims: job.announced.is_some(),
         unreachable: planner_ca::unreachable_standbys(job.desired, &job.view.observed),
         last: Mutex::new(job.view.observed),

@@ -22,7 +22,7 @@ fn check(
     expected: &expect_test::Expect,
 ) {
     let mut config = two();
-    active.clone_into(&mut config.active_node);
+    config.active_node = active.into();
     let [mut first, mut second] = pair_hosts();
     change(&mut first, &mut second);
     expected.assert_eq(&describe_plan(&read(&config), &pair(first, second)));
@@ -116,7 +116,7 @@ fn the_new_active_node_signs_before_the_old_one_stops() {
             make node 1 a standby"#]],
     );
     let mut config = two();
-    "2".clone_into(&mut config.active_node);
+    config.active_node = "2".into();
     let desired = read(&config);
     let [first, second] = pair_hosts();
     let (steps, _) = plan(&desired, &pair(first, second));
@@ -140,7 +140,7 @@ fn fails_over_without_a_lost_node_and_demotes_it_on_return() {
         status::status(&read(&config), &observed),
         "node 1 (10.0.1.10) is unreachable; node 2 (10.0.1.20) has its keys: set active_node = \"2\" and apply"
     );
-    "2".clone_into(&mut config.active_node);
+    config.active_node = "2".into();
     expect![[r#"
         drift: node 2 (10.0.1.20): the node is a standby, but it is configured as active_node
         drift: node 2 (10.0.1.20): unit step-ca.service is not enabled

@@ -28,25 +28,25 @@ fn takes_the_defaults() {
 #[test]
 fn refuses_bad_names() {
     assert_eq!(
-        check(|config| config.name = "A".to_owned()),
+        check(|config| config.common.name = "A".into()),
         ["name: Invalid name"]
     );
-    let instance = check(|config| config.instance = Some("-".to_owned()));
+    let instance = check(|config| config.instance = "-".into());
     assert_eq!(instance, ["instance: Invalid name"]);
-    let provisioner = check(|config| config.provisioner = Some(String::new()));
+    let provisioner = check(|config| config.provisioner_name = "".into());
     assert_eq!(provisioner, ["provisioner_name: Invalid name"]);
 }
 
 #[test]
 fn refuses_nodes_without_an_active_one() {
-    let empty = check(|config| config.nodes.clear());
+    let empty = check(|config| config.common.nodes.clear());
     assert_eq!(empty, ["nodes: No nodes", "active_node: No such node"]);
-    let active = check(|config| config.active_node = "2".to_owned());
+    let active = check(|config| config.active_node = "2".into());
     assert_eq!(active, ["active_node: No such node"]);
     let key = check(|config| {
-        let node = config.nodes.remove("1").expect("a node");
-        config.nodes.insert("a-1".to_owned(), node);
-        config.active_node = "a-1".to_owned();
+        let node = config.common.nodes.remove("1").expect("a node");
+        config.common.nodes.insert("a-1".to_owned(), node);
+        config.active_node = "a-1".into();
     });
     assert_eq!(key, ["nodes.a-1: Invalid node key"]);
 }
@@ -55,11 +55,11 @@ fn refuses_nodes_without_an_active_one() {
 fn refuses_bad_ports_and_lifetimes() {
     for port in [0, -1, 65_536] {
         assert_eq!(
-            check(|config| config.port = Some(port)),
+            check(|config| config.port = port.into()),
             ["port: Invalid port"]
         );
     }
-    let bad = check(|config| config.default_lifetime = Some("2 years".to_owned()));
+    let bad = check(|config| config.default_lifetime = "2 years".into());
     assert_eq!(bad, ["default_lifetime: Invalid lifetime"]);
     for (least, default, most) in [
         ("2h", "1h", "3h"),
@@ -67,9 +67,9 @@ fn refuses_bad_ports_and_lifetimes() {
         ("1h", "2h", "87601h"),
     ] {
         let inconsistent = check(|config| {
-            config.min_lifetime = Some(least.to_owned());
-            config.default_lifetime = Some(default.to_owned());
-            config.max_lifetime = Some(most.to_owned());
+            config.min_lifetime = least.into();
+            config.default_lifetime = default.into();
+            config.max_lifetime = most.into();
         });
         assert_eq!(inconsistent, ["default_lifetime: Inconsistent lifetimes"]);
     }
@@ -78,9 +78,9 @@ fn refuses_bad_ports_and_lifetimes() {
 #[test]
 fn reports_all_problems_at_once() {
     let all = check(|config| {
-        config.name.clear();
-        config.port = Some(0);
-        config.active_node.clear();
+        config.common.name = "".into();
+        config.port = 0.into();
+        config.active_node = "".into();
     });
     assert_eq!(all.len(), 3, "{all:?}");
 }
@@ -93,15 +93,12 @@ fn a_configuration_that_differs_has_another_hash() {
         read(&config).configuration_hash()
     };
     let same = of(|_| {});
-    assert_eq!(same, of(|config| config.port = Some(9000)));
-    assert_ne!(same, of(|config| config.port = Some(9001)));
-    assert_ne!(same, of(|config| config.provisioner = Some("p".to_owned())));
-    assert_ne!(
-        same,
-        of(|config| config.min_lifetime = Some("2h".to_owned()))
-    );
+    assert_eq!(same, of(|config| config.port = 9000.into()));
+    assert_ne!(same, of(|config| config.port = 9001.into()));
+    assert_ne!(same, of(|config| config.provisioner_name = "p".into()));
+    assert_ne!(same, of(|config| config.min_lifetime = "2h".into()));
     let sans = |config: &mut Config| {
-        let node = config.nodes.get_mut("1").expect("a node");
+        let node = config.common.nodes.get_mut("1").expect("a node");
         node.server_sans = vec!["ca.example".to_owned()];
     };
     assert_ne!(same, of(sans));
@@ -115,14 +112,12 @@ fn a_creation_resumes_only_if_immutable_settings_match() {
         change(&mut config);
         read(&config).fingerprint() == before
     };
-    assert!(with(
-        &|config| config.default_lifetime = Some("24h".to_owned())
-    ));
+    assert!(with(&|config| config.default_lifetime = "24h".into()));
     for change in [
-        (|config| config.name = "other".to_owned()) as fn(&mut Config),
-        |config| config.instance = Some("b".to_owned()),
-        |config| config.port = Some(9001),
-        |config| config.provisioner = Some("p".to_owned()),
+        (|config| config.common.name = "other".into()) as fn(&mut Config),
+        |config| config.instance = "b".into(),
+        |config| config.port = 9001.into(),
+        |config| config.provisioner_name = "p".into(),
     ] {
         assert!(!with(&change));
     }

@@ -3,7 +3,7 @@ use crate::{
     etcd_step_ca::{
         Config, Desired, View,
         checks::check,
-        fixture::{bare, config, describe_plan, host, observation_of, problems, read},
+        fixture::{bare, config, describe_plan, host, observation_of, problems_with, read_with},
     },
     lifecycle::check::Stage,
     observation::facts::{CertificateFact, HostFacts},
@@ -27,33 +27,45 @@ fn certificate(name: &str, signer: &str) -> Certificate {
     }
 }
 
+/// The attributes, and the certificates in them.
+type Parsed = (Config, Certificates);
+
+fn read((config, certificates): &Parsed) -> Desired {
+    read_with(config, certificates)
+}
+
+fn own_root() -> Parsed {
+    (config(), Certificates::default())
+}
+
 /// A CA that an issuing CA below the company's root has signed.
-fn signed(change: impl Fn(&mut OriginConfig)) -> Config {
-    let mut origin = OriginConfig {
+fn signed(change: impl Fn(&mut Certificates)) -> Parsed {
+    let mut origin = Certificates {
         parent_root: Some(certificate("root", "root")),
         signed_chain: vec![
             certificate("main", "issuing"),
             certificate("issuing", "root"),
         ],
-        ..OriginConfig::default()
+        ..Certificates::default()
     };
     change(&mut origin);
-    Config { origin, ..config() }
+    (config(), origin)
 }
 
-fn unsigned() -> Config {
+fn unsigned() -> Parsed {
     signed(|origin| origin.signed_chain.clear())
 }
 
-fn from_files() -> Config {
+fn from_files() -> Parsed {
     let mut config = config();
-    config.origin.import_certificate_file = Some("/etc/pki/ca.crt".to_owned());
-    config.origin.import_key_file = Some("/etc/pki/ca.key".to_owned());
-    config
+    config.import_certificate_file = "/etc/pki/ca.crt".into();
+    config.import_key_file = "/etc/pki/ca.key".into();
+    (config, Certificates::default())
 }
 
-fn invalid(change: impl Fn(&mut OriginConfig)) -> Vec<String> {
-    let found = problems(&signed(change)).into_iter();
+fn invalid(change: impl Fn(&mut Certificates)) -> Vec<String> {
+    let (config, certificates) = signed(change);
+    let found = problems_with(&config, &certificates).into_iter();
     found.map(|problem| problem.summary).collect()
 }
 
@@ -62,7 +74,7 @@ fn summaries(stage: Stage, view: &View) -> Vec<String> {
     found.map(|problem| problem.summary).collect()
 }
 
-fn changed(before: &Config, after: &Config) -> Vec<String> {
+fn changed(before: &Parsed, after: &Parsed) -> Vec<String> {
     let before = read(before);
     let desired = Desired {
         root: Some(certificate("main", "main")),
@@ -140,20 +152,20 @@ fn the_signed_certificate_must_be_current_and_for_this_ca() {
 #[test]
 fn an_existing_ca_keeps_its_key() {
     assert_eq!(
-        changed(&config(), &unsigned()),
+        changed(&own_root(), &unsigned()),
         ["parent_root applies only to a new CA"]
     );
     assert_eq!(
-        changed(&config(), &from_files()),
+        changed(&own_root(), &from_files()),
         ["import_certificate_file applies only to a new CA"]
     );
-    assert_eq!(changed(&from_files(), &config()), [""; 0]);
+    assert_eq!(changed(&from_files(), &own_root()), [""; 0]);
     assert_eq!(changed(&from_files(), &unsigned()), [""; 0]);
 }
 
 #[test]
 fn a_creation_checks_the_files_to_import_and_takes_no_chain() {
-    let created = |config: &Config, host: HostFacts| {
+    let created = |config: &Parsed, host: HostFacts| {
         summaries(
             Stage::PlanCreation,
             &View::of(read(config), observation_of(host)),

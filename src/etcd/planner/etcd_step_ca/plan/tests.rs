@@ -2,7 +2,7 @@ use expect_test::{Expect, expect};
 
 use crate::{
     etcd_step_ca::{
-        Config, LINK, Observed, SPARE_LINK, announce_creation,
+        Config, Desired, LINK, Observed, SPARE_LINK, announce_creation,
         fixture::{
             bare, config, describe_plan, host, lose_keys, lost, manifest, observation_of, read,
             stop,
@@ -237,7 +237,7 @@ fn step_ca_does_not_stay_root() {
 #[test]
 fn writes_and_loads_a_changed_configuration() {
     let other = Config {
-        default_lifetime: Some("24h".to_owned()),
+        default_lifetime: "24h".into(),
         ..config()
     };
     let host = host(&read(&config()));
@@ -279,10 +279,10 @@ fn repairs_units() {
             restart step-ca on node 1; signing pauses briefly
             wait until step-ca on node 1 responds"#]],
     );
-    let desired = read(&Config {
+    let desired = Desired {
         archives: Archives::trusting("").expect("no checksums of one's own"),
-        ..config()
-    });
+        ..read(&config())
+    };
     let mut poisoned = host(&desired);
     let directory = FileFact {
         recorded_sha256: "0".repeat(64),

@@ -3,16 +3,15 @@
 use formats::ca::Part;
 use model::Problems;
 
-use super::{desired::Desired, names};
+use super::{config::Config, desired::Desired, names};
 use crate::{
+    config::common::Common,
     lifecycle::on_hosts::View,
     observation::{
         facts::{Fact, HostFacts},
         previous_ca::PreviousCa,
     },
 };
-
-const PLACE: &[&str] = &["take_over_unit"];
 
 fn previous(host: &HostFacts) -> Option<&PreviousCa> {
     host.ca.as_ref()?.previous.as_ref()
@@ -51,27 +50,31 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
     let refusal = if !found.obstacle.is_empty() {
         let hint = "Check active_node and the unit's name. A CA with unsupported features can stay with its current \
                     tool, and be used as an external issuer.";
-        Some(("take_over_unit", found.obstacle.clone(), hint.to_owned()))
+        Some((
+            Config::TAKE_OVER_UNIT,
+            found.obstacle.clone(),
+            hint.to_owned(),
+        ))
     } else if found.port != u32::from(desired.port) {
         let why = format!(
             "its clients renew their certificates on port {}",
             found.port
         );
-        Some(("port", why, format!("Set port = {}.", found.port)))
+        Some((Config::PORT, why, format!("Set port = {}.", found.port)))
     } else if found.provisioners.contains(&desired.provisioner) {
         let why = format!(
             "it already has a provisioner named {}, whose password this provider does not have",
             desired.provisioner
         );
         let hint = "Set provisioner_name to another name, such as \"terraform\". The existing provisioner is kept.";
-        Some(("provisioner_name", why, hint.to_owned()))
+        Some((Config::PROVISIONER_NAME, why, hint.to_owned()))
     } else {
         None
     };
     if let Some((attribute, why, hint)) = refusal {
         problems
             .error(
-                &[attribute],
+                attribute,
                 format!("The CA on {label} cannot be taken over"),
                 format!("For {unit}, {why}. Nothing was changed."),
             )
@@ -80,7 +83,7 @@ pub(super) fn check_creation(view: &View<Desired>, problems: &mut Problems) {
     }
     check_standbys(view, &found.root_fingerprint, problems);
     problems.warning(
-        PLACE,
+        Config::TAKE_OVER_UNIT,
         format!("CA {} takes over {unit} on {label}", desired.name),
         effects(desired, unit, found),
     );
@@ -139,7 +142,7 @@ fn check_standbys(view: &View<Desired>, root: &str, problems: &mut Problems) {
         };
         let is_same = previous(host).is_some_and(|found| found.root_fingerprint == root);
         if !is_same && is_in_service(unit, host) {
-            problems.error(&["nodes", key.as_str(), "host"], format!("{unit} on {} runs a different CA", desired.label(key)), "Its root is not that of the active node, so the provider does not stop it. Nothing was \
+            problems.error(Common::NODES.key(key.as_str()), format!("{unit} on {} runs a different CA", desired.label(key)), "Its root is not that of the active node, so the provider does not stop it. Nothing was \
                      changed.").hint(format!("If it is a standby that never received the keys, run `systemctl disable --now \
                      {unit}` on that host. Otherwise, choose another host."));
         }
@@ -155,9 +158,9 @@ pub(super) fn check_change(view: &View<Desired>, problems: &mut Problems) {
     let mut cas = hosts.filter_map(|host| host.ca.as_ref());
     let was_adopted = cas.any(|ca| ca.parts.contains_key(Part::Previous.key()));
     match (&before.previous_unit, &view.desired.previous_unit) {
-        (None, Some(_)) if !was_adopted => problems.error(PLACE, "take_over_unit applies only to a new CA", "It would replace the root that the members trust. Nothing was changed.").hint("Create a second CA with \
+        (None, Some(_)) if !was_adopted => problems.error(Config::TAKE_OVER_UNIT, "take_over_unit applies only to a new CA", "It would replace the root that the members trust. Nothing was changed.").hint("Create a second CA with \
              this attribute, and rotate the clusters to it."),
-        (Some(unit), None) => problems.warning(PLACE, format!("CA {} will stop renewing the certificates of the previous tool", before.name), format!("The provisioners and server names of {unit} are removed. Certificates that they issued stay valid \
+        (Some(unit), None) => problems.warning(Config::TAKE_OVER_UNIT, format!("CA {} will stop renewing the certificates of the previous tool", before.name), format!("The provisioners and server names of {unit} are removed. Certificates that they issued stay valid \
                  until they expire.")).hint("Keep take_over_unit while a client still uses such a certificate. Setting \
                  it again restores the provisioners."),
         _ => {}

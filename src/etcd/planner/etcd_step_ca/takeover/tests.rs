@@ -1,4 +1,5 @@
 use expect_test::expect;
+use model::Attr;
 
 use super::*;
 use crate::{
@@ -17,9 +18,9 @@ const UNIT: &str = "step-ca.service";
 
 fn adopting(config: Config) -> Config {
     Config {
-        instance: Some("k8s".to_owned()),
-        provisioner: Some("terraform".to_owned()),
-        previous_unit: Some(UNIT.to_owned()),
+        instance: "k8s".into(),
+        provisioner_name: "terraform".into(),
+        take_over_unit: UNIT.into(),
         ..config
     }
 }
@@ -101,9 +102,9 @@ fn refuses_a_takeover_that_would_break_clients() {
         errors(&config, observation_of(unsupported)),
         ["take_over_unit"]
     );
-    config.provisioner = None;
+    config.provisioner_name = Attr::Null;
     assert_eq!(errors(&config, found()), ["provisioner_name"]);
-    config.port = Some(9001);
+    config.port = 9001.into();
     assert_eq!(errors(&config, found()), ["port"]);
 }
 
@@ -130,13 +131,13 @@ fn validates_the_unit_without_a_host() {
         edit(&mut config);
         problems(&config)[0].path.dotted()
     };
-    assert_eq!(place(|config| config.instance = None), "instance");
+    assert_eq!(place(|config| config.instance = Attr::Null), "instance");
     assert_eq!(
-        place(|config| config.previous_unit = Some("step-ca".to_owned())),
+        place(|config| config.take_over_unit = "step-ca".into()),
         "take_over_unit"
     );
     assert_eq!(
-        place(|config| config.origin.import_key_file = Some("/key".to_owned())),
+        place(|config| config.import_key_file = "/key".into()),
         "take_over_unit"
     );
 }
