@@ -3,32 +3,42 @@
 use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
-use etcd_resources::Etcd;
+use etcd_resources::{Etcd, EtcdConfig};
 use host::{Dial, HelperSource};
-use model::{Block, Model, Path, Problems, Schema, Value};
+use model::{Model, Path, Problems, Schema, Value};
 use runtime::{
     mutex::held,
     session::Session,
-    ssh::{self, Logins},
+    ssh::{Logins, SshConfig},
 };
 use talos_resources::{Talos, TalosConfig};
 use tf_plugin::provider::{Action, DataSource, Function, ListResource, Provider, Resource};
 
 use crate::helper;
 
-const DESCRIPTION: &str = "Manages production etcd clusters on your own Linux hosts, together with \
-    their certificate authorities, client certificates and backups. It also builds and distributes \
-    Talos Linux images.\n\n\
-    Hosts need only SSH, systemd, and root or sudo. No agent runs between applies: systemd timers \
-    renew certificates and take backups. To create your first cluster, see \
-    [Getting started](guides/getting-started.md).\n\n\
-    ## Authentication\n\n\
-    The provider logs in to hosts with the settings in the `ssh` block: a private key, the SSH \
-    agent, a user certificate or a password. In CI, you can use environment variables such as \
-    `ETCD_SSH_USER`, `ETCD_SSH_PRIVATE_KEY` and `ETCD_SSH_KNOWN_HOSTS` instead. The \
-    [SSH guide](guides/ssh.md) lists all of them, and covers jump hosts and new VMs.\n\n\
-    ~> **Note:** Host keys are always verified. Add them to `known_hosts`, set `host_key` on each \
-    node, or enable `trust_on_first_use`.";
+/// Manages production etcd clusters on your own Linux hosts, together with their certificate authorities, client
+/// certificates and backups. It also builds and distributes Talos Linux images.
+///
+/// Hosts need only SSH, systemd, and root or sudo. No agent runs between applies: systemd timers renew certificates and
+/// take backups. To create your first cluster, see [Getting started](guides/getting-started.md).
+///
+/// ## Authentication
+///
+/// The provider logs in to hosts with the settings in the `ssh` block: a private key, the SSH agent, a user certificate
+/// or a password. In CI, you can use environment variables such as `ETCD_SSH_USER`, `ETCD_SSH_PRIVATE_KEY` and
+/// `ETCD_SSH_KNOWN_HOSTS` instead. The [SSH guide](guides/ssh.md) lists all of them, and covers jump hosts and new VMs.
+///
+/// ~> **Note:** Host keys are always verified. Add them to `known_hosts`, set `host_key` on each node, or enable
+/// `trust_on_first_use`.
+#[derive(Clone, Default, PartialEq, Model)]
+struct Config {
+    #[tf(flatten)]
+    ssh: SshConfig,
+    #[tf(flatten)]
+    talos: TalosConfig,
+    #[tf(flatten)]
+    etcd: EtcdConfig,
+}
 
 /// Production etcd as infrastructure code.
 #[derive(Default)]
@@ -54,7 +64,7 @@ impl EtcdProvider {
         }
     }
 
-    fn open_session(&self, config: &Value, diagnostics: &mut Problems) -> Session {
+    fn open_session(&self, config: &Config, diagnostics: &mut Problems) -> Session {
         let helpers = helper::source().unwrap_or_else(|error| {
             diagnostics.error(
                 Path::NONE,
@@ -64,9 +74,9 @@ impl EtcdProvider {
             HelperSource::default()
         });
         Session::new(
-            Logins::read(config, diagnostics),
+            Logins::read(&config.ssh, diagnostics),
             helpers,
-            Etcd::relays_helper(config),
+            Etcd::relays_helper(&config.etcd),
             self.dial.clone(),
         )
     }
@@ -79,17 +89,7 @@ impl Provider for EtcdProvider {
     }
 
     fn schema(&self) -> Schema {
-        let mut blocks = ssh::blocks();
-        blocks.extend(TalosConfig::block().blocks);
-        blocks.push(Etcd::block());
-        Schema {
-            version: 0,
-            block: Block {
-                description: DESCRIPTION.to_owned(),
-                attributes: Vec::new(),
-                blocks,
-            },
-        }
+        Config::schema()
     }
 
     fn resources(&self) -> Vec<Arc<dyn Resource>> {
@@ -116,25 +116,27 @@ impl Provider for EtcdProvider {
         Talos::functions()
     }
 
-    async fn validate(&self, config: &Value) -> Problems {
+    async fn validate(&self, values: &Value) -> Problems {
         let mut diagnostics = Problems::new();
-        if config.is_wholly_known() {
-            Logins::read(config, &mut diagnostics);
-            Etcd::validate(config, &mut diagnostics);
-            Talos::validate(&TalosConfig::of(config), &mut diagnostics);
+        if values.is_wholly_known() {
+            let config = Config::from_value(values, &mut diagnostics);
+            Logins::read(&config.ssh, &mut diagnostics);
+            Etcd::validate(&config.etcd, &mut diagnostics);
+            Talos::validate(&config.talos, &mut diagnostics);
         }
         diagnostics
     }
 
-    async fn configure(&self, config: Value) -> Problems {
+    async fn configure(&self, values: Value) -> Problems {
         let mut diagnostics = Problems::new();
-        let session = config
+        let config = Config::from_value(&values, &mut diagnostics);
+        let session = values
             .is_wholly_known()
             .then(|| Arc::new(self.open_session(&config, &mut diagnostics)));
         self.etcd
-            .configure(session.clone(), &config, &mut diagnostics);
+            .configure(session.clone(), &config.etcd, &mut diagnostics);
         self.talos
-            .configure(session.clone(), &TalosConfig::of(&config), &mut diagnostics);
+            .configure(session.clone(), &config.talos, &mut diagnostics);
         *held(&self.session) = session;
         diagnostics
     }

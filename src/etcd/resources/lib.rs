@@ -36,4 +36,5 @@ mod state_index;
 mod x509;
 
 pub use clock::simulate_clock;
+pub use download::settings::EtcdConfig;
 pub use product::Etcd;

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use model::{NestedBlock, Problems, Value};
+use model::Problems;
 use runtime::{session::Session, ssh::at_home};
 use tf_plugin::{
     Typed,
@@ -14,7 +14,7 @@ use crate::{
     context::{Context, Names, Shared, Signers},
     download::{
         Delivery, Downloads,
-        settings::{self, read_archives, read_delivery, read_source},
+        settings::{EtcdConfig, read_archives, read_delivery, read_source},
     },
     etcd_backup_key::EtcdBackupKey,
     etcd_backup_schedule::EtcdBackupSchedule,
@@ -42,33 +42,30 @@ pub struct Etcd {
     reason = "most methods have the names of those of `Provider`"
 )]
 impl Etcd {
-    pub fn block() -> NestedBlock {
-        settings::block()
-    }
-
-    pub fn validate(config: &Value, diagnostics: &mut Problems) {
-        read_delivery(config, diagnostics);
+    pub fn validate(config: &EtcdConfig, diagnostics: &mut Problems) {
+        read_delivery(&config.download.or_default(), diagnostics);
     }
 
     /// Whether `download.delivery` lets hosts pass the helper to each other.
-    pub fn relays_helper(config: &Value) -> bool {
-        read_delivery(config, &mut Problems::new()) != Delivery::Upload
+    pub fn relays_helper(config: &EtcdConfig) -> bool {
+        read_delivery(&config.download.or_default(), &mut Problems::new()) != Delivery::Upload
     }
 
     /// There is no session while the configuration is unknown.
     pub fn configure(
         &self,
         session: Option<Arc<Session>>,
-        config: &Value,
+        config: &EtcdConfig,
         diagnostics: &mut Problems,
     ) {
-        let cache = config.get("download").get("cache").as_str().map(at_home);
+        let download = &config.download.or_default();
+        let cache = download.cache.as_deref().map(at_home);
         self.shared.configure(session.map(|session| {
             Context {
                 session,
-                downloads: Downloads::new(read_source(config), cache)
-                    .with_delivery(read_delivery(config, diagnostics)),
-                archives: read_archives(config, diagnostics),
+                downloads: Downloads::new(read_source(download), cache)
+                    .with_delivery(read_delivery(download, diagnostics)),
+                archives: read_archives(download, diagnostics),
                 names: Names::default(),
                 in_state: InState::default(),
                 wrong_keys: Mutex::default(),

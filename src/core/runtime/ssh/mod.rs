@@ -1,9 +1,9 @@
 //! How the provider and the CLI commands log in to hosts.
 
+mod config;
 mod openssh;
 #[cfg(test)]
 mod properties;
-mod schema;
 mod settings;
 
 use std::{
@@ -14,10 +14,14 @@ use std::{
 };
 
 use host::{FirstUse, Target};
-use model::{Path, Problem, Problems, Value};
+use model::{Problem, Problems};
 use planning::config::node::NodeConfig;
 
-pub use self::{schema::blocks, settings::Settings};
+use self::{config::NamedProfile, settings::SSH_PROFILE};
+pub use self::{
+    config::{Connection, JumpHostConfig, LoginConfig, SshConfig},
+    settings::Settings,
+};
 use crate::mutex::held;
 
 /// What identifies a machine within one run: host, port, profile and `machine`.
@@ -32,18 +36,21 @@ pub struct Logins {
 
 impl Logins {
     /// Reads the provider's configuration, which must be wholly known.
-    pub fn read(config: &Value, diagnostics: &mut Problems) -> Self {
-        let block = settings::with_environment(config.get("ssh"), |name| env::var(name).ok());
-        let default = Settings::read(&block, &Path::attribute("ssh"), diagnostics);
+    pub fn read(config: &SshConfig, diagnostics: &mut Problems) -> Self {
+        let block = config.ssh.or_default().connection;
+        let block = block.with_environment(|name| env::var(name).ok());
+        let default = Settings::read(&block, &SshConfig::SSH.into(), diagnostics);
         let mut profiles = BTreeMap::new();
-        for (index, block) in (0..).zip(config.get("ssh_profile").as_list().unwrap_or_default()) {
-            let path = Path::attribute("ssh_profile").index(index);
-            let name = block.get("name").as_str().unwrap_or_default().to_owned();
-            let settings = Settings::read(block, &path, diagnostics);
+        for (index, block) in config.ssh_profile.elements().enumerate() {
+            let (path, name) = (SshConfig::SSH_PROFILE.index(index), block.name.or_default());
+            let settings = Settings::read(&block.connection, &path, diagnostics);
             if profiles.insert(name.clone(), settings).is_some() {
                 let detail = format!("ssh_profile \"{name}\" is defined more than once.");
-                diagnostics
-                    .push(Problem::error("Duplicate SSH profile", detail).at(path.member("name")));
+                diagnostics.error(
+                    path.member(NamedProfile::NAME),
+                    "Duplicate SSH profile",
+                    detail,
+                );
             }
         }
         Self {
@@ -103,7 +110,7 @@ impl Logins {
             };
             let cause =
                 format!("The provider has no ssh_profile named \"{name}\" (it has: {names}).");
-            Problem::refusal(cause, "").at("ssh_profile")
+            Problem::refusal(cause, "").at(SSH_PROFILE)
         })
     }
 

@@ -7,14 +7,20 @@ mod export;
 use std::{env, path::PathBuf, sync::Arc, time::Duration};
 
 use host::{Bastion, HostKey, Identity, KnownHosts, Profile, Secret, Target};
-use model::{Path, Problem, Problems, Value};
+use model::{Attr, AttributeName, Path, Problem, Problems};
 use planning::config::{duration::milliseconds, node::NodeConfig};
 
 use super::{
     at_home,
+    config::{Connection, JumpHostConfig, LoginConfig, SshConfig},
     openssh::{ConfigFile, HostConfig, Query},
 };
-use crate::values::integer;
+
+// The attributes of a node at which problems point. `nodes` is dynamic, so no model defines them.
+const HOST: AttributeName = AttributeName::new("host");
+const PORT: AttributeName = AttributeName::new("port");
+const HOST_KEY: AttributeName = AttributeName::new("host_key");
+pub(super) const SSH_PROFILE: AttributeName = AttributeName::new("ssh_profile");
 
 const DEFAULT_USER: &str = "root";
 
@@ -23,31 +29,6 @@ const DEFAULT_KEY_FILES: [&str; 3] = ["~/.ssh/id_ed25519", "~/.ssh/id_ecdsa", "~
 
 /// A longer chain of `ProxyJump` lines is taken for a loop.
 const MAX_JUMP_DEPTH: usize = 8;
-
-/// Attributes of the `ssh` block and the environment variables that supply them.
-pub(super) const VARIABLES: [(&str, &str); 7] = [
-    ("user", "ETCD_SSH_USER"),
-    ("private_key", "ETCD_SSH_PRIVATE_KEY"),
-    ("private_key_file", "ETCD_SSH_PRIVATE_KEY_FILE"),
-    ("passphrase", "ETCD_SSH_PASSPHRASE"),
-    ("known_hosts", "ETCD_SSH_KNOWN_HOSTS"),
-    ("known_hosts_file", "ETCD_SSH_KNOWN_HOSTS_FILE"),
-    ("config_file", "ETCD_SSH_CONFIG_FILE"),
-];
-
-/// Fills in an `ssh` block from the environment. A value that is set in either form, such as `private_key` or
-/// `private_key_file`, hides the variables of both forms.
-pub(super) fn with_environment(block: &Value, variable: impl Fn(&str) -> Option<String>) -> Value {
-    let mut filled = Value::Map(block.as_map().cloned().unwrap_or_default());
-    for (name, variable_name) in VARIABLES {
-        let stem = name.trim_end_matches("_file");
-        let is_set = !block.get(stem).is_null() || !block.get(&format!("{stem}_file")).is_null();
-        if let Some(text) = variable(variable_name).filter(|text| !is_set && !text.is_empty()) {
-            filled.set(name, Value::string(text));
-        }
-    }
-    filled
-}
 
 /// An `ssh` or `ssh_profile` block, or the options of a command.
 #[derive(Default)]
@@ -84,70 +65,66 @@ type Route = (Option<Bastion>, Option<String>);
 
 impl Settings {
     /// Reads a block; problems are reported below `path`.
-    pub(super) fn read(block: &Value, path: &Path, diagnostics: &mut Problems) -> Self {
-        let mut error = |name, summary: &str, detail: String| {
-            diagnostics.push(Problem::error(summary, detail).at(path.clone().member(name)));
+    pub(super) fn read(block: &Connection, path: &Path, diagnostics: &mut Problems) -> Self {
+        let mut error = |name: AttributeName, summary: &str, detail: String| {
+            diagnostics.error(path.clone().member(name), summary, detail);
         };
-        let connect_timeout = block.get("connect_timeout").as_str().and_then(|text| {
+        let connect_timeout = block.connect_timeout.as_deref().and_then(|text| {
             let limit = milliseconds(text).filter(|limit| *limit > 0);
             if limit.is_none() {
                 let detail = format!("\"{text}\" is not a duration such as \"10s\".");
-                error("connect_timeout", "Invalid timeout", detail);
+                error(Connection::CONNECT_TIMEOUT, "Invalid timeout", detail);
             }
             limit.map(Duration::from_millis)
         });
-        let proxy_command = block.get("proxy_command").as_str();
+        let proxy_command = block.proxy_command.as_deref();
         if let Some(Err(reason)) = proxy_command.map(check_proxy_command) {
             error(
-                "proxy_command",
+                Connection::PROXY_COMMAND,
                 "Invalid proxy command",
                 format!("The command cannot be used: {reason}."),
             );
         }
-        let chain = block.get("jump_host").as_list().unwrap_or_default();
-        let bastion = block.get("bastion");
-        if !bastion.is_null() && !chain.is_empty() {
+        if !block.bastion.is_null() && block.jump_host.elements().next().is_some() {
             let detail = "Set either bastion or jump_host. To put the bastion into the chain, rename its block to jump_host.";
-            error("bastion", "Conflicting jump hosts", detail.to_owned());
+            error(
+                Connection::BASTION,
+                "Conflicting jump hosts",
+                detail.to_owned(),
+            );
         }
         let mut jump_hosts = Vec::new();
-        if !bastion.is_null() {
-            jump_hosts.push(JumpHost::read(
-                bastion,
-                &path.clone().member("bastion"),
-                diagnostics,
-            ));
+        if let Some(bastion) = block.bastion.known() {
+            let path = path.clone().member(Connection::BASTION);
+            jump_hosts.push(JumpHost::read(bastion, &path, diagnostics));
         }
-        for (index, hop) in (0..).zip(chain) {
-            let path = path.clone().member("jump_host").index(index);
+        for (index, hop) in block.jump_host.elements().enumerate() {
+            let path = path.clone().member(Connection::JUMP_HOST).index(index);
             jump_hosts.push(JumpHost::read(hop, &path, diagnostics));
         }
-        let config = block
-            .get("config_file")
-            .as_str()
-            .filter(|file| *file != "none");
+        let config = block.config_file.as_deref().filter(|file| *file != "none");
         Self {
-            login: Login::read(block, path, diagnostics),
-            sudo_password: secret(block.get("sudo_password")),
+            login: Login::read(&block.login, path, diagnostics),
+            sudo_password: secret(&block.sudo_password),
             connect_timeout,
             jump_hosts,
             proxy_command: proxy_command.map(str::to_owned),
             config: config.map(|file| ConfigFile::new(at_home(file))),
-            trusts_first_use: block.get("trust_on_first_use").as_bool() == Some(true),
+            trusts_first_use: block.trust_on_first_use.is_true(),
         }
     }
 
-    /// The settings of a command. `options` has the attributes of an `ssh` block. Unlike the provider, a command reads
-    /// `~/.ssh/config` by default, and offers the agent's keys in addition to a named one.
+    /// The settings of a command. Unlike the provider, a command reads `~/.ssh/config` by default, and offers the
+    /// agent's keys in addition to a named one.
     ///
     /// # Errors
     /// The OpenSSH configuration cannot be read.
-    pub fn of_command(options: &Value, connect_timeout: Duration) -> Result<Self, String> {
-        let mut block = with_environment(options, |name| env::var(name).ok());
-        if block.get("config_file").is_null() && at_home("~/.ssh/config").is_file() {
-            block.set("config_file", Value::string("~/.ssh/config"));
+    pub fn of_command(options: Connection, connect_timeout: Duration) -> Result<Self, String> {
+        let mut block = options.with_environment(|name| env::var(name).ok());
+        if block.config_file.is_null() && at_home("~/.ssh/config").is_file() {
+            block.config_file = "~/.ssh/config".into();
         }
-        let mut settings = Self::read(&block, &Path::attribute("ssh"), &mut Problems::new());
+        let mut settings = Self::read(&block, &SshConfig::SSH.into(), &mut Problems::new());
         if let Some(config) = &settings.config {
             config.text()?;
         }
@@ -160,18 +137,18 @@ impl Settings {
 
     /// How to reach a node. Its `ssh_profile` is the caller's concern.
     pub fn target(&self, node: &NodeConfig) -> Result<Target, Problem> {
-        let bad = |member: &str, why: String| Problem::refusal(why, "").at(member);
+        let bad = |member: AttributeName, why: String| Problem::refusal(why, "").at(member);
         let port = node
             .port
             .map(parse_port)
             .transpose()
-            .map_err(|why| bad("port", why))?;
+            .map_err(|why| bad(PORT, why))?;
         let host_key = node
             .host_key
             .as_deref()
             .map(str::parse::<HostKey>)
             .transpose();
-        let host_key = host_key.map_err(|error| bad("host_key", format!("It is {error}.")))?;
+        let host_key = host_key.map_err(|error| bad(HOST_KEY, format!("It is {error}.")))?;
         let query = Query {
             host: node.host.clone(),
             user: node.user.clone().or_else(|| self.login.user.clone()),
@@ -179,14 +156,14 @@ impl Settings {
             default_user: Some(DEFAULT_USER),
             ignores_route: !self.jump_hosts.is_empty() || self.proxy_command.is_some(),
         };
-        let config = self.resolve(&query).map_err(|why| bad("host", why))?;
+        let config = self.resolve(&query).map_err(|why| bad(HOST, why))?;
         let route = if query.ignores_route {
             self.configured_route()
         } else {
             self.route_to(&config, 0)
         };
         let mut profile = Profile::new(&config.user);
-        (profile.bastion, profile.proxy_command) = route.map_err(|why| bad("host", why))?;
+        (profile.bastion, profile.proxy_command) = route.map_err(|why| bad(HOST, why))?;
         profile.identities = self.login.identities(&config);
         profile.known_hosts = self.login.known_hosts(&config);
         profile.host_key_alias = config.host_key_alias;
@@ -272,37 +249,42 @@ impl Settings {
 }
 
 impl Login {
-    fn read(block: &Value, path: &Path, diagnostics: &mut Problems) -> Self {
-        let text = |name: &str| block.get(name).as_str().map(str::to_owned);
-        let passphrase = secret(block.get("passphrase"));
-        let file = text("private_key_file").map(|file| Identity::KeyFile {
-            path: at_home(&file),
-            passphrase: passphrase.clone(),
-            certificate_file: text("certificate_file").map(|file| at_home(&file)),
-        });
-        let inline = secret(block.get("private_key")).map(|pem| Identity::Key {
+    fn read(block: &LoginConfig, path: &Path, diagnostics: &mut Problems) -> Self {
+        let passphrase = secret(&block.passphrase);
+        let file = block
+            .private_key_file
+            .as_deref()
+            .map(|file| Identity::KeyFile {
+                path: at_home(file),
+                passphrase: passphrase.clone(),
+                certificate_file: block.certificate_file.as_deref().map(|file| at_home(file)),
+            });
+        let inline = secret(&block.private_key).map(|pem| Identity::Key {
             pem,
             passphrase: passphrase.clone(),
-            certificate: text("certificate"),
+            certificate: block.certificate.cloned(),
         });
-        let port_path = path.clone().member("port");
-        let port = integer(block.get("port"), port_path.clone(), diagnostics).and_then(|port| {
+        let port_path = path.clone().member(LoginConfig::PORT);
+        let port = block.port.cloned().and_then(|port| {
             let report =
                 |detail| diagnostics.push(Problem::error("Invalid port", detail).at(port_path));
             parse_port(port).map_err(report).ok()
         });
-        let known_file = text("known_hosts_file").map(|file| KnownHosts::File(at_home(&file)));
-        let known_text = text("known_hosts").map(|text| KnownHosts::Text {
+        let known_file = block
+            .known_hosts_file
+            .as_deref()
+            .map(|file| KnownHosts::File(at_home(file)));
+        let known_text = block.known_hosts.cloned().map(|text| KnownHosts::Text {
             name: "known_hosts".to_owned(),
             text,
         });
         Self {
-            user: text("user"),
+            user: block.user.cloned(),
             port,
             keys: file.into_iter().chain(inline).collect(),
             passphrase,
-            password: secret(block.get("password")),
-            agent: block.get("agent").as_bool(),
+            password: secret(&block.password),
+            agent: block.agent.cloned(),
             known_hosts: known_file.into_iter().chain(known_text).collect(),
         }
     }
@@ -360,18 +342,18 @@ impl Login {
 }
 
 impl JumpHost {
-    fn read(block: &Value, path: &Path, diagnostics: &mut Problems) -> Self {
-        let host_key = block.get("host_key").as_str().and_then(|text| {
+    fn read(block: &JumpHostConfig, path: &Path, diagnostics: &mut Problems) -> Self {
+        let host_key = block.host_key.as_deref().and_then(|text| {
             let report = |error| {
                 let diagnostic = Problem::error("Invalid host key", format!("It is {error}."));
-                diagnostics.push(diagnostic.at(path.clone().member("host_key")));
+                diagnostics.push(diagnostic.at(path.clone().member(JumpHostConfig::HOST_KEY)));
             };
             text.parse::<HostKey>().map_err(report).ok()
         });
         Self {
-            host: block.get("host").as_str().unwrap_or_default().to_owned(),
+            host: block.host.or_default(),
             host_key,
-            login: Login::read(block, path, diagnostics),
+            login: Login::read(&block.login, path, diagnostics),
         }
     }
 }
@@ -399,8 +381,8 @@ fn agent_socket() -> Option<PathBuf> {
         .map(PathBuf::from)
 }
 
-fn secret(value: &Value) -> Option<Secret> {
-    value.as_str().map(Secret::new)
+fn secret(value: &Attr<String>) -> Option<Secret> {
+    value.as_deref().map(Secret::new)
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! The `discover` command: prints the configuration that imports the clusters and CAs on some hosts.
 
+use model::Model as _;
 use planner::{config::node::NodeConfig, etcd_status::Health};
 
 use super::{
@@ -37,7 +38,7 @@ pub(super) fn run(arguments: &DiscoverArguments) -> CommandResult {
         Health::Unknown
     };
     Ok(Output {
-        text: provider_configuration(&ssh) + &inventory.configuration(),
+        text: provider_configuration(&ssh.to_value()) + &inventory.configuration(),
         exit_code: health.exit_code(),
     })
 }

@@ -3,8 +3,8 @@
 use std::{error::Error, sync::OnceLock, time::Duration};
 
 use host::{HelperError, HelperSource, Pool};
-use model::Value;
 use planner::config::node::NodeConfig;
+use runtime::ssh::{Connection, LoginConfig};
 
 use super::arguments::LoginArguments;
 use crate::{config::ssh::Settings, etcd_status::HostAccess};
@@ -38,14 +38,17 @@ pub(super) fn host_access(arguments: &LoginArguments) -> Result<HostAccess, Box<
 
 /// The flags as the equivalent `ssh` block.
 pub(super) fn ssh_settings(arguments: &LoginArguments) -> Result<Settings, String> {
-    let attributes = [
-        ("user", &arguments.user),
-        ("private_key_file", &arguments.identity),
-        ("known_hosts_file", &arguments.known_hosts),
-        ("config_file", &arguments.ssh_config),
-    ];
-    let attributes = attributes.map(|(name, flag)| (name, Value::optional_string(flag.as_deref())));
-    Settings::of_command(&Value::object(attributes), connect_timeout(arguments))
+    let options = Connection {
+        login: LoginConfig {
+            user: arguments.user.clone().into(),
+            private_key_file: arguments.identity.clone().into(),
+            known_hosts_file: arguments.known_hosts.clone().into(),
+            ..LoginConfig::default()
+        },
+        config_file: arguments.ssh_config.clone().into(),
+        ..Connection::default()
+    };
+    Settings::of_command(options, connect_timeout(arguments))
 }
 
 fn connect_timeout(arguments: &LoginArguments) -> Duration {

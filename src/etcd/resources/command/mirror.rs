@@ -5,7 +5,7 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
-use model::{Problems, Value};
+use model::Problems;
 use planner::release::{checksums, version};
 use runtime::diagnostics::chain;
 use semver::Version;
@@ -16,7 +16,7 @@ use super::{
 };
 use crate::download::{
     self, Architecture, Downloads, Project, Release,
-    settings::{read_archives, read_source},
+    settings::{Download, read_archives, read_source},
 };
 
 /// Why the mirror could not be populated.
@@ -61,7 +61,7 @@ pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
     let releases = releases(versions, architectures)?;
     let mut diagnostics = Problems::new();
     // As in a plan, the environment may set another source and custom checksums.
-    let archives = read_archives(&Value::Null, &mut diagnostics);
+    let archives = read_archives(&Download::default(), &mut diagnostics);
     if let Some(problem) = diagnostics.iter().next() {
         return Err(Error::Checksums(format!(
             "{}: {}",
@@ -69,7 +69,7 @@ pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
             problem.detail()
         )));
     }
-    let downloads = Downloads::new(read_source(&Value::Null), None);
+    let downloads = Downloads::new(read_source(&Download::default()), None);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()

@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use host::{Identity, KnownHosts, Target};
-use model::{Problem, Value};
+use model::{Attr, Problem};
 use planning::config::node::NodeConfig;
 
-use super::{DEFAULT_KEY_FILES, Settings, at_home};
+use super::{Connection, DEFAULT_KEY_FILES, JumpHostConfig, LoginConfig, Settings, at_home};
 
 impl Settings {
     /// The attributes of the block, without secrets. `node` is the host that the user named.
-    pub fn export(&self, node: &NodeConfig) -> Result<Value, Problem> {
+    pub fn export(&self, node: &NodeConfig) -> Result<Connection, Problem> {
         let target = self.target(node)?;
         // Resources name hosts by address, so the options of an alias have to be spelled out.
         let by_address = NodeConfig {
@@ -18,75 +18,71 @@ impl Settings {
             ..node.clone()
         };
         Ok(match &self.config {
-            Some(config) if self.target(&by_address).as_ref() == Ok(&target) => {
-                let mut block = credentials(&self.login.keys, &self.login.known_hosts);
-                block.set("user", Value::optional_string(self.login.user.as_deref()));
-                block.set("agent", self.login.agent.map_or(Value::Null, Value::Bool));
-                block.set("config_file", portable(config.path()));
-                block
-            }
+            Some(config) if self.target(&by_address).as_ref() == Ok(&target) => Connection {
+                login: LoginConfig {
+                    user: self.login.user.clone().into(),
+                    agent: self.login.agent.into(),
+                    ..credentials(&self.login.keys, &self.login.known_hosts)
+                },
+                config_file: portable(config.path()),
+                ..Connection::default()
+            },
             _ => explicit_settings(&target),
         })
     }
 }
 
-fn explicit_settings(target: &Target) -> Value {
-    let login = |identities, known_hosts, user: &str, port: u16| {
-        let mut block = credentials(identities, known_hosts);
-        block.set("user", Value::string(user));
-        if port != 22 {
-            block.set("port", Value::integer(port));
-        }
-        block
+fn explicit_settings(target: &Target) -> Connection {
+    let login = |identities, known_hosts, user: &str, port: u16| LoginConfig {
+        user: user.into(),
+        port: (port != 22).then(|| i64::from(port)).into(),
+        ..credentials(identities, known_hosts)
     };
     let profile = &target.profile;
     let hops = std::iter::successors(profile.bastion.as_ref(), |hop| hop.bastion.as_deref());
-    let mut hops: Vec<Value> = hops
-        .map(|hop| {
-            let mut block = login(&hop.identities, &hop.known_hosts, &hop.user, hop.port);
-            block.set("host", Value::string(&hop.host));
-            block
-        })
-        .collect();
-    hops.reverse();
-    let mut block = login(
-        &profile.identities,
-        &profile.known_hosts,
-        target.user(),
-        target.port,
-    );
-    block.set(
-        "proxy_command",
-        Value::optional_string(profile.proxy_command.as_deref()),
-    );
-    block.set("jump_host", Value::List(hops));
-    block
+    let hops: Vec<_> = hops.collect();
+    let hops = hops.into_iter().rev().map(|hop| JumpHostConfig {
+        host: hop.host.as_str().into(),
+        login: login(&hop.identities, &hop.known_hosts, &hop.user, hop.port),
+        host_key: Attr::Null,
+    });
+    Connection {
+        login: login(
+            &profile.identities,
+            &profile.known_hosts,
+            target.user(),
+            target.port,
+        ),
+        proxy_command: profile.proxy_command.clone().into(),
+        jump_host: hops.collect(),
+        ..Connection::default()
+    }
 }
 
-fn credentials(identities: &[Identity], known_hosts: &[KnownHosts]) -> Value {
-    let mut block = Value::object([("private_key_file", Value::Null)]);
+fn credentials(identities: &[Identity], known_hosts: &[KnownHosts]) -> LoginConfig {
+    let mut block = LoginConfig::default();
     let defaults = DEFAULT_KEY_FILES.map(at_home);
     if let Some(Identity::KeyFile { path, .. }) = identities.first()
         && (identities.len() == 1 || !defaults.contains(path))
     {
-        block.set("private_key_file", portable(path));
+        block.private_key_file = portable(path);
         if identities
             .iter()
             .any(|identity| matches!(identity, Identity::Agent { .. }))
         {
-            block.set("agent", Value::Bool(true));
+            block.agent = true.into();
         }
     }
     if let Some(KnownHosts::File(path)) = known_hosts.first() {
-        block.set("known_hosts_file", portable(path));
+        block.known_hosts_file = portable(path);
     }
     block
 }
 
 /// An absolute path, or one that starts with `~/.ssh`.
-fn portable(path: &Path) -> Value {
+fn portable(path: &Path) -> Attr<String> {
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    Value::string(match absolute.strip_prefix(at_home("~/.ssh")) {
+    Attr::Known(match absolute.strip_prefix(at_home("~/.ssh")) {
         Ok(rest) => format!("~/.ssh/{}", rest.display()),
         Err(_) => absolute.display().to_string(),
     })

@@ -9,9 +9,9 @@ fn node(host: &str) -> NodeConfig {
     }
 }
 
-fn read(block: &Value) -> (Settings, Vec<String>) {
+fn read(block: &Connection) -> (Settings, Vec<String>) {
     let mut diagnostics = Problems::new();
-    let settings = Settings::read(block, &Path::attribute("ssh"), &mut diagnostics);
+    let settings = Settings::read(block, &SshConfig::SSH.into(), &mut diagnostics);
     (
         settings,
         diagnostics
@@ -21,18 +21,13 @@ fn read(block: &Value) -> (Settings, Vec<String>) {
     )
 }
 
-fn target(config: &[u8], block: &[(&str, &str)], node: &NodeConfig) -> Result<Target, Problem> {
+fn target(config: &[u8], block: &Connection, node: &NodeConfig) -> Result<Target, Problem> {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     std::fs::write(file.path(), config).expect("a writable file");
-    let mut block = Value::object(
-        block
-            .iter()
-            .map(|(name, text)| (*name, Value::string(*text))),
-    );
-    block.set(
-        "config_file",
-        Value::string(file.path().display().to_string()),
-    );
+    let block = Connection {
+        config_file: file.path().display().to_string().into(),
+        ..block.clone()
+    };
     read(&block).0.target(node)
 }
 
@@ -59,7 +54,7 @@ fn node_overrides_block_and_block_overrides_openssh_config() {
     let config =
         b"Host db\n HostName %h.example\n User ops\n Port 2200\n IdentityFile /keys/%r@%h\n \
                    UserKnownHostsFile \"/my hosts\" /more\n HostKeyAlias shop\n";
-    let found = target(config, &[], &node("db")).expect("a target");
+    let found = target(config, &Connection::default(), &node("db")).expect("a target");
     assert_eq!(
         (&*found.host, found.user(), found.port),
         ("db.example", "ops", 2200)
@@ -69,7 +64,9 @@ fn node_overrides_block_and_block_overrides_openssh_config() {
     assert_eq!(found.profile.known_hosts, files);
     assert_eq!(found.profile.host_key_alias.as_deref(), Some("shop"));
 
-    let block = [("user", "block"), ("private_key_file", "/keys/block")];
+    let mut block = Connection::default();
+    block.login.user = "block".into();
+    block.login.private_key_file = "/keys/block".into();
     let found = target(config, &block, &node("db")).expect("a target");
     assert_eq!(
         (found.user(), &*first_key(&found)),
@@ -84,7 +81,7 @@ fn node_overrides_block_and_block_overrides_openssh_config() {
     let found = target(config, &block, &own).expect("a target");
     assert_eq!((found.user(), found.port), ("node", 22));
 
-    let found = target(config, &[], &node("other")).expect("a target");
+    let found = target(config, &Connection::default(), &node("other")).expect("a target");
     assert_eq!((found.user(), found.port), ("root", 22));
 }
 
@@ -93,7 +90,7 @@ fn follows_proxy_jump_chains_to_the_proxy_command_of_the_first_hop() {
     let config =
         b"Host db\n ProxyJump middle,b@[fd00::1]:2222\nHost middle\n User m\n ProxyJump outer\n\
                    Host outer\n User o\n HostName 192.0.2.1\n ProxyCommand tunnel %n %h %p 1%%\n";
-    let found = target(config, &[], &node("db")).expect("a target");
+    let found = target(config, &Connection::default(), &node("db")).expect("a target");
     assert_eq!(
         chain(&found),
         ["o@192.0.2.1:22", "m@middle:22", "b@fd00::1:2222"]
@@ -103,7 +100,11 @@ fn follows_proxy_jump_chains_to_the_proxy_command_of_the_first_hop() {
         Some("tunnel outer %h %p 1%%")
     );
 
-    let found = target(config, &[("proxy_command", "own %h")], &node("db")).expect("a target");
+    let block = Connection {
+        proxy_command: "own %h".into(),
+        ..Connection::default()
+    };
+    let found = target(config, &block, &node("db")).expect("a target");
     assert!(chain(&found).is_empty());
     assert_eq!(found.profile.proxy_command.as_deref(), Some("own %h"));
 }
@@ -111,7 +112,7 @@ fn follows_proxy_jump_chains_to_the_proxy_command_of_the_first_hop() {
 #[test]
 fn reports_a_bad_openssh_config() {
     let error = |config: &[u8], host| {
-        target(config, &[], &node(host))
+        target(config, &Connection::default(), &node(host))
             .expect_err("an error")
             .cause
     };
@@ -133,7 +134,7 @@ fn reads_an_openssh_config_as_editors_save_it() {
         text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         b"# M\xfcller\nMatch host db # production\n User ops".to_vec(),
     ] {
-        let found = target(&bytes, &[], &node("db")).expect("a target");
+        let found = target(&bytes, &Connection::default(), &node("db")).expect("a target");
         assert_eq!(found.user(), "ops");
     }
 }
@@ -143,7 +144,7 @@ fn identities_only_restricts_the_agent_to_selected_keys() {
     let config =
         b"IdentityFile /keys/shop.pub\nIdentityAgent /agent\nHost db\n IdentitiesOnly yes\n";
     let agent = |host| {
-        let found = target(config, &[], &node(host)).expect("a target");
+        let found = target(config, &Connection::default(), &node(host)).expect("a target");
         found.profile.identities.last().cloned()
     };
     let socket = PathBuf::from("/agent");
@@ -158,12 +159,18 @@ fn identities_only_restricts_the_agent_to_selected_keys() {
 
 #[test]
 fn jump_host_blocks_form_a_chain_and_conflict_with_bastion() {
-    let hop = |host| Value::object([("host", Value::string(host))]);
-    let mut block = Value::object([("jump_host", Value::List(vec![hop("a"), hop("b")]))]);
+    let hop = |host: &str| JumpHostConfig {
+        host: host.into(),
+        ..JumpHostConfig::default()
+    };
+    let mut block = Connection {
+        jump_host: ["a", "b"].into_iter().map(hop).collect(),
+        ..Connection::default()
+    };
     let found = read(&block).0.target(&node("db")).expect("a target");
     assert_eq!(chain(&found), ["root@a:22", "root@b:22"]);
-    block.set("bastion", hop("c"));
-    block.set("proxy_command", Value::string("tunnel %x"));
+    block.bastion = hop("c").into();
+    block.proxy_command = "tunnel %x".into();
     assert_eq!(
         read(&block).1,
         ["Invalid proxy command", "Conflicting jump hosts"]
@@ -172,31 +179,38 @@ fn jump_host_blocks_form_a_chain_and_conflict_with_bastion() {
 
 #[test]
 fn environment_fills_only_what_the_block_omits() {
-    let block = Value::object([("private_key_file", Value::string("/keys/block"))]);
-    let filled = with_environment(&block, |name| match name {
+    let mut block = Connection::default();
+    block.login.private_key_file = "/keys/block".into();
+    let filled = block.with_environment(|name| match name {
         "ETCD_SSH_CONFIG_FILE" => Some(String::new()),
         name => Some(name.to_owned()),
     });
-    assert_eq!(filled.get("user").as_str(), Some("ETCD_SSH_USER"));
+    assert_eq!(filled.login.user.as_deref(), Some("ETCD_SSH_USER"));
     assert_eq!(
-        filled.get("known_hosts").as_str(),
+        filled.login.known_hosts.as_deref(),
         Some("ETCD_SSH_KNOWN_HOSTS")
     );
-    assert_eq!(filled.get("private_key_file").as_str(), Some("/keys/block"));
-    assert!(filled.get("private_key").is_null() && filled.get("config_file").is_null());
+    assert_eq!(
+        filled.login.private_key_file.as_deref(),
+        Some("/keys/block")
+    );
+    assert!(filled.login.private_key.is_null() && filled.config_file.is_null());
 }
 
 #[test]
 fn exported_settings_reach_the_address_as_the_alias_was_reached() {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
-    let path = Value::string(file.path().display().to_string());
+    let path = Attr::Known(file.path().display().to_string());
     let options = " Port 2202\n ProxyJump o@outer,i@inner:2222\nHost *\n IdentityFile /keys/shop\n";
-    for (patterns, config_file) in [("shop 192.0.2.1", &path), ("shop", &Value::Null)] {
+    for (patterns, config_file) in [("shop 192.0.2.1", &path), ("shop", &Attr::Null)] {
         let text = format!("Host {patterns}\n HostName 192.0.2.1\n{options}");
         std::fs::write(file.path(), text).expect("a writable file");
-        let (settings, _) = read(&Value::object([("config_file", path.clone())]));
+        let (settings, _) = read(&Connection {
+            config_file: path.clone(),
+            ..Connection::default()
+        });
         let block = settings.export(&node("shop")).expect("a block");
-        assert_eq!(block.get("config_file"), config_file);
+        assert_eq!(&block.config_file, config_file);
         let found = read(&block).0.target(&node("192.0.2.1")).expect("a target");
         assert_eq!((found.port, &*first_key(&found)), (2202, "/keys/shop"));
         assert_eq!(chain(&found), ["o@outer:22", "i@inner:2222"]);

@@ -145,7 +145,10 @@ mod tests {
 
     fn logins(trusts: bool) -> Logins {
         let ssh = Value::object([("trust_on_first_use", Value::Bool(trusts))]);
-        Logins::read(&Value::object([("ssh", ssh)]), &mut Problems::new())
+        Logins::read(
+            &model::Model::of(&Value::object([("ssh", ssh)])),
+            &mut Problems::new(),
+        )
     }
 
     fn with_node(members: &[(&str, &str)]) -> Value {
