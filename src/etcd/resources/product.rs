@@ -93,7 +93,11 @@ impl Etcd {
                 Role::Dependent,
                 &self.shared,
             ),
-            WithSsh::wrap(EtcdRbac(shared()), Role::Dependent, &self.shared),
+            WithSsh::wrap(
+                Typed::new(EtcdRbac(shared())),
+                Role::Dependent,
+                &self.shared,
+            ),
             WithSsh::wrap(
                 HostResource::<EtcdClientCertificate>::new(shared()),
                 Role::Dependent,

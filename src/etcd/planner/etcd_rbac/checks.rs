@@ -1,9 +1,10 @@
 //! The checks that keep a change from locking out the provider, or removing access that the plan did not mention.
 
 use formats::{etcd_request::Minor, member, role::ROOT_USER};
-use model::Problems;
+use model::{Path, Problems};
 
 use super::{
+    config::Config,
     desired::{Desired, is_default_user},
     step::Step,
 };
@@ -16,7 +17,7 @@ use crate::{
 /// Requires a cluster whose provider, backups and timers authenticate as root.
 pub fn check_administrator(admin_user: Option<&str>, problems: &mut Problems) {
     if admin_user != Some(ROOT_USER) {
-        problems.error(&["cluster"], "The cluster has no separate administrator", "The provider, backups and timers do not authenticate as the etcd user root, so authentication could lock them \
+        problems.error(Config::CLUSTER, "The cluster has no separate administrator", "The provider, backups and timers do not authenticate as the etcd user root, so authentication could lock them \
              out.").hint("Set admin_user = \"root\" in the etcd_cluster, which restarts no member. If take_over is set, finish \
              the takeover and remove it.");
     }
@@ -25,7 +26,7 @@ pub fn check_administrator(admin_user: Option<&str>, problems: &mut Problems) {
 /// The checks for a cluster with `password_only_clients`. `is_new` is whether this plan is the first to see that setting.
 pub fn check_password_only(what: &str, desired: &Desired, is_new: bool, problems: &mut Problems) {
     if !desired.rules.is_enabled {
-        problems.error(&["enabled"], format!("{what}: authentication cannot be disabled"), "The cluster has password_only_clients, so anyone who can reach its client port could read and write all \
+        problems.error(Config::ENABLED, format!("{what}: authentication cannot be disabled"), "The cluster has password_only_clients, so anyone who can reach its client port could read and write all \
              keys.").hint("Keep authentication enabled, or remove password_only_clients from the etcd_cluster.");
         return;
     }
@@ -33,7 +34,7 @@ pub fn check_password_only(what: &str, desired: &Desired, is_new: bool, problems
     let locked_out = users.filter(|user| !desired.password_versions.contains_key(*user));
     let lines: Vec<String> = locked_out.map(|user| format!("  - {user}")).collect();
     if is_new && !lines.is_empty() {
-        problems.warning(&[], format!("{what}: users without a password cannot log in"), format!("The cluster has password_only_clients, so certificates no longer identify these users:\n{}", lines.join("\n"))).hint("Give \
+        problems.warning(Path::NONE, format!("{what}: users without a password cannot log in"), format!("The cluster has password_only_clients, so certificates no longer identify these users:\n{}", lines.join("\n"))).hint("Give \
                  them a password, or remove them.");
     }
 }
@@ -48,7 +49,7 @@ pub fn check_cluster_version(
     let oldest =
         Minor::of_cluster(cluster_version).filter(|oldest| !oldest.applies_auth_requests());
     if let Some(oldest) = oldest.filter(|_| !steps.is_empty()) {
-        problems.error(&["cluster"], format!("{what}: users and roles cannot change while a member runs etcd {oldest}"), "etcd does not support authentication in this mix of versions, and that member would store every new password \
+        problems.error(Config::CLUSTER, format!("{what}: users and roles cannot change while a member runs etcd {oldest}"), "etcd does not support authentication in this mix of versions, and that member would store every new password \
              as an empty one. No user or role was changed.").hint("Make this change in or after the apply that sets \
              clients_moved = true in the etcd_cluster. etcd raises its cluster version once all remaining members are up.");
     }
@@ -84,9 +85,8 @@ pub fn check_announced(
         "The provider changes none of these without announcing it:\n{}",
         lines.join("\n")
     );
-    let hint = hint;
     problems
-        .error(&[], format!("{what}: {summary}"), detail)
+        .error(Path::NONE, format!("{what}: {summary}"), detail)
         .hint(hint);
 }
 
@@ -122,7 +122,7 @@ pub fn check_member(
             None => return,
         },
     };
-    problems.error(&["cluster"], format!("Cannot verify the administrator on node \"{key}\""), format!("This change could lock out the node's backups and timers, because {why}. Nothing was changed.")).hint(hint);
+    problems.error(Config::CLUSTER, format!("Cannot verify the administrator on node \"{key}\""), format!("This change could lock out the node's backups and timers, because {why}. Nothing was changed.")).hint(hint);
 }
 
 fn fault(member: &Member, host: &HostFacts) -> Option<String> {

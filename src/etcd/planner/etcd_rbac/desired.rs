@@ -3,42 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use formats::role::{self, ROOT_USER};
-use model::Problems;
+use model::{Attr, AttributeName, Path, Problems, field::Field as _};
 
-use super::rules::{Access, Keys, Permission, Rules};
+use super::{
+    config::{Config, PermissionConfig, RoleConfig, UserConfig},
+    rules::{Access, Keys, Permission, Rules},
+};
 use crate::config::suggestion::nearest;
 
 /// The `password_version` of each user that has a password.
 pub type Versions = BTreeMap<String, String>;
-
-/// The configuration as the user wrote it, without the passwords.
-#[derive(Clone, Debug, Default)]
-pub struct Config {
-    /// Whether authentication is enabled; `true` by default.
-    pub enabled: Option<bool>,
-    /// The users by name.
-    pub users: BTreeMap<String, UserConfig>,
-    /// The permissions of each role.
-    pub roles: BTreeMap<String, Vec<PermissionConfig>>,
-}
-
-/// A `user` block.
-#[derive(Clone, Debug, Default)]
-#[allow(missing_docs, reason = "some names need no explanation")]
-pub struct UserConfig {
-    pub roles: Vec<String>,
-    pub password_version: Option<String>,
-}
-
-/// A `permission` block.
-#[derive(Clone, Debug, Default)]
-#[allow(missing_docs, reason = "some names need no explanation")]
-pub struct PermissionConfig {
-    pub access: String,
-    pub prefix: Option<String>,
-    pub key: Option<String>,
-    pub range_end: Option<String>,
-}
 
 /// The validated configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -49,32 +23,38 @@ pub struct Desired {
 }
 
 impl Desired {
-    /// Validates a configuration. If it has errors, the result contains its valid parts, so that an imported state can be
-    /// compared too.
-    pub fn read(config: &Config, problems: &mut Problems) -> Self {
-        let mut desired = Self::default();
-        desired.rules.is_enabled = config.enabled != Some(false);
-        for (name, permissions) in &config.roles {
-            check_name("role", name, problems);
-            desired
-                .rules
-                .roles
-                .insert(name.clone(), read_role(name, permissions, problems));
+    /// Validates a configuration, plan or state. If it has errors, the result contains its valid parts, so that an imported
+    /// state can be compared too. Returns `None` if anything but a password is unknown.
+    pub fn read(config: &Config, problems: &mut Problems) -> Option<Self> {
+        config.check_maps(problems);
+        let (roles, mut users) = (config.all_roles(), config.all_users());
+        for user in users.known_mut()?.values_mut().filter_map(Attr::known_mut) {
+            user.password = Attr::Null;
         }
-        for (name, user) in &config.users {
-            check_name("user", name, problems);
-            check_user(name, user, config, problems);
+        if config.enabled.is_unknown() || !roles.is_wholly_known() || !users.is_wholly_known() {
+            return None;
+        }
+        let mut desired = Self::default();
+        desired.rules.is_enabled = config.enabled.known() != Some(&false);
+        for (name, role) in roles.entries() {
+            let path = config.role_path(name);
+            check_name(Config::ROLE, name, &path, problems);
+            let permissions = read_role(name, role, &path, problems);
+            desired.rules.roles.insert(name.clone(), permissions);
+        }
+        for (name, user) in users.entries() {
+            let path = config.user_path(name);
+            check_name(Config::USER, name, &path, problems);
+            check_user(name, user, &desired.rules, &path, problems);
             desired
                 .rules
                 .users
-                .insert(name.clone(), user.roles.iter().cloned().collect());
-            if let Some(version) = &user.password_version {
-                desired
-                    .password_versions
-                    .insert(name.clone(), version.clone());
+                .insert(name.clone(), user.role_names().cloned().collect());
+            if let Some(version) = user.password_version.cloned() {
+                desired.password_versions.insert(name.clone(), version);
             }
         }
-        desired
+        Some(desired)
     }
 }
 
@@ -83,47 +63,48 @@ pub(super) fn is_default_user(user: &str) -> bool {
     user.ends_with(".client.etcd.internal")
 }
 
-fn check_name(block: &str, name: &str, problems: &mut Problems) {
+fn check_name(block: AttributeName, name: &str, path: &Path, problems: &mut Problems) {
     let detail = if name == ROOT_USER {
         format!(
             "The provider manages the {block} root itself. Remove this block. Other users can have roles = [\"root\"]."
         )
     } else if name.is_empty() || name.chars().any(char::is_control) {
         format!("{name:?} is empty or contains control characters. Choose another name.")
-    } else if block == "user" && role::is_reserved(name) && !is_default_user(name) {
+    } else if block == Config::USER && role::is_reserved(name) && !is_default_user(name) {
         format!(
             "Names under etcd.internal identify members and CAs, so \"{name}\" cannot be a user. Choose another name."
         )
     } else {
         return;
     };
-    problems.error(&[block, name], format!("Invalid {block} name"), detail);
+    problems.error(path.clone(), format!("Invalid {block} name"), detail);
 }
 
-fn check_user(name: &str, user: &UserConfig, config: &Config, problems: &mut Problems) {
-    for role in &user.roles {
+fn check_user(name: &str, user: &UserConfig, rules: &Rules, path: &Path, problems: &mut Problems) {
+    for role in user.role_names() {
         if role == ROOT_USER && is_default_user(name) {
-            problems.error(&["user", name], "The default user cannot have the role root", format!("Every client certificate without its own common_name, and every certificate from may_issue, \
+            problems.error(path.clone(), "The default user cannot have the role root", format!("Every client certificate without its own common_name, and every certificate from may_issue, \
                      authenticates as {name}.")).hint("To let these clients access all keys, give the user a role with \
                      prefix = \"\".");
-        } else if role != ROOT_USER && !config.roles.contains_key(role) {
-            let near = nearest(role, config.roles.keys().map(String::as_str));
+        } else if role != ROOT_USER && !rules.roles.contains_key(role) {
+            let near = nearest(role, rules.roles.keys().map(String::as_str));
             let near = near.map_or_else(String::new, |near| format!(" Did you mean {near:?}?"));
             let detail =
                 format!("User {name:?} has the role {role:?}, but no role has this name.{near}");
-            problems.error(&["user", name], "Unknown role", detail);
+            problems.error(path.clone(), "Unknown role", detail);
         }
     }
 }
 
 fn read_role(
     name: &str,
-    blocks: &[PermissionConfig],
+    role: &RoleConfig,
+    path: &Path,
     problems: &mut Problems,
 ) -> BTreeSet<Permission> {
     let mut permissions = BTreeSet::<Permission>::new();
-    for (number, block) in (1_usize..).zip(blocks) {
-        let why = match read_permission(block) {
+    for (number, block) in (1_usize..).zip(role.permission.known().into_iter().flatten()) {
+        let why = match read_permission(&block.or_default()) {
             Ok(new) if permissions.iter().any(|other| other.keys == new.keys) => {
                 format!("repeats {}. Merge the two blocks", new.keys)
             }
@@ -134,20 +115,18 @@ fn read_role(
             Err(why) => why,
         };
         let detail = format!("Permission {number} of role {name:?} {why}.");
-        problems.error(&["role", name], "Invalid permission", detail);
+        problems.error(path.clone(), "Invalid permission", detail);
     }
     permissions
 }
 
 fn read_permission(block: &PermissionConfig) -> Result<Permission, String> {
+    let given = block.access.or_default();
     let access = Access::ALL
         .into_iter()
-        .find(|access| access.as_str() == block.access);
+        .find(|access| access.as_str() == given);
     let access = access.ok_or_else(|| {
-        format!(
-            "has access = {:?}. Use \"read\", \"write\" or \"readwrite\"",
-            block.access
-        )
+        format!("has access = {given:?}. Use \"read\", \"write\" or \"readwrite\"")
     })?;
     let keys = match (
         block.prefix.as_deref(),
@@ -218,10 +197,10 @@ mod tests {
     fn reads_keys_prefixes_and_ranges() {
         let read = |access: &str, [prefix, key, range_end]: [Option<&str>; 3]| {
             let block = PermissionConfig {
-                access: access.to_owned(),
-                prefix: prefix.map(str::to_owned),
-                key: key.map(str::to_owned),
-                range_end: range_end.map(str::to_owned),
+                access: access.into(),
+                prefix: prefix.into(),
+                key: key.into(),
+                range_end: range_end.into(),
             };
             read_permission(&block)
                 .ok()

@@ -2,7 +2,10 @@
 
 use model::Problems;
 
-use super::desired::{Config, Desired, PermissionConfig, UserConfig};
+use super::{
+    config::{Config, PermissionConfig, RoleConfig, UserConfig},
+    desired::Desired,
+};
 
 fn split(line: &str) -> (String, std::str::SplitWhitespace<'_>) {
     let (name, words) = line.split_once(':').expect("a name");
@@ -14,25 +17,31 @@ pub(super) fn config(roles: &[&str], users: &[&str]) -> Config {
     let permission = |word: &str| {
         let (access, prefix) = word.split_once('=').expect("a permission");
         PermissionConfig {
-            access: access.to_owned(),
-            prefix: Some(prefix.to_owned()),
+            access: access.into(),
+            prefix: prefix.into(),
             ..PermissionConfig::default()
         }
     };
-    let mut config = Config::default();
-    for (name, words) in roles.iter().copied().map(split) {
-        config.roles.insert(name, words.map(permission).collect());
+    let role = |line: &&str| {
+        let (name, words) = split(line);
+        (
+            name,
+            RoleConfig {
+                permission: words.map(permission).collect(),
+            },
+        )
+    };
+    let user = |line: &&str| {
+        let (name, words) = split(line);
+        (name, UserConfig::with_roles(words))
+    };
+    Config {
+        role: roles.iter().map(role).collect(),
+        user: users.iter().map(user).collect(),
+        ..Config::default()
     }
-    for (name, words) in users.iter().copied().map(split) {
-        let user = UserConfig {
-            roles: words.map(str::to_owned).collect(),
-            password_version: None,
-        };
-        config.users.insert(name, user);
-    }
-    config
 }
 
 pub(super) fn desired(roles: &[&str], users: &[&str]) -> Desired {
-    Desired::read(&config(roles, users), &mut Problems::default())
+    Desired::read(&config(roles, users), &mut Problems::default()).expect("known values")
 }

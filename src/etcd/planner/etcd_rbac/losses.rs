@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use formats::role::ROOT_USER;
-use model::Problems;
+use model::{Path, Problems};
 
 use super::{
+    config::Config,
     desired::is_default_user,
     rules::{Access, Keys, Permission, Rules},
     step::Step,
@@ -15,7 +16,7 @@ use super::{
 pub fn warn(what: &str, before: &Rules, after: &Rules, steps: &[Step], problems: &mut Problems) {
     if steps.contains(&Step::Disable) {
         problems.warning(
-            &["enabled"],
+            Config::ENABLED,
             format!("{what}: authentication will be disabled"),
             "Every client with a certificate for this cluster can then read and write all keys, and change users and roles.",
         );
@@ -24,15 +25,14 @@ pub fn warn(what: &str, before: &Rules, after: &Rules, steps: &[Step], problems:
     if !losses.is_empty() {
         let lines: Vec<String> = losses.iter().map(|loss| format!("  - {loss}")).collect();
         problems.warning(
-            &[],
+            Path::NONE,
             format!("{what}: clients will lose access"),
             // etcd authorises a watch only when it is created (`recvLoop` in `v3rpc/watch.go`).
             format!(
-                "{}\nOpen watches continue to receive new values until their clients reconnect.\nHint: To end them, change \
-                 restart_trigger of the etcd_cluster in a later apply, which restarts the members one at a time.",
+                "{}\nOpen watches continue to receive new values until their clients reconnect.",
                 lines.join("\n")
             ),
-        );
+        ).hint("To end them, change restart_trigger of the etcd_cluster in a later apply, which restarts the members one at a time.");
     }
 }
 

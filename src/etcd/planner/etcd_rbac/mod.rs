@@ -1,10 +1,14 @@
 //! The users, roles and authentication of a cluster (ADR 20).
 
 mod checks;
+mod config;
 mod desired;
 #[cfg(test)]
 mod fixture;
+mod import;
 mod losses;
+mod maps;
+mod passwords;
 mod plan;
 mod rules;
 mod step;
@@ -13,7 +17,8 @@ pub use checks::{
     check_administrator, check_announced, check_cluster_version, check_member, check_password_only,
     needs_all_members,
 };
-pub use desired::{Config, Desired, PermissionConfig, UserConfig, Versions};
+pub use config::{Config, PermissionConfig, RoleConfig, RoleNames, UserConfig};
+pub use desired::{Desired, Versions};
 pub use losses::warn;
 pub use plan::{drift, plan, unobservable};
 pub use rules::{Access, Keys, Permission, Rules};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use model::{Problem, Problems, Value};
+use model::{Problem, Problems, field::Field as _};
 use planner::etcd_rbac::{
-    Desired, Rules, Step, check_announced, check_cluster_version, needs_all_members, plan,
+    Config, Desired, Rules, Step, check_announced, check_cluster_version, needs_all_members, plan,
     unobservable,
 };
 use runtime::{
@@ -13,10 +13,7 @@ use runtime::{
 };
 use tokio::time::{sleep, timeout};
 
-use super::{
-    baseline::{Baseline, what},
-    members::Members,
-};
+use super::{baseline::Baseline, members::Members};
 use crate::etcd_cluster::migration::is_cutover_planned;
 
 /// One round is enough, unless something else changes users or roles at the same time.
@@ -30,7 +27,7 @@ pub(super) struct Run<'a> {
     pub(super) desired: &'a Desired,
     pub(super) baseline: Baseline,
     /// The configuration, which has the passwords.
-    pub(super) config: &'a Value,
+    pub(super) config: &'a Config,
 }
 
 enum Failure {
@@ -52,7 +49,7 @@ impl Run<'_> {
             _ = stop.wait_for(|is_stopped| *is_stopped) => "was cancelled".to_owned(),
         };
         Err(Problem::error(
-            format!("{}: the apply {why}", what(self.config)),
+            format!("{}: the apply {why}", self.config.what()),
             last_failure + RESUMES,
         )
         .into())
@@ -66,7 +63,7 @@ impl Run<'_> {
                 Err(Failure::Host(action, error)) => {
                     if matches!(self.members.hosts.retry(&error), Retry::Permanent) {
                         return Err(error
-                            .problem(format!("{}: cannot {action}", what(self.config)))
+                            .problem(format!("{}: cannot {action}", self.config.what()))
                             .into());
                     }
                     *last_failure = format!(
@@ -102,7 +99,7 @@ impl Run<'_> {
                 return Ok(observed.rules);
             };
             if rounds == MAX_ROUNDS {
-                let summary = format!("{}: the changes do not persist", what(self.config));
+                let summary = format!("{}: the changes do not persist", self.config.what());
                 let detail = format!(
                     "After {MAX_ROUNDS} attempts, the provider would still have to {first}. {RESUMES}"
                 );
@@ -114,13 +111,14 @@ impl Run<'_> {
             }
             let mut problems = Problems::default();
             check_cluster_version(
-                &what(self.config),
+                &self.config.what(),
                 &steps,
                 &observed.cluster_version,
                 &mut problems,
             );
             if problems.has_errors() {
-                if !is_cutover_planned(self.members.hosts.context(), self.config.get("cluster")) {
+                if !is_cutover_planned(self.members.hosts.context(), &self.config.cluster.encode())
+                {
                     return Err(Failure::Refused(problems));
                 }
                 // The cluster version rises a few seconds after the last old member has left.
@@ -144,7 +142,7 @@ impl Run<'_> {
         let (announced, mut problems) = (self.baseline.steps(self.desired), Problems::default());
         if !self.baseline.is_restored {
             check_announced(
-                &what(self.config),
+                &self.config.what(),
                 steps,
                 &announced,
                 self.baseline.is_creation,

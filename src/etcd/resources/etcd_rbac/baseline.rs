@@ -1,11 +1,9 @@
 //! What a plan assumes about the cluster, from the prior state and the last refresh.
 
-use model::{Problems, Value};
-use planner::etcd_rbac::{Desired, Rules, Step, Versions, plan};
+use model::Problems;
+use planner::etcd_rbac::{Config, Desired, Rules, Step, Versions, plan};
 use serde_json::{Value as Json, json};
 use tf_plugin::provider::Change;
-
-use super::config;
 
 /// The version of the private state.
 const FORMAT: u32 = 1;
@@ -22,20 +20,17 @@ pub(super) struct Baseline {
 }
 
 impl Baseline {
-    pub(super) fn of(change: &Change, is_restored: bool) -> Self {
-        let (old, new) = (
-            change.prior.get("cluster").get("id"),
-            change.config.get("cluster").get("id"),
-        );
-        let is_other_cluster = new.as_str().is_some() && new != old;
-        if change.prior.is_null() || is_other_cluster {
+    pub(super) fn of(change: &Change<Config>, is_restored: bool) -> Self {
+        let id = change.config.cluster_id();
+        let is_other_cluster = id.known().is_some() && id != change.prior.cluster_id();
+        if change.is_creation() || is_other_cluster {
             return Self {
                 is_creation: true,
                 is_restored,
                 ..Self::default()
             };
         }
-        let before = config::read(&change.prior, &mut Problems::default()).unwrap_or_default();
+        let before = Desired::read(&change.prior, &mut Problems::default()).unwrap_or_default();
         Self {
             is_creation: false,
             is_restored,
@@ -47,14 +42,6 @@ impl Baseline {
     /// The steps that the plan announces.
     pub(super) fn steps(&self, desired: &Desired) -> Vec<Step> {
         plan(desired, &self.rules, &self.applied)
-    }
-}
-
-/// Names the resource in diagnostics.
-pub(super) fn what(values: &Value) -> String {
-    match values.get("cluster").get("name").as_str() {
-        Some(name) => format!("RBAC of cluster {name}"),
-        None => "RBAC".to_owned(),
     }
 }
 

@@ -6,16 +6,15 @@ use host::proto::{
     CertificateQuery, ChangeRbacRequest, EtcdPermission, EtcdQuery, FileQuery, ObserveRequest,
     ReadRbacRequest, ReadRbacResponse, change_rbac_request::Action, etcd_permission,
 };
-use model::{Problems, Value};
+use model::{Problems, field::Field as _};
 use planner::{
     etcd_backup_schedule::Cluster,
     etcd_cluster::server_name,
-    etcd_rbac::{Access, Keys, Permission, Rules, Step, check_member},
+    etcd_rbac::{Access, Config, Keys, Permission, Rules, Step, check_member},
     name::NodeKey,
 };
-use runtime::{config::nodes, diagnostics::HostError};
+use runtime::diagnostics::HostError;
 
-use super::config::password;
 use crate::{
     backup::access,
     config::cluster_handle,
@@ -41,12 +40,11 @@ pub(super) struct Members {
 
 impl Members {
     /// From a plan or state whose `cluster` and `nodes` are known.
-    pub(super) fn of(context: &Arc<Context>, values: &Value) -> Result<Self, Problems> {
-        let mut diagnostics = Problems::new();
-        let nodes = nodes::read(values.get("nodes"), &mut diagnostics);
-        match cluster_handle::identify(values.get("cluster"), &mut diagnostics) {
+    pub(super) fn of(context: &Arc<Context>, values: &Config) -> Result<Self, Problems> {
+        let mut diagnostics = values.nodes.check();
+        match cluster_handle::identify(&values.cluster.encode(), &mut diagnostics) {
             Some(cluster) if !diagnostics.has_errors() => Ok(Self {
-                hosts: Hosts::new(context, &nodes.entries)?,
+                hosts: Hosts::new(context, &values.nodes)?,
                 cluster,
             }),
             _ => Err(diagnostics),
@@ -129,7 +127,7 @@ impl Members {
         &self,
         key: &NodeKey,
         step: &Step,
-        config: &Value,
+        config: &Config,
     ) -> Result<(), HostError> {
         let mut request = request(step);
         request.etcd = self.query(key);
@@ -139,7 +137,7 @@ impl Members {
         }
         | Step::SetPassword { user } = step
         {
-            let password = password(config, user).ok_or_else(|| {
+            let password = config.password(user).ok_or_else(|| {
                 HostError::refused(
                     format!("the password of user {user:?} is null during the apply"),
                     "if it comes from an ephemeral variable, set that variable for the apply too.",

@@ -2,25 +2,22 @@
 
 mod apply;
 mod baseline;
-mod config;
-mod maps;
 mod members;
-mod schema;
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use model::{Path, Problem, Problems, Schema, Value};
-use planner::etcd_rbac::{
-    Desired, check_administrator, check_announced, check_cluster_version, check_password_only,
-    drift, plan, warn,
+use model::{Attr, Model as _, Path, Problem, Problems, Schema, Value, field::Field as _};
+use planner::{
+    config::timeouts::Operation,
+    etcd_rbac::{
+        Config, Desired, check_administrator, check_announced, check_cluster_version,
+        check_password_only, drift, plan, warn,
+    },
 };
 use runtime::{
-    computed::set_sentences,
-    config::{
-        change_plan::{self, CHANGE_PLAN},
-        nodes, timeouts,
-    },
+    computed::report,
+    config::change_plan,
     diagnostics,
     setup::{not_read, ready},
 };
@@ -29,13 +26,12 @@ use tokio::time::timeout;
 
 use self::{
     apply::Run,
-    baseline::{Baseline, store, what},
+    baseline::{Baseline, store},
     members::{Members, Observed},
 };
 use crate::{
     context::{Setup, Shared, known_archives},
     etcd_cluster::{EtcdCluster, migration::is_cutover_planned, restored::is_restored, unused},
-    lifecycle::outcome::{created, removed},
     on_hosts::{HostResource, Kind as _},
 };
 
@@ -45,26 +41,25 @@ const AFTER_RESTORE: &str = "after the restore, set the configured passwords, an
 pub(crate) struct EtcdRbac(pub(crate) Arc<Shared>);
 
 #[async_trait]
-impl Resource for EtcdRbac {
+impl Resource<Config> for EtcdRbac {
     fn type_name(&self) -> &'static str {
         "etcd_rbac"
     }
 
     fn schema(&self) -> Schema {
-        schema::schema()
+        Config::schema()
     }
 
-    async fn validate(&self, values: &Value) -> Problems {
+    async fn validate(&self, values: &Config) -> Problems {
         let mut problems = Problems::default();
-        config::read(values, &mut problems);
-        config::check_passwords(values, &mut problems);
-        let mut diagnostics = problems;
-        nodes::read(values.get("nodes"), &mut diagnostics);
-        timeouts::validate(values, &mut diagnostics);
-        diagnostics
+        Desired::read(values, &mut problems);
+        values.check_passwords(&mut problems);
+        problems.extend(values.nodes.check());
+        problems.extend(values.timeouts.check());
+        problems
     }
 
-    async fn read(&self, mut current: Current) -> Outcome {
+    async fn read(&self, mut current: Current<Config>) -> Outcome<Config> {
         let setup = self.0.get();
         if !matches!(setup, Setup::Ready(_)) {
             return not_read(&setup, current);
@@ -73,18 +68,16 @@ impl Resource for EtcdRbac {
         match self.observe(&current.state).await {
             Ok(Observed { rules, .. }) => {
                 let desired =
-                    config::read(&current.state, &mut Problems::default()).unwrap_or_default();
-                set_sentences(&mut current.state, &drift(&desired, &rules), READY);
+                    Desired::read(&current.state, &mut Problems::default()).unwrap_or_default();
+                report(&mut current.state.reports, &drift(&desired, &rules), READY);
                 current.private = store(&rules);
             }
             // An error would block the plan that repairs the cluster.
             Err(why) => {
-                current
-                    .state
-                    .set("status", Value::string("users and roles could not be read"));
+                current.state.reports.status = "users and roles could not be read".into();
                 diagnostics.warning(
                     Path::NONE,
-                    format!("{} was not refreshed", what(&current.state)),
+                    format!("{} was not refreshed", current.state.what()),
                     format!("{why} The plan uses the last known users and roles."),
                 );
             }
@@ -92,21 +85,20 @@ impl Resource for EtcdRbac {
         Outcome::unchanged(current, diagnostics)
     }
 
-    async fn plan(&self, change: Change) -> Plan {
+    async fn plan(&self, change: Change<Config>) -> Plan<Config> {
         let (mut planned, mut problems) = (change.planned.clone(), Problems::default());
-        planned.set(
-            "nodes",
-            nodes::normalize(change.prior.get("nodes"), change.config.get("nodes")),
-        );
-        planned.set("drift", Value::List(Vec::new()));
-        let (cluster, what) = (change.config.get("cluster"), what(&change.config));
-        if !cluster.is_unknown() && !cluster.get("admin_user").is_unknown() {
-            check_administrator(cluster.get("admin_user").as_str(), &mut problems);
+        planned.nodes = change.config.nodes.normalize(&change.prior.nodes);
+        planned.reports.clear_drift();
+        let what = change.config.what();
+        let admin_user = change.config.cluster.member(|cluster| &cluster.admin_user);
+        if !admin_user.is_unknown() {
+            check_administrator(admin_user.as_deref(), &mut problems);
         }
         let baseline = self.baseline(&change);
-        let desired = config::read(&change.config, &mut problems);
-        let is_password_only = |values: &Value| {
-            values.get("cluster").get("password_only_clients").as_bool() == Some(true)
+        let desired = Desired::read(&change.config, &mut problems);
+        let is_password_only = |values: &Config| {
+            let cluster = values.cluster.known();
+            cluster.is_some_and(|cluster| cluster.password_only_clients.is_true())
         };
         if let Some(desired) = desired
             .as_ref()
@@ -133,22 +125,26 @@ impl Resource for EtcdRbac {
             None if self.has_no_clients(&change.config) => {}
             None => {
                 problems.warning(
-                &[],
+                Path::NONE,
                 format!("{what}: clients may lose access"),
                 "Some users or roles are known only after apply, so the plan cannot list the changes.",
             );
             }
         }
         // The steps differ if the cluster turns out to be a new one.
-        if desired.is_none() || (!baseline.is_creation && cluster.get("id").as_str().is_none()) {
-            planned.set(CHANGE_PLAN, Value::unknown());
-            planned.set("status", Value::unknown());
+        if desired.is_none()
+            || (!baseline.is_creation && change.config.cluster_id().known().is_none())
+        {
+            planned.reports.change_plan = Attr::unknown();
+            planned.reports.status = Attr::unknown();
         } else if baseline.is_creation || !steps.is_empty() {
-            change_plan::announce(&mut planned, &change.prior, steps.clone());
-            planned.set("status", Value::string(READY));
+            planned
+                .reports
+                .announce(&change.prior.reports, steps.clone());
+            planned.reports.status = READY.into();
         }
         let mut diagnostics = problems;
-        if !change.prior.is_null() {
+        if !change.is_creation() {
             change_plan::list_steps(&what, &steps, &mut diagnostics);
         }
         Plan {
@@ -159,42 +155,44 @@ impl Resource for EtcdRbac {
         }
     }
 
-    async fn create(&self, change: Change) -> Outcome {
-        created(self.apply(&change, "create").await)
+    async fn create(&self, change: Change<Config>) -> Outcome<Config> {
+        let result = self.apply(&change, Operation::Create).await;
+        result.unwrap_or_else(Outcome::failed)
     }
 
-    async fn update(&self, change: Change) -> Outcome {
-        let result = self.apply(&change, "update").await;
+    async fn update(&self, change: Change<Config>) -> Outcome<Config> {
+        let result = self.apply(&change, Operation::Update).await;
         result.unwrap_or_else(|diagnostics| outcome(change.prior, change.private, diagnostics))
     }
 
-    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Problems) {
+    async fn plan_delete(&self, current: Current<Config>) -> (Vec<u8>, Problems) {
         let mut diagnostics = Problems::new();
-        if current.state.get("enabled").as_bool() != Some(false) {
-            diagnostics.warning(Path::NONE, format!("{}: authentication stays enabled", what(&current.state)), "Destroying this resource changes nothing in etcd, so all users keep their access.").hint("To disable \
+        if current.state.enabled.known() != Some(&false) {
+            diagnostics.warning(Path::NONE, format!("{}: authentication stays enabled", current.state.what()), "Destroying this resource changes nothing in etcd, so all users keep their access.").hint("To disable \
                  authentication, first apply enabled = false.");
         }
         (current.private, diagnostics)
     }
 
-    async fn delete(&self, _current: Current) -> Outcome {
-        removed(Problems::new())
+    async fn delete(&self, _current: Current<Config>) -> Outcome<Config> {
+        // Without a state, the resource is removed.
+        Outcome::failed(Problems::new())
     }
 
-    async fn import(&self, target: Import) -> Outcome {
+    async fn import(&self, target: Import) -> Outcome<Config> {
         self.find(target).await.unwrap_or_else(Outcome::failed)
     }
 }
 
 impl EtcdRbac {
     /// Reads the rules for a refresh, plan or import. The error is a sentence.
-    async fn observe(&self, values: &Value) -> Result<Observed, String> {
+    async fn observe(&self, values: &Config) -> Result<Observed, String> {
         let members = ready(&self.0.get()).and_then(|context| Members::of(&context, values));
         let members = members.map(Members::hurried).map_err(|diagnostics| {
             let details = diagnostics.iter().map(Problem::detail);
             details.collect::<Vec<_>>().join(" ")
         })?;
-        let limit = timeouts::limit(values, "read");
+        let limit = values.timeouts.limit(Operation::Read);
         match timeout(limit, members.read()).await {
             Ok(Ok((_, observed))) => Ok(observed),
             Ok(Err(error)) => Err(diagnostics::sentence(&error.line())),
@@ -202,31 +200,30 @@ impl EtcdRbac {
         }
     }
 
-    fn baseline(&self, change: &Change) -> Baseline {
+    fn baseline(&self, change: &Change<Config>) -> Baseline {
         Baseline::of(
             change,
             ready(&self.0.get())
-                .is_ok_and(|context| is_restored(&context, change.config.get("cluster"))),
+                .is_ok_and(|context| is_restored(&context, &change.config.cluster.encode())),
         )
     }
 
-    fn has_no_clients(&self, values: &Value) -> bool {
-        ready(&self.0.get()).is_ok_and(|context| unused::is_unused(&context, values.get("cluster")))
+    fn has_no_clients(&self, values: &Config) -> bool {
+        ready(&self.0.get())
+            .is_ok_and(|context| unused::is_unused(&context, &values.cluster.encode()))
     }
 
     /// Reports which clients lose access. The cluster is asked for its version, and before a creation, which no refresh
     /// precedes, for its rules.
     async fn check(
         &self,
-        change: &Change,
+        change: &Change<Config>,
         baseline: &Baseline,
         desired: &Desired,
         problems: &mut Problems,
     ) {
         let (values, announced) = (&change.config, baseline.steps(desired));
-        let is_known = ["cluster", "nodes"]
-            .iter()
-            .all(|name| values.get(name).is_wholly_known());
+        let is_known = values.cluster.is_wholly_known() && values.nodes.is_wholly_known();
         let mut observed = None;
         // Core plans an update before a destroy, which may roll a migration back, so drift alone fails only the apply.
         let is_edited = change.planned != change.prior && !announced.is_empty();
@@ -237,32 +234,36 @@ impl EtcdRbac {
         let created = observed.as_ref().filter(|_| baseline.is_creation);
         let (rules, what) = (
             created.map_or(&baseline.rules, |observed| &observed.rules),
-            what(values),
+            values.what(),
         );
         let steps = plan(desired, rules, &baseline.applied);
         if let Some(observed) = &observed
             && !ready(&self.0.get())
-                .is_ok_and(|context| is_cutover_planned(&context, values.get("cluster")))
+                .is_ok_and(|context| is_cutover_planned(&context, &values.cluster.encode()))
         {
             check_cluster_version(&what, &steps, &observed.cluster_version, problems);
         }
         if !baseline.is_restored {
             check_announced(&what, &steps, &announced, baseline.is_creation, problems);
         } else if baseline.is_creation {
-            problems.warning(&[], format!("{what}: the restored rules will be replaced"), "Users, roles and permissions that are in the backup but not in this configuration are removed.");
+            problems.warning(Path::NONE, format!("{what}: the restored rules will be replaced"), "Users, roles and permissions that are in the backup but not in this configuration are removed.");
         }
         if !problems.has_errors() && !self.has_no_clients(values) {
             warn(&what, rules, &desired.rules, &steps, problems);
         }
     }
 
-    async fn apply(&self, change: &Change, operation: &str) -> Result<Outcome, Problems> {
+    async fn apply(
+        &self,
+        change: &Change<Config>,
+        operation: Operation,
+    ) -> Result<Outcome<Config>, Problems> {
         let mut problems = Problems::default();
-        let desired = config::read(&change.config, &mut problems);
-        config::check_passwords(&change.config, &mut problems);
+        let desired = Desired::read(&change.config, &mut problems);
+        change.config.check_passwords(&mut problems);
         let Some(desired) = desired.filter(|_| !problems.has_errors()) else {
             problems.error(
-                &[],
+                Path::NONE,
                 "Invalid users or roles",
                 "The configuration is invalid or incomplete. Nothing was changed.",
             );
@@ -277,15 +278,14 @@ impl EtcdRbac {
                 baseline,
                 config: &change.config,
             };
-            private =
-                store(&Box::pin(run.finish(timeouts::limit(&change.planned, operation))).await?);
+            private = store(&Box::pin(run.finish(change.planned.timeouts.limit(operation))).await?);
             warnings = run.members.save().await;
         }
         Ok(outcome(change.planned.clone(), private, warnings))
     }
 
     /// Finds the cluster as its own import would, and reads its rules.
-    async fn find(&self, target: Import) -> Result<Outcome, Problems> {
+    async fn find(&self, target: Import) -> Result<Outcome<Config>, Problems> {
         let found = HostResource::<EtcdCluster>::new(Arc::clone(&self.0))
             .import(target)
             .await;
@@ -303,24 +303,26 @@ impl EtcdRbac {
             return Err(diagnostics);
         };
         EtcdCluster::set_derived(&mut cluster, &desired);
-        let mut state = Value::object([
-            ("cluster", cluster.get("cluster").clone()),
-            ("nodes", cluster.get("nodes").clone()),
-            (CHANGE_PLAN, Value::List(Vec::new())),
-        ]);
+        let Config { cluster, nodes, .. } = Config::of(&cluster);
+        let mut state = Config {
+            cluster,
+            nodes,
+            ..Config::default()
+        };
+        state.reports.change_plan = Attr::Known(Vec::new());
         let Observed { rules, .. } = self.observe(&state).await.map_err(|why| {
             let hint = "If authentication is enabled, first apply admin_user = \"root\" in the etcd_cluster.";
-            Problem::error(format!("Cannot import {}", what(&state)), why).with_hint(hint)
+            Problem::error(format!("Cannot import {}", state.what()), why).with_hint(hint)
         })?;
-        config::describe(&mut state, &rules);
-        set_sentences(&mut state, &[], READY);
+        state.describe(&rules);
+        report(&mut state.reports, &[], READY);
         Ok(outcome(state, store(&rules), Problems::new()))
     }
 }
 
-fn outcome(state: Value, private: Vec<u8>, diagnostics: Problems) -> Outcome {
+fn outcome(state: Config, private: Vec<u8>, diagnostics: Problems) -> Outcome<Config> {
     Outcome {
-        state,
+        state: Some(state),
         private,
         identity: Value::Null,
         diagnostics,

@@ -1,0 +1,40 @@
+//! The write-only passwords. Only a configuration has them.
+
+use model::Problems;
+
+use super::config::Config;
+
+/// bcrypt, which etcd hashes passwords with, accepts no more.
+const MAX_PASSWORD_BYTES: usize = 72;
+
+impl Config {
+    /// The password of a user, if it is set and known.
+    pub fn password(&self, user: &str) -> Option<&str> {
+        let of_block = || self.user.entry(user)?.known()?.password.as_deref();
+        of_block().or_else(|| self.passwords.entry(user)?.as_deref())
+    }
+
+    /// Validates the passwords that are known, without quoting them.
+    pub fn check_passwords(&self, problems: &mut Problems) {
+        for (name, user) in self.all_users().entries() {
+            let (password, version) = (&user.password, &user.password_version);
+            let is_known = !password.is_unknown() && !version.is_unknown();
+            let detail = if is_known && password.is_null() != version.is_null() {
+                format!(
+                    "User {name:?} must set both password and password_version, or neither. The password is not stored, so only \
+                     a new password_version shows that it has changed."
+                )
+            } else if password
+                .known()
+                .is_some_and(|text| text.is_empty() || text.len() > MAX_PASSWORD_BYTES)
+            {
+                format!(
+                    "The password of user {name:?} must be 1 to {MAX_PASSWORD_BYTES} bytes long."
+                )
+            } else {
+                continue;
+            };
+            problems.error(self.user_path(name), "Invalid password", detail);
+        }
+    }
+}
