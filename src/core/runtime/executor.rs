@@ -42,6 +42,11 @@ pub trait Work: Send + Sync {
     /// Whether to retry the step after this error.
     fn retry(&self, error: &Self::Error) -> Retry;
 
+    /// Whether a step that fails with this error is followed by a new observation and a new plan, instead of being retried.
+    fn invalidates_plan(&self, _error: &Self::Error) -> bool {
+        false
+    }
+
     /// Whether an interrupt may abort the step. Otherwise it runs to completion, and no further step starts.
     fn is_interruptible(&self, _step: &Self::Step) -> bool {
         false
@@ -186,6 +191,7 @@ pub async fn run<W: Work>(
     let mut previous: Option<Vec<W::Step>> = None;
     let mut repeats: Vec<(Vec<W::Step>, usize)> = Vec::new();
     let mut round = 0_usize;
+    let mut pause = PAUSES.0;
     loop {
         let next = observe(work, deadline, &limits).await?;
         let Some(first) = next.wave.first() else {
@@ -208,7 +214,15 @@ pub async fn run<W: Work>(
         if previous.as_ref() == Some(&next.wave) {
             return Err(Error::Stuck(first.clone()));
         }
-        let changed = wave(work, &next, deadline, &limits, round).await?;
+        let changed = match wave(work, &next, deadline, &limits, round).await {
+            Err(Error::Step { source, .. }) if work.invalidates_plan(&source) => {
+                debug!(error = %source, "planning again");
+                back_off(&mut pause, &limits).await;
+                previous = None;
+                continue;
+            }
+            result => result?,
+        };
         if !changed.is_empty() && count_repeat(&mut repeats, &next.wave) >= MAX_REPEATS {
             return Err(Error::Stuck(first.clone()));
         }
@@ -354,7 +368,7 @@ async fn run_step<W: Work>(
             }
         };
         let retry = work.retry(&error);
-        if retry == Retry::Permanent {
+        if retry == Retry::Permanent || work.invalidates_plan(&error) {
             return Err(failed(error));
         }
         if *limits.stop.borrow() {

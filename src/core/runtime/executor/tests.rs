@@ -122,6 +122,46 @@ async fn a_failure_stops_the_steps_of_its_lane_that_do_not_overlap() {
     assert_eq!((step, left), (Step("a", 9), vec![Step("a", 2)]));
 }
 
+/// A script whose failures lead to a new plan.
+struct Replanning(Script);
+
+#[async_trait]
+impl Work for Replanning {
+    type Step = Step;
+    type Error = Broken;
+
+    async fn next(&self) -> Result<Next<Step>, Broken> {
+        self.0.next().await
+    }
+
+    async fn apply(&self, step: &Step) -> Result<Ensure, Broken> {
+        self.0.apply(step).await
+    }
+
+    fn lane(&self, _: &Step) -> String {
+        String::new()
+    }
+
+    fn retry(&self, _: &Broken) -> Retry {
+        Retry::Transient
+    }
+
+    fn invalidates_plan(&self, _: &Broken) -> bool {
+        true
+    }
+}
+
+#[tokio::test]
+async fn plans_again_after_a_failure_that_invalidates_the_plan() {
+    let failing = vec![Step("a", 9), Step("a", 2)];
+    let waves = [failing.clone(), failing, B.to_vec()];
+    let work = Replanning(Script(Mutex::new(waves.into()), Ensure::Updated));
+    let (_sender, stop) = watch::channel(false);
+    let timeout = Duration::from_secs(30);
+    let done = run(&work, Limits { timeout, stop }).await;
+    assert_eq!(done.expect("the third plan succeeds"), B);
+}
+
 /// One step that never ends.
 struct Endless {
     is_interruptible: bool,

@@ -1,24 +1,28 @@
-//! Applies a plan: reads the rules, performs the planner's steps, and repeats until none is left.
+//! Applies a plan: reads the rules, and gives the planner's steps to the executor until none is left.
 
-use std::time::Duration;
+use std::{fmt, mem, sync::Mutex, time::Duration};
 
+use async_trait::async_trait;
 use model::{Problem, Problems, field::Field as _};
-use planner::etcd_rbac::{
-    Config, Desired, Rules, Step, check_announced, check_cluster_version, needs_all_members, plan,
-    unobservable,
+use planner::{
+    etcd_rbac::{
+        Config, Desired, Rules, Step, check_announced, check_cluster_version, needs_all_members,
+        plan, unobservable,
+    },
+    name::NodeKey,
 };
 use runtime::{
     diagnostics::{self, HostError, ToProblem as _},
-    executor::Retry,
+    executor::{self, Ensure, Error, Limits, Next, Retry, Work},
+    mutex::held,
 };
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::{baseline::Baseline, members::Members};
 use crate::etcd_cluster::migration::is_cutover_planned;
 
 /// One round is enough, unless something else changes users or roles at the same time.
 const MAX_ROUNDS: usize = 3;
-const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 const RESUMES: &str =
     "Completed steps stay in effect, and the next apply performs the remaining ones.";
 
@@ -28,114 +32,183 @@ pub(super) struct Run<'a> {
     pub(super) baseline: Baseline,
     /// The configuration, which has the passwords.
     pub(super) config: &'a Config,
+    pub(super) progress: Mutex<Progress>,
 }
 
-enum Failure {
-    /// With the action that failed.
-    Host(String, HostError),
-    Refused(Problems),
+#[derive(Default)]
+pub(super) struct Progress {
+    waves: usize,
+    /// The waves since the last failure.
+    rounds: usize,
+    last_failure: String,
+    /// As last observed.
+    rules: Rules,
+}
+
+/// A step, for the member that reported the rules.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Request {
+    step: Step,
+    node: NodeKey,
+    /// Makes each wave distinct, so that [`MAX_ROUNDS`] limits repetitions instead of the executor.
+    wave: usize,
+}
+
+impl fmt::Display for Request {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.step.fmt(formatter)
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Failure {
+    #[error(transparent)]
+    Transient(HostError),
+    #[error("the apply cannot continue")]
+    Permanent(Problems),
+}
+
+#[async_trait]
+impl Work for Run<'_> {
+    type Step = Request;
+    type Error = Failure;
+
+    async fn next(&self) -> Result<Next<Request>, Failure> {
+        let read = self.members.read().await;
+        let (node, observed) = read.map_err(|error| self.failed("read users and roles", error))?;
+        let rounds = held(&self.progress).rounds;
+        let applied = match rounds {
+            0 => &self.baseline.applied,
+            _ => &self.desired.password_versions,
+        };
+        let differences = plan(self.desired, &observed.rules, applied);
+        let mut steps = differences.clone();
+        if rounds == 0 {
+            let announced = self.baseline.steps(self.desired);
+            steps.extend(unobservable(
+                self.desired,
+                &observed.rules,
+                &announced,
+                self.baseline.is_restored,
+            ));
+            steps.sort();
+            steps.dedup();
+        }
+        if let Some(first) = steps.first() {
+            if rounds == MAX_ROUNDS {
+                return Err(Failure::Permanent(self.not_persistent(first).into()));
+            }
+            self.check_version(first, &steps, &observed.cluster_version)?;
+            self.check(&differences).await.map_err(Failure::Permanent)?;
+        }
+        let mut progress = held(&self.progress);
+        progress.rules = observed.rules;
+        progress.rounds += 1;
+        progress.waves += 1;
+        let request = |step| Request {
+            step,
+            node: node.clone(),
+            wave: progress.waves,
+        };
+        let wave: Vec<Request> = steps.into_iter().map(request).collect();
+        Ok(Next {
+            left: wave.clone(),
+            wave,
+            blocked: Vec::new(),
+        })
+    }
+
+    async fn apply(&self, Request { step, node, .. }: &Request) -> Result<Ensure, Failure> {
+        let taken = self.members.take(node, step, self.config).await;
+        taken.map_err(|error| self.failed(&step.to_string(), error))?;
+        Ok(Ensure::Updated)
+    }
+
+    fn lane(&self, request: &Request) -> String {
+        request.node.to_string()
+    }
+
+    fn retry(&self, error: &Failure) -> Retry {
+        match error {
+            Failure::Transient(_) => Retry::Transient,
+            Failure::Permanent(_) => Retry::Permanent,
+        }
+    }
+
+    /// Another member may have to take over, and the checks must hold when the remaining steps run.
+    fn invalidates_plan(&self, error: &Failure) -> bool {
+        matches!(error, Failure::Transient(_))
+    }
+
+    fn is_interruptible(&self, _request: &Request) -> bool {
+        true
+    }
 }
 
 impl Run<'_> {
     /// Returns the rules as last observed.
     pub(super) async fn finish(&self, limit: Duration) -> Result<Rules, Problems> {
-        let mut stop = self.members.hosts.context().stop.subscribe();
-        let mut last_failure = String::new();
-        let why = tokio::select! {
-            result = timeout(limit, self.retry(&mut last_failure)) => match result {
-                Ok(result) => return result,
-                Err(_) => format!("timed out after {} s", limit.as_secs()),
-            },
-            _ = stop.wait_for(|is_stopped| *is_stopped) => "was cancelled".to_owned(),
+        let stop = &self.members.hosts.context().stop;
+        let limits = Limits {
+            timeout: limit,
+            stop: stop.subscribe(),
         };
-        Err(Problem::error(
-            format!("{}: the apply {why}", self.config.what()),
-            last_failure + RESUMES,
+        // The executor does not abort an observation at the deadline.
+        let result = timeout(limit, executor::run(self, limits)).await;
+        let progress = mem::take(&mut *held(&self.progress));
+        let why = match result {
+            Ok(Ok(_)) => return Ok(progress.rules),
+            _ if *stop.borrow() => "was cancelled".to_owned(),
+            Ok(Err(
+                Error::Observe(Failure::Permanent(problems))
+                | Error::Step {
+                    source: Failure::Permanent(problems),
+                    ..
+                },
+            )) => return Err(problems),
+            _ => format!("timed out after {} s", limit.as_secs()),
+        };
+        let summary = format!("{}: the apply {why}", self.config.what());
+        Err(Problem::error(summary, progress.last_failure + RESUMES).into())
+    }
+
+    /// Classifies a failure, and records it if the run continues.
+    fn failed(&self, action: &str, error: HostError) -> Failure {
+        if self.members.hosts.retry(&error) == Retry::Permanent {
+            let summary = format!("{}: cannot {action}", self.config.what());
+            return Failure::Permanent(error.problem(summary).into());
+        }
+        let mut progress = held(&self.progress);
+        progress.rounds = 0;
+        progress.last_failure = format!(
+            "Cannot {action}: {}\n",
+            diagnostics::sentence(&error.line())
+        );
+        Failure::Transient(error)
+    }
+
+    fn not_persistent(&self, first: &Step) -> Problem {
+        Problem::error(
+            format!("{}: the changes do not persist", self.config.what()),
+            format!(
+                "After {MAX_ROUNDS} attempts, the provider would still have to {first}. {RESUMES}"
+            ),
         )
-        .into())
+        .with_hint("Make sure that nothing else manages the users and roles of this cluster.")
     }
 
-    async fn retry(&self, last_failure: &mut String) -> Result<Rules, Problems> {
-        loop {
-            match self.converge().await {
-                Ok(rules) => return Ok(rules),
-                Err(Failure::Refused(diagnostics)) => return Err(diagnostics),
-                Err(Failure::Host(action, error)) => {
-                    if matches!(self.members.hosts.retry(&error), Retry::Permanent) {
-                        return Err(error
-                            .problem(format!("{}: cannot {action}", self.config.what()))
-                            .into());
-                    }
-                    *last_failure = format!(
-                        "Cannot {action}: {}\n",
-                        diagnostics::sentence(&error.line())
-                    );
-                }
-            }
-            sleep(RETRY_INTERVAL).await;
+    fn check_version(&self, first: &Step, steps: &[Step], version: &str) -> Result<(), Failure> {
+        let mut problems = Problems::default();
+        check_cluster_version(&self.config.what(), steps, version, &mut problems);
+        if !problems.has_errors() {
+            return Ok(());
         }
-    }
-
-    async fn converge(&self) -> Result<Rules, Failure> {
-        let (mut applied, mut rounds) = (&self.baseline.applied, 0);
-        loop {
-            let read = self.members.read().await;
-            let (key, observed) =
-                read.map_err(|error| Failure::Host("read users and roles".to_owned(), error))?;
-            let differences = plan(self.desired, &observed.rules, applied);
-            let mut steps = differences.clone();
-            if rounds == 0 {
-                let announced = self.baseline.steps(self.desired);
-                steps.extend(unobservable(
-                    self.desired,
-                    &observed.rules,
-                    &announced,
-                    self.baseline.is_restored,
-                ));
-                steps.sort();
-                steps.dedup();
-            }
-            let Some(first) = steps.first() else {
-                return Ok(observed.rules);
-            };
-            if rounds == MAX_ROUNDS {
-                let summary = format!("{}: the changes do not persist", self.config.what());
-                let detail = format!(
-                    "After {MAX_ROUNDS} attempts, the provider would still have to {first}. {RESUMES}"
-                );
-                let hint = "Make sure that \
-                     nothing else manages the users and roles of this cluster.";
-                return Err(Failure::Refused(
-                    Problem::error(summary, detail).with_hint(hint).into(),
-                ));
-            }
-            let mut problems = Problems::default();
-            check_cluster_version(
-                &self.config.what(),
-                &steps,
-                &observed.cluster_version,
-                &mut problems,
-            );
-            if problems.has_errors() {
-                if !is_cutover_planned(self.members.hosts.context(), &self.config.cluster.encode())
-                {
-                    return Err(Failure::Refused(problems));
-                }
-                // The cluster version rises a few seconds after the last old member has left.
-                let why = format!(
-                    "the cluster version stays {} until all members are up",
-                    observed.cluster_version
-                );
-                return Err(Failure::Host(first.to_string(), HostError::NotYet(why)));
-            }
-            self.check(&differences).await.map_err(Failure::Refused)?;
-            for step in &steps {
-                tracing::info!(%step, "changing users and roles");
-                let taken = self.members.take(key, step, self.config).await;
-                taken.map_err(|error| Failure::Host(step.to_string(), error))?;
-            }
-            (applied, rounds) = (&self.desired.password_versions, rounds + 1);
+        if !is_cutover_planned(self.members.hosts.context(), &self.config.cluster.encode()) {
+            return Err(Failure::Permanent(problems));
         }
+        // The cluster version rises a few seconds after the last old member has left.
+        let why = format!("the cluster version stays {version} until all members are up");
+        Err(self.failed(&first.to_string(), HostError::NotYet(why)))
     }
 
     async fn check(&self, steps: &[Step]) -> Result<(), Problems> {

@@ -4,7 +4,7 @@ mod apply;
 mod baseline;
 mod members;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
 use model::{Attr, Model as _, Path, Problem, Problems, Schema, Value, field::Field as _};
@@ -277,6 +277,7 @@ impl EtcdRbac {
                 desired: &desired,
                 baseline,
                 config: &change.config,
+                progress: Mutex::default(),
             };
             private = store(&Box::pin(run.finish(change.planned.timeouts.limit(operation))).await?);
             warnings = run.members.save().await;

@@ -114,9 +114,7 @@ fn apply_until(
             thread::sleep(Duration::from_millis(20));
             continue;
         };
-        // `etcd_rbac` has no executor, and logs its steps with another message.
-        let line = line?.replace("changing users and roles", "step done");
-        if let Some(event) = event(&line, kill).filter(|event| !READS.contains(&event.as_str())) {
+        if let Some(event) = event(&line?, kill).filter(|event| !READS.contains(&event.as_str())) {
             (last, count) = (event, count - 1);
         }
     }
