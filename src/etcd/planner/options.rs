@@ -5,17 +5,23 @@
 //! ignores names in its configuration file that its version does not know.
 
 mod chosen;
+mod config;
 pub(crate) mod found;
 mod page;
 mod token;
 mod unusable;
 mod value;
 
+use model::AttributeName;
 use semver::Version;
 
 use self::value::Value;
 pub(crate) use self::value::quote;
-pub use self::{chosen::Options, page::page};
+pub use self::{
+    chosen::Options,
+    config::{OptionAttributes, OptionsConfig},
+    page::page,
+};
 
 /// One option of etcd.
 #[derive(Clone, Copy, Debug)]
@@ -49,7 +55,7 @@ enum Source {
 
 impl EtcdOption {
     /// The attribute that sets it.
-    pub fn attribute(&self) -> Option<&'static str> {
+    fn attribute(&self) -> Option<&'static str> {
         match self.source {
             Source::Attribute(attribute) => Some(attribute),
             Source::Extra | Source::Provider => None,
@@ -57,12 +63,12 @@ impl EtcdOption {
     }
 
     /// Whether its attribute is a number rather than a string.
-    pub fn is_number(&self) -> bool {
+    fn is_number(&self) -> bool {
         matches!(self.value, Value::Number(..))
     }
 
     /// The description of its attribute.
-    pub fn description(&self) -> String {
+    fn description(&self) -> String {
         let default = self.default.unwrap_or("none").trim_matches('"');
         format!("{} Default: `{default}`.", self.about)
     }
@@ -144,8 +150,9 @@ const fn managed(name: &'static str, why: &'static str) -> EtcdOption {
 }
 
 /// The etcd options that have their own attribute.
-pub fn attributes() -> impl Iterator<Item = (&'static str, &'static EtcdOption)> {
-    let attribute = |option: &'static EtcdOption| Some((option.attribute()?, option));
+fn attributes() -> impl Iterator<Item = (AttributeName, &'static EtcdOption)> {
+    let attribute =
+        |option: &'static EtcdOption| Some((AttributeName::new(option.attribute()?), option));
     OPTIONS.iter().filter_map(attribute)
 }
 

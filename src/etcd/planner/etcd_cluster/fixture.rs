@@ -6,6 +6,7 @@ use formats::role::Role;
 use model::{Problem, Problems};
 
 use crate::{
+    config::common::Common,
     etcd_cluster::{
         change::Desired,
         lint::lint,
@@ -36,7 +37,8 @@ use crate::{
         },
         observed::Observed,
     },
-    release::version,
+    pki::trusted_roots::Roots,
+    release::{checksums::Archives, version},
 };
 
 pub(crate) use crate::fixture::{issuer, key};
@@ -49,8 +51,11 @@ pub(crate) const NOW_MS: i64 = CREATED_MS + 3_600_000;
 /// `k8s` on `members` hosts, 10.0.1.11 and so on.
 pub(crate) fn config(members: usize) -> Config {
     Config {
-        name: "k8s".to_owned(),
-        nodes: nodes(members),
+        common: Common {
+            name: "k8s".into(),
+            nodes: nodes(members).into(),
+            ..Common::default()
+        },
         ..Config::default()
     }
 }
@@ -58,14 +63,26 @@ pub(crate) fn config(members: usize) -> Config {
 /// The diagnostics for a configuration.
 pub(crate) fn problems(config: &Config) -> Vec<Problem> {
     let mut problems = Problems::default();
-    let desired = Desired::read(config, issuer(), &mut problems);
+    let desired = Desired::read(
+        config,
+        issuer(),
+        Roots::default(),
+        &Archives::default(),
+        &mut problems,
+    );
     assert_eq!(desired.is_none(), problems.has_errors());
     problems.0
 }
 
 pub(crate) fn read(config: &Config) -> Desired {
     let mut problems = Problems::default();
-    let desired = Desired::read(config, issuer(), &mut problems);
+    let desired = Desired::read(
+        config,
+        issuer(),
+        Roots::default(),
+        &Archives::default(),
+        &mut problems,
+    );
     let mut desired = desired.unwrap_or_else(|| panic!("{problems:?}"));
     desired.id = "0123456789abcdef".to_owned();
     desired

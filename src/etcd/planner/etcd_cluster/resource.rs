@@ -88,6 +88,9 @@ impl OnHosts for Desired {
 
     fn claimed_ports(&self) -> Vec<(&'static str, u16)> {
         self.ports_by_attribute()
+            .into_iter()
+            .map(|(attribute, port)| (attribute.as_str(), port))
+            .collect()
     }
 
     fn succeeding(mut self, before: &Self) -> Self {

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use super::member::UnmanagedMember;
 use crate::{
-    config::{address, node::NodeConfig},
+    config::{address, common::Common, node::NodeConfig},
     etcd_cluster::{Config, other_route},
     name::{Name, NodeKey},
     observation::facts::{EtcdFact, MemberFact},
@@ -155,18 +155,20 @@ impl UnmanagedCluster<'_> {
         let is_public = metrics
             .iter()
             .any(|(host, _)| !["127.0.0.1", "::1", "localhost"].contains(host));
-        let (options, extra_options) = configured(first.options.clone(), &version);
+
         Ok(Config {
-            name,
-            version: Some(version.to_string()),
-            nodes,
-            client_port: port("advertise-client-urls", 2379),
-            peer_port: port("initial-advertise-peer-urls", 2380),
-            metrics_port: metrics.first().map(|(_, port)| *port),
-            metrics_address: is_public.then(|| "node".to_owned()),
-            options,
-            extra_options,
-            takes_over: true,
+            common: Common {
+                name: name.into(),
+                nodes: nodes.into(),
+                ..Common::default()
+            },
+            version: version.to_string().into(),
+            client_port: port("advertise-client-urls", 2379).into(),
+            peer_port: port("initial-advertise-peer-urls", 2380).into(),
+            metrics_port: metrics.first().map(|(_, port)| *port).into(),
+            metrics_address: is_public.then_some("node").into(),
+            options: configured(first.options.clone(), &version),
+            take_over: true.into(),
             ..Config::default()
         })
     }
@@ -250,19 +252,30 @@ mod tests {
     fn the_configuration_preserves_names_urls_and_options() {
         let found = [1, 2, 3, 3].map(|id| member(7, id, "3.5.21"));
         let config = clusters(&found)[0].config().expect("a complete cluster");
-        assert_eq!((&*config.name, config.peer_port), ("k8s", Some(2480)));
-        assert_eq!(config.nodes.keys().collect::<Vec<_>>(), ["0", "1", "2"]);
-        let node = &config.nodes["0"];
+        assert_eq!(
+            (config.common.name.as_deref(), config.peer_port.cloned()),
+            (Some("k8s"), Some(2480))
+        );
+        assert_eq!(
+            config.common.nodes.keys().collect::<Vec<_>>(),
+            ["0", "1", "2"]
+        );
+        let node = &config.common.nodes["0"];
         assert_eq!(
             (node.address.as_deref(), node.advertise.as_deref()),
             (Some("10.0.1.1"), Some("e1.example"))
         );
         assert_eq!(
-            format!("{:?}", config.options),
-            r#"{"auto_compaction_retention": "0", "snapshot_count": "100000"}"#
+            config.options.attributes,
+            [
+                ("auto_compaction_retention", "0"),
+                ("snapshot_count", "100000")
+            ]
+            .into_iter()
+            .collect()
         );
         assert_eq!(
-            format!("{:?}", config.extra_options),
+            format!("{:?}", config.options.extra_options.to_map()),
             r#"{"log-outputs": "stdout", "max-wals": "7"}"#
         );
     }

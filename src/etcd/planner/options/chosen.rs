@@ -3,10 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::{AttributeName, Path, Problems};
 use semver::Version;
 
-use super::{EtcdOption, NUMBER, OPTIONS, Source, attributes, find, quote};
+use super::{
+    EtcdOption, NUMBER, OPTIONS, Source, attributes,
+    config::{OptionAttributes, OptionsConfig},
+    find, quote,
+};
 use crate::config::suggestion::nearest;
 
 /// A cluster's non-default options by name, as literals of the configuration file.
@@ -15,21 +19,16 @@ pub struct Options(BTreeMap<&'static str, String>);
 
 impl Options {
     /// Validates the option attributes and `extra_options`, and collects their problems.
-    pub(crate) fn read(
-        given: &BTreeMap<&'static str, String>,
-        extra: &BTreeMap<String, String>,
-        version: &Version,
-        problems: &mut Problems,
-    ) -> Self {
+    pub(crate) fn read(config: &OptionsConfig, version: &Version, problems: &mut Problems) -> Self {
         let mut options = Self::default();
         let already = problems.0.len();
         for (attribute, option) in attributes() {
-            if let Some(text) = given.get(attribute) {
-                options.take(option, &[attribute], text, problems);
+            if let Some(text) = config.attributes.get(attribute) {
+                options.take(option, attribute.into(), attribute.as_str(), text, problems);
             }
         }
         let mut taken = BTreeMap::new();
-        for (name, text) in extra {
+        for (name, text) in config.extra_options.entries() {
             if name == "feature-gates" {
                 for gate in text.split(',') {
                     let (gate, text) = gate.split_once('=').unwrap_or((gate, ""));
@@ -48,7 +47,7 @@ impl Options {
         }
         // Check combinations only if each value is valid.
         if problems.0.len() == already {
-            options.check_combinations(given, problems);
+            options.check_combinations(&config.attributes, problems);
         }
         options
     }
@@ -63,9 +62,9 @@ impl Options {
         taken: &mut BTreeMap<&'static str, &'a str>,
         problems: &mut Problems,
     ) {
-        let place = ["extra_options", key];
+        let place = OptionsConfig::EXTRA_OPTIONS.key(key);
         let Some(option) = find(name) else {
-            problems.error(&place, "Unknown option", unknown(name, version));
+            problems.error(place, "Unknown option", unknown(name, version));
             return;
         };
         let why = match option.source {
@@ -77,30 +76,30 @@ impl Options {
                     let detail = format!(
                         "etcd {version} does not support {name}, which was added in 3.{since}."
                     );
-                    problems.error(&place, "Option requires a later etcd version", detail);
+                    problems.error(place, "Option requires a later etcd version", detail);
                     return;
                 }
                 if let Some(other) = taken.insert(option.name, key) {
                     let detail = format!("{other} and {key} both set {}.", option.name);
-                    problems.error(&place, "Duplicate option", detail);
+                    problems.error(place, "Duplicate option", detail);
                     return;
                 }
-                return self.take(option, &place, text, problems);
+                return self.take(option, place, key, text, problems);
             }
         };
         let detail = format!("{name}: {why}.");
-        problems.error(&place, "Option is set by the provider", detail);
+        problems.error(place, "Option is set by the provider", detail);
     }
 
     fn take(
         &mut self,
         option: &'static EtcdOption,
-        place: &[&str],
+        place: Path,
+        name: &str,
         text: &str,
         problems: &mut Problems,
     ) {
         let Some(literal) = option.value.literal(text) else {
-            let name = place.last().unwrap_or(&option.name);
             let detail = format!(
                 "{name} = \"{text}\" is not {}. {}",
                 option.value.describe(),
@@ -127,18 +126,16 @@ impl Options {
     }
 
     /// Checks the constraints between options, and etcd's recommendations.
-    fn check_combinations(&self, given: &BTreeMap<&'static str, String>, problems: &mut Problems) {
+    fn check_combinations(&self, given: &OptionAttributes, problems: &mut Problems) {
         let heartbeat = self.number("heartbeat-interval");
         let election = self.number("election-timeout");
         if election < 5 * heartbeat {
-            let is_given = |attribute| given.contains_key(attribute);
-            let place = if is_given("heartbeat_interval_ms") && !is_given("election_timeout_ms") {
-                "heartbeat_interval_ms"
-            } else {
-                "election_timeout_ms"
-            };
+            let mut candidates = ["election-timeout", "heartbeat-interval"]
+                .map(attribute_of)
+                .into_iter();
+            let place = candidates.find(|attribute| given.get(*attribute).is_some());
             problems.error(
-                &[place],
+                place.map_or(Path::NONE, Path::from),
                 "Election timeout too short",
                 format!(
                     "election_timeout_ms is {election}. With a heartbeat interval of {heartbeat} \
@@ -150,7 +147,7 @@ impl Options {
         let retention = self.get("auto-compaction-retention").trim_matches('"');
         if self.get("auto-compaction-mode") == "revision" && retention.parse::<u32>().is_err() {
             problems.error(
-                &["auto_compaction_retention"],
+                attribute_of("auto-compaction-retention"),
                 "Invalid value",
                 format!(
                     "In mode \"revision\", the retention must be a number of revisions, not \
@@ -160,7 +157,7 @@ impl Options {
         }
         if self.number("quota-backend-bytes") > 8 << 30 {
             problems.warning(
-                &["quota_backend_bytes"],
+                attribute_of("quota-backend-bytes"),
                 "Large quota",
                 "etcd recommends at most 8 GiB, because restarts and restores read the whole \
                  database.",
@@ -234,6 +231,12 @@ impl Options {
         lines.extend(last);
         lines
     }
+}
+
+/// Panics unless the option has its own attribute.
+fn attribute_of(name: &str) -> AttributeName {
+    let found = attributes().find(|(_, option)| option.name == name);
+    found.expect("an option with an attribute").0
 }
 
 fn unknown(name: &str, version: &Version) -> String {

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::{Attr, Problems};
 use semver::Version;
 
-use super::{Options, attributes, find, value::Value};
+use super::{Options, attributes, config::OptionsConfig, find, value::Value};
 use crate::config::duration;
 
 /// The option that serves the v3 API as JSON over HTTP. etcd enables it by default.
@@ -80,20 +80,29 @@ pub(crate) fn is_switched_off(name: &str, value: &str) -> bool {
 }
 
 /// The attributes and `extra_options` that preserve these options, as far as a configuration can.
-pub(crate) fn configured(
-    options: Texts,
-    version: &Version,
-) -> (BTreeMap<&'static str, String>, Texts) {
+pub(crate) fn configured(options: Texts, version: &Version) -> OptionsConfig {
     let mut options = with_defaults(options, version);
     let given = attributes().filter_map(|(attribute, option)| {
         let value = options.remove(option.name)?;
-        (option.value.literal(&value).as_deref() != option.default).then_some((attribute, value))
+        (option.value.literal(&value).as_deref() != option.default)
+            .then_some((attribute.as_str(), value))
     });
     let given = given.collect();
     options.retain(|name, value| {
-        let (alone, mut problems) = ([(name.clone(), value.clone())].into(), Problems::default());
-        Options::read(&BTreeMap::new(), &alone, version, &mut problems).check_use(&mut problems);
+        let alone = OptionsConfig {
+            extra_options: [(name, value.clone())].into_iter().collect(),
+            ..OptionsConfig::default()
+        };
+        let mut problems = Problems::default();
+        Options::read(&alone, version, &mut problems).check_use(&mut problems);
         !problems.has_errors() && !is_switched_off(name, value)
     });
-    (given, options)
+    OptionsConfig {
+        attributes: given,
+        extra_options: if options.is_empty() {
+            Attr::Null
+        } else {
+            options.into_iter().collect()
+        },
+    }
 }

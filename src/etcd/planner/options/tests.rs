@@ -1,4 +1,4 @@
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use model::Problems;
 
@@ -16,14 +16,12 @@ fn attributes(given: &[(&'static str, &str)]) -> Vec<String> {
 
 fn read(version: &str, given: &[(&'static str, &str)], extra: &[(&str, &str)]) -> Vec<String> {
     let version = Version::parse(version).expect("a version");
-    let given = given
-        .iter()
-        .map(|(name, value)| (*name, (*value).to_owned()));
-    let extra = extra
-        .iter()
-        .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    let config = OptionsConfig {
+        attributes: given.iter().copied().collect(),
+        extra_options: extra.iter().copied().collect(),
+    };
     let mut problems = Problems::default();
-    let options = Options::read(&given.collect(), &extra.collect(), &version, &mut problems);
+    let options = Options::read(&config, &version, &mut problems);
     let defaults = Options::default().in_file(&version, &[]);
     let mut lines = options.in_file(&version, &[]);
     lines.retain(|line| !defaults.contains(line));
@@ -148,8 +146,11 @@ fn refuses_what_the_provider_sets_itself() {
 fn rejects_an_unknown_option_with_a_suggestion() {
     let version = crate::release::version::default_version();
     let mut problems = Problems::default();
-    let options = BTreeMap::from([("max-request-byte".to_owned(), "1".to_owned())]);
-    let read = Options::read(&BTreeMap::new(), &options, &version, &mut problems);
+    let options = OptionsConfig {
+        extra_options: [("max-request-byte", "1")].into_iter().collect(),
+        ..OptionsConfig::default()
+    };
+    let read = Options::read(&options, &version, &mut problems);
     assert_eq!(read, Options::default());
     let problem = &problems.0[0];
     assert!(problem.is_error());

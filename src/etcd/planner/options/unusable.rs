@@ -3,7 +3,7 @@
 use model::Problems;
 use semver::Version;
 
-use super::{Options, Source, find, token::Token};
+use super::{Options, Source, config::OptionsConfig, find, token::Token};
 
 /// The suite that members need for TLS 1.2: HTTP/2 requires AES-128-GCM, and the keys are ECDSA.
 const NEEDED_SUITE: &str = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
@@ -15,7 +15,7 @@ impl Options {
             let (name, first) = (option.name, Version::new(3, 5, option.first_patch));
             if *version < first {
                 problems.error(
-                    &["extra_options", name],
+                    OptionsConfig::EXTRA_OPTIONS.key(name),
                     "Option requires a later etcd version",
                     format!(
                         "etcd {version} ignores {name} in its configuration file. Set version to {first} or later, or \
@@ -77,7 +77,7 @@ impl Options {
     /// Reports each unusable value at its key in `extra_options`.
     pub(crate) fn check_use(&self, problems: &mut Problems) {
         let mut refuse = |name: &str, summary: &str, detail: String| {
-            problems.error(&["extra_options", name], summary, detail);
+            problems.error(OptionsConfig::EXTRA_OPTIONS.key(name), summary, detail);
         };
         for (name, literal) in self.chosen() {
             let Some(option) = find(name).filter(|option| option.source == Source::Extra) else {

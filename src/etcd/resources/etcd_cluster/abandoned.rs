@@ -4,11 +4,13 @@
 use std::sync::Arc;
 
 use host::proto::Consumer;
-use model::{Path, Problems, Value, json};
-use planner::etcd_cluster::{self, Desired, Observed, names};
-use runtime::config::timeouts;
+use model::{Model as _, Path, Problems, json};
+use planner::{
+    config::timeouts::Operation,
+    etcd_cluster::{self, Config, Desired, Observed, names},
+};
 
-use super::{EtcdCluster, certify, observe, schema};
+use super::{EtcdCluster, certify, observe};
 use crate::{
     context::Context,
     lifecycle::{deletion, import},
@@ -17,12 +19,14 @@ use crate::{
 };
 
 /// Reconstructs a cluster's configuration and hosts from its registration at the CA.
-fn registered(context: &Arc<Context>, consumer: &Consumer) -> Option<(Value, Target<Desired>)> {
+fn registered(context: &Arc<Context>, consumer: &Consumer) -> Option<(Config, Target<Desired>)> {
     let record = serde_json::from_str(&consumer.record).ok()?;
-    let mut state = json::from_json(&record, &schema::schema().block.ty()).ok()?;
-    state.set("id", Value::string(&consumer.id));
+    let mut state = json::from_json(&record, &Config::block().ty()).ok()?;
+
     import::reset_ssh_settings(&mut state);
-    let target = Target::read::<EtcdCluster>(context, &state).ok()?;
+    let mut state = Config::of(&state);
+    state.common.id = consumer.id.as_str().into();
+    let target = Target::read::<EtcdCluster>(context, &state.to_value()).ok()?;
     Some((state, target))
 }
 
@@ -40,7 +44,7 @@ pub(crate) async fn has_left(context: &Arc<Context>, consumer: &Consumer) -> boo
     let Some((state, target)) = registered(context, consumer) else {
         return false;
     };
-    let limit = timeouts::limit(&state, "read");
+    let limit = state.common.timeouts.limit(Operation::Read);
     let (facts, _) = observe::all(&target.hosts, &target.desired, limit, false).await;
     etcd_cluster::has_left(&target.desired, &Observed::of(facts))
 }
@@ -54,7 +58,7 @@ pub(crate) async fn remove_unfinished(
 ) -> Option<Problems> {
     let (mut state, target) = registered(context, consumer)?;
     // Members that are down may have had quorum without recording it, so their data is only ever moved aside.
-    state.set("delete_data", Value::Bool(false));
+    state.common.delete_data = false.into();
     let Target { hosts, desired, .. } = &target;
     let observed = abandoned(hosts, desired, &state).await?;
     let owner = names::owner(&desired.name);
@@ -66,8 +70,8 @@ pub(crate) async fn remove_unfinished(
         locked.release().await;
         return None;
     }
-    let limit = timeouts::limit(&state, "delete");
-    let mut diagnostics = deletion::remove(hosts, &state, &owner, limit, "").await;
+    let limit = state.common.timeouts.limit(Operation::Delete);
+    let mut diagnostics = deletion::remove(hosts, &state.to_value(), &owner, limit, "").await;
     locked.release().await;
     if !diagnostics.has_errors() {
         diagnostics.extend(certify::forget(ca, desired).await);
@@ -77,8 +81,8 @@ pub(crate) async fn remove_unfinished(
 }
 
 /// The observed state of a cluster, if all hosts responded and its creation is unfinished and never reached quorum.
-async fn abandoned(hosts: &Hosts, desired: &Desired, state: &Value) -> Option<Observed> {
-    let limit = timeouts::limit(state, "read");
+async fn abandoned(hosts: &Hosts, desired: &Desired, state: &Config) -> Option<Observed> {
+    let limit = state.common.timeouts.limit(Operation::Read);
     let (facts, _) = observe::all(hosts, desired, limit, false).await;
     let observed = Observed::of(facts);
     etcd_cluster::is_abandoned(desired, &observed).then_some(observed)

@@ -2,9 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use model::{Path, Problems, Value};
+use model::{Model as _, Path, Problems};
 use planner::{
-    etcd_cluster::{Desired, Observed, Plan, View, plan},
+    config::{cluster_handle::ClusterHandle, timeouts::Operation},
+    etcd_cluster::{Config, Desired, Observed, Plan, View, plan},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
 };
 use runtime::{
@@ -44,8 +45,8 @@ pub(super) fn note_cutover(context: &Context, desired: &Desired) {
 }
 
 /// Whether this run removes the old members of the cluster in another resource's `cluster` argument.
-pub(crate) fn is_cutover_planned(context: &Context, cluster: &Value) -> bool {
-    let id = cluster.get("id").as_str();
+pub(crate) fn is_cutover_planned(context: &Context, cluster: &ClusterHandle) -> bool {
+    let id = cluster.id.known();
     id.is_some_and(|id| context.names.has(When::Planned, &cutover(id)))
 }
 
@@ -103,9 +104,10 @@ pub(super) async fn plan_withdrawal(target: &Target<Desired>) -> Problems {
 pub(super) async fn withdraw(
     context: &Arc<Context>,
     target: &Target<Desired>,
-    state: &Value,
+    state: &Config,
 ) -> Result<Problems, Problems> {
-    let (desired, observed, plan) = withdrawal(target, timeouts::limit(state, "read")).await?;
+    let (desired, observed, plan) =
+        withdrawal(target, state.common.timeouts.limit(Operation::Read)).await?;
     if plan.steps.is_empty() {
         return Ok(Problems::new());
     }
@@ -118,11 +120,11 @@ pub(super) async fn withdraw(
         desired: &desired,
         locked: &locked,
         view: View::of(desired.clone(), observed),
-        config: state,
+        config: &state.to_value(),
         announced: Some(plan.consent()),
         is_partial: false,
     };
-    let limits = timeouts::limits(context, state, "delete");
+    let limits = timeouts::limits(context, &state.to_value(), "delete");
     let result = Box::pin(work::converge_once(&job, limits)).await;
     locked.release().await;
     result.map_err(|error| diagnostics::run(&what, &error, NOTHING_DESTROYED))?;

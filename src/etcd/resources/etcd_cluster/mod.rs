@@ -12,7 +12,6 @@ mod peer_probe;
 mod questions;
 mod restore_plan;
 pub(crate) mod restored;
-mod schema;
 mod state;
 mod takeover;
 pub(crate) mod unused;
@@ -22,9 +21,9 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
-use model::{Problems, Schema, Value};
+use model::{Attr, AttributeName, Model as _, Problems, Schema, Value, field::Field as _};
 use planner::{
-    etcd_cluster::{Answers, Desired, View, names},
+    etcd_cluster::{Answers, Config, Desired, View, names},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
     observation::observed::Observed,
@@ -45,73 +44,87 @@ use crate::{
 
 pub(crate) struct EtcdCluster;
 
+fn edit(values: &mut Value, change: impl FnOnce(&mut Config)) {
+    let mut config = Config::of(values);
+    change(&mut config);
+    *values = config.to_value();
+}
+
 #[async_trait]
 impl Kind for EtcdCluster {
     type Desired = Desired;
 
     const DERIVED: &'static [&'static str] = &[
-        "members",
-        "endpoints",
-        "endpoints_joined",
-        "client_certificate",
-        "cluster",
+        Config::MEMBERS.as_str(),
+        Config::ENDPOINTS.as_str(),
+        Config::ENDPOINTS_JOINED.as_str(),
+        Config::CLIENT_CERTIFICATE.as_str(),
+        Config::CLUSTER.as_str(),
     ];
 
     const POSSIBLE_EFFECT: &'static str = "restart the members, one at a time";
 
     fn schema() -> Schema {
-        schema::schema()
+        Config::schema()
     }
 
     fn read(values: &Value, archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
-        config::read(values, archives, diagnostics)
+        config::read(
+            &Config::from_value(values, diagnostics),
+            archives,
+            diagnostics,
+        )
     }
 
     fn unknown(values: &Value) -> Vec<&'static str> {
-        config::unknown(values)
+        Config::of(values)
+            .unknown()
+            .into_iter()
+            .map(AttributeName::as_str)
+            .collect()
     }
 
     fn complete(change: &Change, planned: &mut Value, archives: &Archives) {
-        config::complete(change, planned, archives);
+        let (prior, config) = (Config::of(&change.prior), Config::of(&change.config));
+        edit(planned, |planned| {
+            planned.complete(&prior, &config, archives)
+        });
     }
 
     fn check(values: &Value, archives: &Archives) -> Problems {
-        let mut problems = config::check_pins(values, archives);
-        problems.extend(final_snapshot::check(&model::field::Field::decode(
-            values.get("final_snapshot"),
-            &mut Problems::new(),
-        )));
-        problems.extend(restore::point_in_time::check(
-            &<planner::backup::RestoreConfig as model::Model>::of(values.get("restore")),
-        ));
+        let config = Config::of(values);
+        let mut problems = config.check_pins(archives);
+        problems.extend(final_snapshot::check(&config.final_snapshot));
+        problems.extend(restore::point_in_time::check(&config.restore.or_default()));
         problems
     }
 
     fn check_change(prior: &Value, planned: &Value) -> Problems {
         restore::check_change(
-            &<planner::backup::RestoreConfig as model::Model>::of(prior.get("restore")),
-            &<planner::backup::RestoreConfig as model::Model>::of(planned.get("restore")),
+            &Config::of(prior).restore.or_default(),
+            &Config::of(planned).restore.or_default(),
         )
     }
 
     fn reserve(context: &Context, planned: &Value, _read: &Read<Desired>) -> Problems {
+        let planned = &Config::of(planned);
         unused::note(context, planned);
         restored::note(context, planned);
         Problems::new()
     }
 
     fn set_derived(state: &mut Value, desired: &Desired) {
-        state::set_derived(state, desired);
+        edit(state, |state| state::set_derived(state, desired));
     }
 
     fn drop_outdated(state: &mut Value) {
-        if state::is_outdated(state) {
-            state.set("cluster", Value::Null);
+        if state::is_outdated(&Config::of(state)) {
+            edit(state, |state| state.cluster = Attr::Null);
         }
     }
 
     fn set_observed(state: &mut Value, desired: &Desired, observed: &Observed) {
-        state::set_observed(state, desired, observed);
+        edit(state, |state| state::set_observed(state, desired, observed));
     }
 
     fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
@@ -149,6 +162,7 @@ impl Kind for EtcdCluster {
         config: &Value,
         diagnostics: &mut Problems,
     ) {
+        let config = &Config::of(config);
         questions::query(target, stage, view, diagnostics).await;
         takeover::query(target, stage, view).await;
         migration::query(target, stage, view).await;
@@ -168,7 +182,9 @@ impl Kind for EtcdCluster {
         if let Some((name, _)) = &view.answers.backup
             && !view.answers.is_backup_moving
         {
-            planned.set(config::RESTORED, Value::string(name));
+            edit(planned, |planned| {
+                planned.restored_from = name.as_str().into()
+            });
         }
     }
 
@@ -210,10 +226,7 @@ impl Kind for EtcdCluster {
     }
 
     fn check_removal(state: &Value) -> Problems {
-        final_snapshot::check_removal(&model::field::Field::decode(
-            state.get("final_snapshot"),
-            &mut Problems::new(),
-        ))
+        final_snapshot::check_removal(&Config::of(state).final_snapshot)
     }
 
     async fn plan_removal(_context: &Arc<Context>, target: &Target<Desired>) -> Problems {
@@ -230,14 +243,9 @@ impl Kind for EtcdCluster {
     ) -> Result<Problems, Problems> {
         if target.desired.is_migrating() {
             // The old members keep the data, so no final snapshot is needed.
-            return migration::withdraw(context, target, state).await;
+            return migration::withdraw(context, target, &Config::of(state)).await;
         }
-        final_snapshot::take(
-            target,
-            &model::field::Field::decode(state.get("final_snapshot"), &mut Problems::new()),
-            state,
-        )
-        .await
+        final_snapshot::take(target, &Config::of(state).final_snapshot, state).await
     }
 
     /// A previous CA must forget the cluster's name. A CA on new hosts may have been restored from a backup that lacks
@@ -247,7 +255,9 @@ impl Kind for EtcdCluster {
         target: &Target<Desired>,
         prior: &Value,
     ) -> Problems {
-        let Some(handle) = issuer_handle::read(prior.get("issuer"), &mut Problems::new()) else {
+        let Some(handle) =
+            issuer_handle::read(&Config::of(prior).issuer.encode(), &mut Problems::new())
+        else {
             return Problems::new();
         };
         if handle.issuer == target.desired.issuer {

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use host::proto::ObserveRequest;
-use model::{Path, Problem, Problems};
+use model::{Problem, Problems};
 use planner::{
-    etcd_cluster::{
-        self as cluster, Answers, Desired, Observed, Registered, View, leftovers, names,
-    },
+    etcd_cluster as cluster,
+    etcd_cluster::{Answers, Config, Desired, Observed, Registered, View, leftovers, names},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
     observation::facts::Fact,
@@ -91,7 +90,7 @@ async fn registered(target: &Target<Desired>, diagnostics: &mut Problems) -> Opt
             let warning = Problem::warning(format!("The CA {} is unreachable", desired.issuer.name), format!("{} Until it responds, no certificate can be issued and the apply will fail.", diagnostics::sentence(&why))).with_hint("Check \
                      that issuer refers to a CA that has been applied, and is not a placeholder such as \
                      mock_outputs.");
-            diagnostics.push(warning.at(Path::attribute("issuer")));
+            diagnostics.push(warning.at(Config::ISSUER));
             None
         })
 }
@@ -210,7 +209,7 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Prob
                 let warning = Problem::warning(format!("Only the mirror's checksum verifies {file}"), "This provider version does not know the SHA-256 of the archive, so it trusts the \
                          mirror's checksum file.").with_hint(format!("Write a line with the SHA-256 that the project \
                          publishes and {file} to a file, and set download {{ sha256sums = … }} to it."));
-                diagnostics.push(warning.at(Path::attribute("version")));
+                diagnostics.push(warning.at(Config::VERSION));
             }
             continue;
         };
@@ -230,6 +229,6 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Prob
                 detail,
             ),
         };
-        diagnostics.push(diagnostic.with_hint(hint).at(Path::attribute("version")));
+        diagnostics.push(diagnostic.with_hint(hint).at(Config::VERSION));
     }
 }

@@ -1,8 +1,11 @@
 //! Finds the backup that a plan restores, and describes what it returns.
 
-use model::{Path, Problem, Problems, Value};
+use model::{Problem, Problems};
 use planner::{
-    etcd_cluster::{RestoredAccess, View, backup_in_progress, is_restore_pending, scope_of},
+    backup::RestoreConfig,
+    etcd_cluster::{
+        Config, RestoredAccess, View, backup_in_progress, is_restore_pending, scope_of,
+    },
     lifecycle::check::Stage,
     timestamp::rfc3339,
 };
@@ -12,7 +15,7 @@ use crate::restore::{self, Backup, Subject, point_in_time::is_moving};
 pub(super) async fn query(
     stage: Stage,
     view: &mut View,
-    config: &Value,
+    config: &Config,
     diagnostics: &mut Problems,
 ) {
     let Some(restore) = &view.desired.restore else {
@@ -21,7 +24,7 @@ pub(super) async fn query(
     let is_new = matches!(stage, Stage::PlanCreation | Stage::Creation);
     let (name, place) = (
         &view.desired.name,
-        Path::attribute("restore").member("from"),
+        Config::RESTORE.member(RestoreConfig::FROM),
     );
     let in_progress = backup_in_progress(&view.desired, &view.observed);
     if !is_new && (restore.trigger.is_none() || view.desired.change.is_restore_applied) {
@@ -33,7 +36,7 @@ pub(super) async fn query(
         diagnostics.push(
             Problem::warning(format!("Cluster {name} will not be restored again"), detail)
                 .with_hint(hint)
-                .at(Path::attribute("restore").member("trigger")),
+                .at(Config::RESTORE.member(RestoreConfig::TRIGGER)),
         );
         view.answers.backup = Some((in_progress.unwrap_or_else(|| restore.from.clone()), None));
         return;
@@ -55,14 +58,9 @@ pub(super) async fn query(
         return;
     }
 
+    let block = config.restore.or_default();
     let chosen = in_progress.unwrap_or_else(|| restore.from.clone());
-    let found = match restore::find(
-        &<planner::backup::RestoreConfig as model::Model>::of(config.get("restore")),
-        Subject::cluster(&view.desired),
-        &chosen,
-    )
-    .await
-    {
+    let found = match restore::find(&block, Subject::cluster(&view.desired), &chosen).await {
         Ok(found) => found,
         // The apply that creates a cluster may also create its backup. An existing cluster must not be stopped for a missing one.
         Err(error) => {
@@ -72,10 +70,7 @@ pub(super) async fn query(
         }
     };
     // A creation resolves it before its first step, and an update in the step that restores.
-    view.answers.is_backup_moving = is_moving(
-        &<planner::backup::RestoreConfig as model::Model>::of(config.get("restore")),
-        &chosen,
-    ) && stage != Stage::Creation;
+    view.answers.is_backup_moving = is_moving(&block, &chosen) && stage != Stage::Creation;
     if is_new {
         let of_snapshot = found.manifest.iter().flat_map(|manifest| &manifest.revoked);
         let revoked = of_snapshot

@@ -73,9 +73,9 @@ impl Authorities {
     /// # Errors
     /// A sentence that explains why that CA cannot be taken over.
     pub(super) fn adoption(&self, config: &Config) -> Result<Option<Adoption<'_>>, String> {
-        let port = format!(":{}", config.client_port.unwrap_or(2379));
+        let port = format!(":{}", config.client_port.cloned().unwrap_or(2379));
         let is_of_cluster = |member: &&Certificates| {
-            let mut nodes = config.nodes.values();
+            let mut nodes = config.common.nodes.values();
             nodes.any(|node| node.host == member.host)
                 && member.client_url.trim_end_matches('/').ends_with(&port)
         };
@@ -94,11 +94,14 @@ impl Authorities {
         if !active.facts.obstacle.is_empty() {
             return Err(format!(
                 "cluster {} gets a new CA, because {} on {} cannot be taken over: {}",
-                config.name, active.unit, active.host, active.facts.obstacle
+                config.common.name.or_default(),
+                active.unit,
+                active.host,
+                active.facts.obstacle
             ));
         }
         let mut node_sans: Vec<(String, BTreeSet<String>)> = Vec::new();
-        for (key, node) in &config.nodes {
+        for (key, node) in &config.common.nodes.entries {
             let own = members.iter().filter(|member| member.host == node.host);
             let names = own.flat_map(|member| &member.server_names);
             let names = names.filter(|name| is_additional(name, node)).cloned();
@@ -123,7 +126,10 @@ impl Authorities {
         unread.map_or(Ok(()), |ca| {
             Err(format!(
                 "cluster {} gets a new CA. {} on {} may be its current one, but cannot be read: {}",
-                config.name, ca.unit, ca.host, ca.facts.obstacle
+                config.common.name.or_default(),
+                ca.unit,
+                ca.host,
+                ca.facts.obstacle
             ))
         })
     }
@@ -176,14 +182,18 @@ impl Adoption<'_> {
     pub(super) fn values(&self, name: &str, config: &Config) -> Value {
         let mut unused = (1_u32..).map(|number| format!("ca{number}"));
         let mut key_of = |ca: &UnmanagedCa| {
-            let member = config.nodes.iter().find(|(_, node)| node.host == ca.host);
+            let member = config
+                .common
+                .nodes
+                .iter()
+                .find(|(_, node)| node.host == ca.host);
             let key = member.map(|(key, _)| key.clone());
-            key.or_else(|| unused.find(|key| !config.nodes.contains_key(key)))
+            key.or_else(|| unused.find(|key| !config.common.nodes.contains_key(key)))
                 .unwrap_or_default()
         };
         let keys: Vec<String> = self.nodes.iter().copied().map(&mut key_of).collect();
         let nodes = keys.iter().zip(&self.nodes).map(|(key, ca)| {
-            let member = config.nodes.get(key);
+            let member = config.common.nodes.get(key);
             let address = member.and_then(|node| node.address.as_deref());
             let node = [
                 ("host", Value::string(&ca.host)),

@@ -1,7 +1,7 @@
 //! Generates the resources that take over an unmanaged cluster. They have no ID and need no import block.
 
-use model::Value;
-use planner::{config::node::NodeConfig, etcd_cluster::Config, options};
+use model::{Model as _, Value};
+use planner::{config::node::NodeConfig, etcd_cluster::Config};
 
 use super::authorities::Adoption;
 use crate::recorded::{Recorded, hosts_in};
@@ -13,22 +13,22 @@ pub(super) fn add_resources(
     adoption: Option<&Adoption<'_>>,
     all: &mut Vec<Recorded>,
 ) {
-    let Some((key, first)) = config.nodes.first_key_value() else {
+    let Some((key, first)) = config.common.nodes.first_key_value() else {
         return;
     };
     let is_its_ca =
         |resource: &Recorded| adoption.is_some_and(|adoption| adoption.is_done_by(resource));
-    let (mut name, mut number) = (config.name.clone(), 1);
+    let (mut name, mut number) = (config.common.name.or_default(), 1);
     while all.iter().any(|other| {
         other.name == name
             && !is_its_ca(other)
             && other
                 .hosts
                 .iter()
-                .any(|host| config.nodes.values().any(|node| node.host == *host))
+                .any(|host| config.common.nodes.values().any(|node| node.host == *host))
     }) {
         number += 1;
-        name = format!("{}-{number}", config.name);
+        name = format!("{}-{number}", config.common.name.or_default());
     }
     // The previous tool may run step-ca on this host, with the default unit name and port.
     let mut port = 9001;
@@ -53,53 +53,16 @@ pub(super) fn add_resources(
             ("active_node", Value::string(key)),
         ])
     });
-    let integer = |number: Option<i64>| number.map_or(Value::Null, Value::integer);
-    let mut cluster = Value::object([
-        ("name", Value::string(&name)),
-        ("version", Value::optional_string(config.version.as_deref())),
-        ("issuer", ca.clone()),
-        ("take_over", Value::Bool(true)),
-        (
-            "nodes",
-            Value::object(
-                config
-                    .nodes
-                    .iter()
-                    .map(|(key, one)| (key.as_str(), node(one))),
-            ),
-        ),
-        ("client_port", integer(config.client_port)),
-        ("peer_port", integer(config.peer_port)),
-        ("metrics_port", integer(config.metrics_port)),
-        (
-            "metrics_address",
-            Value::optional_string(config.metrics_address.as_deref()),
-        ),
-    ]);
-    for (attribute, option) in options::attributes() {
-        let Some(text) = config.options.get(attribute) else {
-            continue;
-        };
-        cluster.set(
-            attribute,
-            if option.is_number() {
-                integer(text.parse().ok())
-            } else {
-                Value::string(text)
-            },
-        );
-    }
+    let mut named = config.clone();
+    named.common.name = name.as_str().into();
+    let mut cluster = named.to_value();
+    // The CA's arguments stand in for its handle, and become a reference to it.
+    cluster.set(Config::ISSUER.as_str(), ca.clone());
     if let Some(adoption) = adoption {
         adoption.keep_clients(&mut cluster);
     }
-    if !config.extra_options.is_empty() {
-        let extra = config.extra_options.iter();
-        cluster.set(
-            "extra_options",
-            Value::object(extra.map(|(name, text)| (name.as_str(), Value::string(text)))),
-        );
-    }
     let hosts = config
+        .common
         .nodes
         .values()
         .map(|node| node.host.clone())

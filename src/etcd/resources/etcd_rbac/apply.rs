@@ -203,7 +203,7 @@ impl Run<'_> {
         if !problems.has_errors() {
             return Ok(());
         }
-        if !is_cutover_planned(self.members.hosts.context(), &self.config.cluster.encode()) {
+        if !is_cutover_planned(self.members.hosts.context(), &self.config.cluster.or_default()) {
             return Err(Failure::Permanent(problems));
         }
         // The cluster version rises a few seconds after the last old member has left.

@@ -204,13 +204,13 @@ impl EtcdRbac {
         Baseline::of(
             change,
             ready(&self.0.get())
-                .is_ok_and(|context| is_restored(&context, &change.config.cluster.encode())),
+                .is_ok_and(|context| is_restored(&context, &change.config.cluster.or_default())),
         )
     }
 
     fn has_no_clients(&self, values: &Config) -> bool {
         ready(&self.0.get())
-            .is_ok_and(|context| unused::is_unused(&context, &values.cluster.encode()))
+            .is_ok_and(|context| unused::is_unused(&context, &values.cluster.or_default()))
     }
 
     /// Reports which clients lose access. The cluster is asked for its version, and before a creation, which no refresh
@@ -239,7 +239,7 @@ impl EtcdRbac {
         let steps = plan(desired, rules, &baseline.applied);
         if let Some(observed) = &observed
             && !ready(&self.0.get())
-                .is_ok_and(|context| is_cutover_planned(&context, &values.cluster.encode()))
+                .is_ok_and(|context| is_cutover_planned(&context, &values.cluster.or_default()))
         {
             check_cluster_version(&what, &steps, &observed.cluster_version, problems);
         }

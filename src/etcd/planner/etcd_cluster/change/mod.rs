@@ -28,7 +28,8 @@ use crate::{
         },
     },
     name::NodeKey,
-    pki::issuer::Issuer,
+    pki::{issuer::Issuer, trusted_roots::Roots},
+    release::checksums::Archives,
 };
 
 /// The target of the next plan: a [`Spec`], and the [`Change`] that leads to it.
@@ -103,8 +104,14 @@ impl DerefMut for Desired {
 
 impl Desired {
     /// Validates a configuration. Returns `None` if `problems` has an error afterwards.
-    pub fn read(config: &Config, issuer: Issuer, problems: &mut Problems) -> Option<Self> {
-        let spec = Spec::read(config, issuer, problems)?;
+    pub fn read(
+        config: &Config,
+        issuer: Issuer,
+        trusted_roots: Roots,
+        archives: &Archives,
+        problems: &mut Problems,
+    ) -> Option<Self> {
+        let spec = Spec::read(config, issuer, trusted_roots, archives, problems)?;
         Some(Self {
             spec,
             change: Change::default(),

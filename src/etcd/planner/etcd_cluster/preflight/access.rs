@@ -10,7 +10,7 @@ use crate::etcd_cluster::{
 pub(super) fn announce(before: Option<&Desired>, desired: &Desired, problems: &mut Problems) {
     let new = desired.access();
     if let Some(flaw) = new.flaw() {
-        problems.warning(&[flaw.attribute], flaw.summary, flaw.detail);
+        problems.push(flaw);
     }
     // A new cluster is compared with one that admits only its own clients.
     let closed = AccessPolicy {

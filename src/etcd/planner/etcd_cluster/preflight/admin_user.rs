@@ -33,9 +33,9 @@ mod tests {
     #[test]
     fn only_root_can_be_the_administrator() {
         let mut config = fixture::config(3);
-        config.admin_user = Some("root".to_owned());
+        config.admin_user = "root".into();
         assert_eq!(fixture::problems(&config), []);
-        config.admin_user = Some("patroni".to_owned());
+        config.admin_user = "patroni".into();
         assert_eq!(fixture::problems(&config)[0].summary, "Invalid admin_user");
     }
 

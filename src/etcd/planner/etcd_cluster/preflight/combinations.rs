@@ -33,7 +33,7 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
     for (attribute, path) in prior.directories.other_than(&desired.directories) {
         problems
             .error(
-                &[attribute],
+                attribute,
                 format!("{attribute} cannot change"),
                 format!(
                     "Units, timers and clients refer to the files in {path}. Nothing was changed."

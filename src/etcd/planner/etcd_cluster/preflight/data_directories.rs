@@ -67,7 +67,7 @@ pub(crate) fn admit(desired: &Desired, observed: &Observed, problems: &mut Probl
             .map_or(0, |etcd| etcd.database_size_bytes);
         for ((attribute, path), bytes) in desired.disks.by_attribute().zip([database, 0]) {
             let needs = [(path, disk_space::DATA.1.saturating_add(bytes))];
-            disk_space::check(&node.host, host, &needs, &[attribute], problems);
+            disk_space::check(&node.host, host, &needs, &[attribute.as_str()], problems);
         }
         for (attribute, path) in desired.disks.ancestors() {
             let Some(found) = host.files.get(path) else {
@@ -79,7 +79,7 @@ pub(crate) fn admit(desired: &Desired, observed: &Observed, problems: &mut Probl
             {
                 problems
                     .error(
-                        &[attribute],
+                        attribute,
                         format!("{path} on {} cannot hold the data of a member", node.host),
                         "The path must be a directory (not a symbolic link) that only root can \
                          write to and all users can traverse. Otherwise, another user could \

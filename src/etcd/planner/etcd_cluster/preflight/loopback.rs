@@ -48,7 +48,7 @@ mod tests {
     #[test]
     fn warns_about_a_name_mapped_to_loopback_before_and_after_creation() {
         let mut config = config(1);
-        let node = config.nodes.get_mut("1").expect("a node");
+        let node = config.common.nodes.get_mut("1").expect("a node");
         node.advertise = Some("DB1.example".to_owned());
         let desired = read(&config);
         let mut facts = observed(&desired);

@@ -25,7 +25,7 @@ pub(super) fn check(
             ("issuer", before.issuer.name != desired.issuer.name),
         ];
         let hint = format!("Change {ATTRIBUTE} in an apply of its own. Nothing was changed.");
-        problems.reject_combined_changes(ATTRIBUTE, &hint, others);
+        problems.reject_combined_changes(ATTRIBUTE.as_str(), &hint, others);
     }
     if !desired.is_password_only {
         return;
@@ -34,7 +34,7 @@ pub(super) fn check(
         cause: why, hint, ..
     }) = refusal(before, desired, observed)
     {
-        problems.error(&[ATTRIBUTE], format!("{ATTRIBUTE} requires authentication"), format!("Anyone who can reach the client port might be able to read and write all keys, because {why}. Nothing was \
+        problems.error(ATTRIBUTE, format!("{ATTRIBUTE} requires authentication"), format!("Anyone who can reach the client port might be able to read and write all keys, because {why}. Nothing was \
                  changed.")).hint(hint);
     }
 }
@@ -117,7 +117,7 @@ pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Pro
 pub(super) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let name = &desired.name;
     if is_open(desired, observed) {
-        problems.warning(&[ATTRIBUTE], format!("Cluster {name} is unprotected: authentication is disabled"), format!("Members do not ask for client certificates, so anyone who can reach port {} can read and write all keys, \
+        problems.warning(ATTRIBUTE, format!("Cluster {name} is unprotected: authentication is disabled"), format!("Members do not ask for client certificates, so anyone who can reach port {} can read and write all keys, \
                  and change users and roles.", desired.client_port)).hint(format!("Apply the cluster's etcd_rbac now, which enables authentication again. \
                  If there is none, remove {ATTRIBUTE} and apply. Afterwards, change every password_version, and check the \
                  data and the member list."));
@@ -125,7 +125,7 @@ pub(super) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
     for key in desired.nodes.keys().filter(|_| desired.is_password_only) {
         let etcd = observed.host(key).and_then(|host| host.etcd.as_ref());
         if let Some(etcd) = etcd.filter(|etcd| !etcd.denied.is_empty()) {
-            problems.warning(&[ATTRIBUTE], format!("Cluster {name}: {} denies the provider access", desired.label(key)), format!("The member does not run with the key in {} ({}).", desired.token_key_path(key), etcd.denied)).hint(format!("If the plan reports that file as drift, apply \
+            problems.warning(ATTRIBUTE, format!("Cluster {name}: {} denies the provider access", desired.label(key)), format!("The member does not run with the key in {} ({}).", desired.token_key_path(key), etcd.denied)).hint(format!("If the plan reports that file as drift, apply \
                      it. If this warning remains, run `systemctl restart {}` on the host, for one member at a time.", names::unit(name, key)));
         }
     }

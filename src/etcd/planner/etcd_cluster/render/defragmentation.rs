@@ -79,7 +79,7 @@ mod tests {
     fn defragmentation_is_staggered_and_opt_in() {
         assert_eq!(files(&desired(3), &key("1")), []);
         let mut config = config(3);
-        config.defragmentation_hour = Some(3);
+        config.defragmentation_hour = 3.into();
         let desired = read(&config);
         let calendar = |node: &str| {
             let files = files(&desired, &key(node));
@@ -90,7 +90,7 @@ mod tests {
         };
         assert_eq!(calendar("1").as_deref(), Some("*-*-* 03:00:00 UTC"));
         assert_eq!(calendar("3").as_deref(), Some("*-*-* 03:12:00 UTC"));
-        config.defragmentation_hour = Some(24);
+        config.defragmentation_hour = 24.into();
         assert_eq!(problems(&config)[0].summary, "Invalid hour");
     }
 }

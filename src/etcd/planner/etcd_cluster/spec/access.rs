@@ -1,6 +1,8 @@
 //! Who has access to a cluster. The TLS options, the plan's announcements and the table in `docs/security.md` derive from it.
 
-use super::{ClientNames, Spec, trust::Trust};
+use model::Problem;
+
+use super::{ClientNames, Spec, config::Config, trust::Trust};
 
 /// How the client port decides whether to accept a connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -123,13 +125,6 @@ impl Spec {
     }
 }
 
-/// A combination of settings that is unsafe or has no effect.
-pub(crate) struct Flaw {
-    pub(crate) attribute: &'static str,
-    pub(crate) summary: &'static str,
-    pub(crate) detail: &'static str,
-}
-
 impl AccessPolicy {
     pub(crate) fn of(self, caller: Caller) -> Access {
         let is_password = self.admission == Admission::Password;
@@ -168,21 +163,29 @@ impl AccessPolicy {
         self.serves_http && matches!(self.admission, Admission::Constrained | Admission::WholeCa)
     }
 
-    pub(crate) fn flaw(self) -> Option<Flaw> {
+    /// The warning about a combination of settings that is unsafe or has no effect.
+    pub(crate) fn flaw(self) -> Option<Problem> {
         match self.admission {
-            Admission::Password if self.checks_revocation => Some(Flaw {
-                attribute: "certificate_revocation",
-                summary: "certificate_revocation has no effect on password-only clients",
-                detail: "Members do not ask for certificates, so a revoked client can still log in.\nHint: Remove \
-                         certificate_revocation, and withdraw access in etcd_rbac.",
-            }),
-            Admission::WholeCa if self.are_members_root => Some(Flaw {
-                attribute: "admin_user",
-                summary: "Other clusters of the CA can administer this cluster",
-                detail: "Members accept every certificate of the CA. The members of any cluster with admin_user are root here \
-                         too, and its clients get the roles of the user with their common name.\nHint: Admit only this \
-                         cluster's certificates once all clients have one. Until then, keep other clusters off this CA.",
-            }),
+            Admission::Password if self.checks_revocation => Some(
+                Problem::warning(
+                    "certificate_revocation has no effect on password-only clients",
+                    "Members do not ask for certificates, so a revoked client can still log in.",
+                )
+                .with_hint("Remove certificate_revocation, and withdraw access in etcd_rbac.")
+                .at(Config::CERTIFICATE_REVOCATION),
+            ),
+            Admission::WholeCa if self.are_members_root => Some(
+                Problem::warning(
+                    "Other clusters of the CA can administer this cluster",
+                    "Members accept every certificate of the CA. The members of any cluster with admin_user are root here \
+                     too, and its clients get the roles of the user with their common name.",
+                )
+                .with_hint(
+                    "Admit only this cluster's certificates once all clients have one. Until then, keep other clusters \
+                     off this CA.",
+                )
+                .at(Config::ADMIN_USER),
+            ),
             _ => None,
         }
     }

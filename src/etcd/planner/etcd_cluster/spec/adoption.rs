@@ -1,7 +1,8 @@
 //! Settings for taking over a cluster that another tool created.
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
+use super::config::{Config, CredentialFiles};
 use crate::name::NodeKey;
 
 /// How much of a cluster is taken over from the previous tool.
@@ -32,7 +33,7 @@ impl Adoption {
     ) -> Self {
         if let Some(other) = converge.filter(|word| *word != "now") {
             let detail = format!("converge is {other:?}. Set it to \"now\", or omit it.");
-            problems.error(&["converge"], "Invalid value", detail);
+            problems.error(Config::CONVERGE, "Invalid value", detail);
         }
         let mut retired = Vec::new();
         for entry in retire {
@@ -44,16 +45,16 @@ impl Adoption {
                     "{entry:?} does not start with a node key. Use the format that the plan \
                      shows, such as \"1: etcd-backup.timer\"."
                 );
-                problems.error(&["retire"], "Invalid job", detail);
+                problems.error(Config::RETIRE, "Invalid job", detail);
             }
         }
         for (attribute, is_set) in [
-            ("converge", converge.is_some()),
-            ("retire", !retire.is_empty()),
+            (Config::CONVERGE, converge.is_some()),
+            (Config::RETIRE, !retire.is_empty()),
         ] {
             if is_set && !takes_over {
                 problems.warning(
-                    &[attribute],
+                    attribute,
                     format!("{attribute} has no effect without take_over"),
                     "Remove the attribute.",
                 );
@@ -68,13 +69,20 @@ impl Adoption {
 
     /// Reads `take_over_credentials`.
     pub(crate) fn read_credentials(
-        paths: Option<&[String; 2]>,
+        files: Option<&CredentialFiles>,
         takes_over: bool,
         problems: &mut Problems,
     ) -> Option<[String; 2]> {
-        const ATTRIBUTE: &str = "take_over_credentials";
-        let paths = paths?;
-        for (name, path) in ["certificate_file", "key_file"].into_iter().zip(paths) {
+        const ATTRIBUTE: AttributeName = Config::TAKE_OVER_CREDENTIALS;
+        let files = files?;
+        let paths = [
+            files.certificate_file.or_default(),
+            files.key_file.or_default(),
+        ];
+        for (name, path) in [CredentialFiles::CERTIFICATE_FILE, CredentialFiles::KEY_FILE]
+            .into_iter()
+            .zip(&paths)
+        {
             let is_plain =
                 |part: &str| !["", ".", ".."].contains(&part) && !part.contains(char::is_control);
             if !path
@@ -85,14 +93,14 @@ impl Adoption {
                 let detail = format!(
                     "{name} must be the absolute path of a file on every host, not the file's content."
                 );
-                problems.error(&[ATTRIBUTE], "Invalid path", detail);
+                problems.error(ATTRIBUTE, "Invalid path", detail);
             }
         }
         if !takes_over {
             let summary = format!("{ATTRIBUTE} has no effect without take_over");
-            problems.warning(&[ATTRIBUTE], summary, "Remove the attribute.");
+            problems.warning(ATTRIBUTE, summary, "Remove the attribute.");
         }
-        Some(paths.clone())
+        Some(paths)
     }
 
     /// Whether a job on a node's host should be disabled.

@@ -5,13 +5,43 @@ use std::collections::BTreeMap;
 use model::Problems;
 use semver::Version;
 
+use super::config::Config;
 use crate::release::{
     archive::{Architecture, Project, Release},
     checksums::{Archives, is_sha256},
+    version::default_version,
 };
 
-/// The attribute that holds the pins.
-const PINS: &str = "release_sha256";
+impl Config {
+    /// Validates `release_sha256`, if the version is known.
+    pub fn check_pins(&self, archives: &Archives) -> Problems {
+        let mut problems = Problems::new();
+        if let Some(version) = self.known_version() {
+            check_pins(
+                &self.release_sha256.to_map(),
+                &version,
+                archives,
+                &mut problems,
+            );
+        }
+        problems
+    }
+
+    /// Replaces checksums that came from a mirror with those that the provider now knows.
+    pub(super) fn correct_pins(&mut self, archives: &Archives) {
+        let pins = self.release_sha256.to_map();
+        if let Some(version) = self.known_version().filter(|_| !pins.is_empty()) {
+            self.release_sha256 = corrected(pins, &version, archives).into_iter().collect();
+        }
+    }
+
+    fn known_version(&self) -> Option<Version> {
+        if self.version.is_null() {
+            return Some(default_version());
+        }
+        Version::parse(self.version.known()?).ok()
+    }
+}
 
 fn release(version: &Version, architecture: &str) -> Option<Release> {
     let mut known = [Architecture::Amd64, Architecture::Arm64].into_iter();
@@ -23,17 +53,17 @@ fn release(version: &Version, architecture: &str) -> Option<Release> {
 }
 
 /// Refuses invalid or ineffective pins. A pin that is never verified gives false assurance.
-pub fn check_pins(
+fn check_pins(
     pins: &BTreeMap<String, String>,
     version: &Version,
     archives: &Archives,
     problems: &mut Problems,
 ) {
     for (architecture, pin) in pins {
-        let place = [PINS, architecture];
+        let place = Config::RELEASE_SHA256.key(architecture);
         let Some(release) = release(version, architecture) else {
             problems.error(
-                &place,
+                place,
                 "Unknown architecture",
                 format!(
                     "\"{architecture}\" is not a supported architecture, so this checksum would \
@@ -44,7 +74,7 @@ pub fn check_pins(
         };
         if !is_sha256(pin) {
             problems.error(
-                &place,
+                place,
                 "Invalid SHA-256",
                 format!("\"{pin}\" is not a SHA-256 checksum. Use 64 hexadecimal digits."),
             );
@@ -54,7 +84,7 @@ pub fn check_pins(
             let file = release.file_name();
             problems
                 .error(
-                    &place,
+                    place,
                     "Checksum differs from the known SHA-256",
                     format!(
                         "{} lists {} for {file}. All clusters on a host share the binaries of a \
@@ -72,7 +102,7 @@ pub fn check_pins(
 
 /// The recorded checksums by architecture, with values from a mirror replaced by known checksums
 /// where available.
-pub fn corrected(
+fn corrected(
     pins: BTreeMap<String, String>,
     version: &Version,
     archives: &Archives,
@@ -87,7 +117,6 @@ pub fn corrected(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::release::version::default_version;
 
     #[test]
     fn refuses_invalid_or_ineffective_pins() {

@@ -1,573 +1,285 @@
-//! The configuration as the user wrote it, and its validation.
+//! The attributes of `etcd_cluster`.
 
-use std::collections::BTreeMap;
-
-use formats::{
-    quorum::Quorum,
-    role::{is_scope, may_have},
-};
-use model::Problems;
-use semver::Version;
+use model::{Attr, AttributeName, Block, List, Map, Model, field::Field as _};
 
 use crate::{
-    config::node::{self, NodeConfig},
-    etcd_cluster::{
-        names,
-        spec::{
-            Spec,
-            adoption::Adoption,
-            directories::Directories,
-            disks::Disks,
-            metrics::MetricsAddress,
-            migration::{Migration, check_endpoints},
-            password_only,
-            restore::Restore,
-            trust::Trust,
-        },
+    backup::{FinalSnapshot, RestoreConfig},
+    config::{
+        cluster_handle::{CertificateFiles, ClusterHandle, MemberHandle},
+        common::{Common, Descriptions},
+        descriptions::{ISSUER_REFERENCE, describe_nodes},
+        issuer_handle::IssuerHandle,
     },
-    name::Name,
-    options::{Options, found::GATEWAY},
-    pki::{issuer::Issuer, name_constraints::check_domain, renewal, trusted_roots::Roots},
-    release::{checksums::Archives, version},
-    system_user,
+    options::OptionsConfig,
 };
 
-/// The configuration as the user wrote it: type-checked, but not yet validated.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// Manages an etcd cluster with mutual TLS on Linux hosts that the provider reaches over SSH. Each member runs as a systemd
+/// unit, and several clusters can share the same hosts.
+///
+/// Upgrades, membership changes and configuration changes are rolled out one member at a time, and only while the other
+/// members have quorum. `change_plan` lists the steps in the plan.
+///
+/// ~> **Note:** A cluster with fewer than three members loses quorum whenever a member restarts. Use three or five members in
+/// production.
+///
+/// !> **Warning:** Changing `restore.trigger` stops the cluster and replaces its data. All writes since the backup are lost.
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+#[allow(
+    missing_docs,
+    clippy::doc_markdown,
+    reason = "doc comments are the descriptions in the schema"
+)]
 pub struct Config {
-    /// Name of the cluster.
-    pub name: String,
-    /// The etcd version. Defaults to [`version::default_version`].
-    pub version: Option<String>,
-    /// The nodes by key.
-    pub nodes: BTreeMap<String, NodeConfig>,
-    /// Client port. Defaults to 2379.
-    pub client_port: Option<i64>,
-    /// Peer port. Defaults to 2380.
-    pub peer_port: Option<i64>,
-    /// Metrics port. Metrics are disabled if unset.
-    pub metrics_port: Option<i64>,
-    /// The addresses that the metrics port listens on. Defaults to `loopback`.
-    pub metrics_address: Option<String>,
-    /// Whether members serve the HTTP gateway. Defaults to false.
-    pub http_gateway: Option<bool>,
-    /// Whether members admit clients without a certificate. Defaults to false.
-    pub password_only_clients: Option<bool>,
-    /// Whether members reject revoked client certificates. Defaults to false.
-    pub certificate_revocation: Option<bool>,
-    /// Whether clients need the cluster's client name in their certificates. Defaults to true.
-    pub verify_client_name: Option<bool>,
-    /// Names what `password_only_clients` and `verify_client_name` select.
-    pub client_admission: Option<String>,
-    /// Hour of the day for scheduled defragmentation, which is disabled if unset.
-    pub defragmentation_hour: Option<i64>,
-    /// Parent of the members' data directories. Defaults to `/var/lib/etcd`.
-    pub data_dir: Option<String>,
-    /// Parent of the members' write-ahead log directories, if they are separate.
-    pub wal_dir: Option<String>,
-    /// The directories of everything else.
-    pub directories: Directories,
-    /// The attributes that map to etcd options, as strings.
-    pub options: BTreeMap<&'static str, String>,
-    /// etcd options that have no attribute of their own.
-    pub extra_options: BTreeMap<String, String>,
-    /// Additional subject alternative names for all server certificates.
-    pub server_sans: Vec<String>,
-    /// Lifetime of leaf certificates. Defaults to `17520h`.
-    pub certificate_lifetime: Option<String>,
-    /// Whether timers renew certificates. Defaults to true.
-    pub renewal_timers: Option<bool>,
-    /// Changing this value reissues all certificates.
-    pub renew_trigger: Option<String>,
-    /// Changing it restarts all members, one at a time.
-    pub restart_trigger: Option<String>,
-    /// The trusted roots, if they are not just the issuer's root.
-    pub trusted_roots: Roots,
-    /// The cluster's unique part of certificate names. `None` before creation, or if an older
-    /// release created it.
-    pub certificate_scope: Option<String>,
-    /// Follows the generated names in certificates, which then have no loopback names.
-    pub certificate_domain: Option<String>,
-    /// The etcd user of the provider, backups and timers.
-    pub admin_user: Option<String>,
-    /// The members' system user. `None` if an older release created the cluster.
-    pub user: Option<String>,
-    /// The known checksums of release archives.
-    pub archives: Archives,
-    /// The backup or member to restore from, if any.
-    pub restore: Option<Restore>,
-    /// The members were created by another tool and keep their certificates.
-    pub takes_over: bool,
-    /// `now` moves adopted members to this provider's units.
-    pub converge: Option<String>,
-    /// Jobs of the previous tool to disable.
-    pub retire: Vec<String>,
-    /// Features that clients may lose when members converge.
-    pub accept_losses: Vec<String>,
-    /// The paths of a certificate and a key that the previous tool's members accept.
-    pub take_over_credentials: Option<[String; 2]>,
-    /// The client URLs of the members of a running cluster to join.
-    pub join_endpoints: Option<Vec<String>>,
-    /// Confirms that the old members may be removed.
-    pub clients_moved: Option<bool>,
-    /// A client port without TLS, for the clients of a cluster that had none.
-    pub plaintext_client_port: Option<i64>,
+    #[tf(flatten = common())]
+    pub common: Common,
+    /// The etcd version, such as `3.5.35`. Changing it performs a rolling upgrade or downgrade in one apply, through every
+    /// minor version in between. Default: the latest 3.5 release that the provider knows when the cluster is created.
+    #[tf(optional, computed)]
+    pub version: Attr<String>,
+    #[tf(may_be_unknown, description = issuer_description())]
+    pub issuer: Attr<IssuerHandle>,
+    /// PEM-encoded root certificates that the members trust, including the root of `issuer`. List the old and the new root to
+    /// [rotate the CA](../guides/certificates.md) without rejecting any client. Changing it triggers a rolling restart.
+    /// Default: the root of `issuer`.
+    #[tf(optional)]
+    pub trusted_roots: List<String>,
+    /// Whether members reject [revoked client certificates](../guides/revocation.md). Changing it triggers a rolling restart.
+    /// Default: `false`.
+    #[tf(optional)]
+    pub certificate_revocation: Attr<bool>,
+    /// Which clients can connect: `cluster`, those with a certificate for this cluster; `ca`, those with any certificate from
+    /// its CA, including those of other clusters; or `password`, [anyone who logs in](../guides/password-only-clients.md). It
+    /// replaces `verify_client_name` and `password_only_clients`. Changing it triggers a rolling restart. Default: `cluster`.
+    #[tf(optional)]
+    pub client_admission: Attr<String>,
+    /// For a CA with [name constraints](../guides/company-pki.md#name-constraints): the domain that is appended to the
+    /// generated names in certificates. They then contain no other names than `address`, `advertise` and `server_sans`. It
+    /// cannot be changed.
+    #[tf(optional)]
+    pub certificate_domain: Attr<String>,
+    /// Whether a client certificate must contain the cluster's client name. If `false`, members accept every certificate from
+    /// the CA, including those of its other clusters and those that [a previous tool](../guides/migrate-from-etcd-ansible.md)
+    /// requested. Changing it triggers a rolling restart. Default: `true`.
+    #[tf(optional)]
+    pub verify_client_name: Attr<bool>,
+    /// Provisioner password of a step-ca that this provider does not manage. It is needed whenever certificates are issued,
+    /// and is never stored.
+    #[tf(optional, write_only)]
+    pub issuer_password: Attr<String>,
+    /// Whether to [adopt the members](../guides/take-over-an-existing-cluster.md) that another tool runs on these hosts,
+    /// without a restart, instead of creating new ones. While it is `true`, they keep the certificates that their clients
+    /// already trust. Removing it later switches them to certificates from `issuer`. Default: `false`.
+    #[tf(optional)]
+    pub take_over: Attr<bool>,
+    /// Set to `now` to migrate adopted members to this configuration's units, paths, user, version and options, with one
+    /// restart each. If unset, they migrate with the next change of an option or of the version.
+    #[tf(optional)]
+    pub converge: Attr<String>,
+    /// Cron jobs, timers and certificate renewers of the previous tool to disable while `take_over` is set. Copy the names
+    /// from the plan, such as `"1: etcd-backup.timer"`. Removing an entry does not re-enable it.
+    #[tf(optional)]
+    pub retire: List<String>,
+    /// A client certificate that the members of the previous tool accept, stored at the same paths on every host. By default,
+    /// the provider uses the first that works of the member's server certificate, its peer certificate and well-known client
+    /// certificates beside them. The files are copied on each host, and must not be links. A change takes effect only before
+    /// the members converge.
+    #[tf(optional, nested)]
+    pub take_over_credentials: Attr<CredentialFiles>,
+    /// Features of adopted members that you accept losing when the members converge. Copy the names from the plan, such as
+    /// `"enable-v2"` or `"http://127.0.0.1:2379"`. The plan refuses to converge until every such feature is listed.
+    #[tf(optional)]
+    pub accept_losses: List<String>,
+    /// Port on which every member serves clients. Changing it moves the members one at a time, so configure clients with both
+    /// the old and the new endpoints first. Default: `2379`.
+    #[tf(optional)]
+    pub client_port: Attr<i64>,
+    /// Port on which every member serves its peers. Changing it moves the members one at a time. Default: `2380`.
+    #[tf(optional)]
+    pub peer_port: Attr<i64>,
+    /// Port on which every member serves `/metrics` and `/health` over plain HTTP, without authentication. Default: disabled.
+    #[tf(optional)]
+    pub metrics_port: Attr<i64>,
+    /// Addresses on which `metrics_port` listens: `loopback`, `node` (loopback and the node's address, for a Prometheus
+    /// server on another host) or `all`. Default: `loopback`.
+    #[tf(optional)]
+    pub metrics_address: Attr<String>,
+    /// Parent of each member's data directory, `etcd-<name>-<key>`. It must be writable only by root. Changing it makes the
+    /// members rejoin one at a time with empty data directories, which requires at least three members. Default:
+    /// `/var/lib/etcd`.
+    #[tf(optional)]
+    pub data_dir: Attr<String>,
+    /// Parent of each member's write-ahead log directory, `etcd-<name>-<key>.wal`, for a dedicated disk. The same rules apply
+    /// as for `data_dir`. Default: the log is stored in the data directory.
+    #[tf(optional)]
+    pub wal_dir: Attr<String>,
+    /// Whether members also serve etcd's API as JSON over HTTPS on `client_port`, which Patroni and APISIX need. Members then
+    /// reject client certificates that have `sans`. Changing it triggers a rolling restart. Default: `false`.
+    #[tf(optional)]
+    pub http_gateway: Attr<bool>,
+    /// Whether clients [log in with only a password](../guides/password-only-clients.md), over TLS. Members then ignore
+    /// client certificates, so clients that are identified by one, such as kube-apiserver, lose access. Authentication must
+    /// already be enabled. Changing it triggers a rolling restart. Default: `false`.
+    #[tf(optional)]
+    pub password_only_clients: Attr<bool>,
+    /// Hour of the day (UTC) at which systemd timers defragment the members, one at a time. A member serves no requests while
+    /// it is defragmented, so the timer acts only if at least a third of the database file is free, no change is in progress
+    /// and all members are healthy. The leader transfers leadership first. Regardless of this setting, an apply defragments a
+    /// database that is nearly full. Default: no scheduled defragmentation.
+    #[tf(optional)]
+    pub defragmentation_hour: Attr<i64>,
+    /// Additional DNS names and IP addresses (subject alternative names) for the server certificates of all members.
+    #[tf(optional)]
+    pub server_sans: List<String>,
+    /// Lifetime of the cluster's certificates, from `1h` to `26280h`. They are renewed after two thirds of their lifetime.
+    /// Default: `17520h` (two years).
+    #[tf(optional)]
+    pub certificate_lifetime: Attr<String>,
+    /// Whether systemd timers on the hosts renew the certificates. If `false`, the plan lists the certificates that are due
+    /// and the apply renews them. Default: `true`.
+    #[tf(optional)]
+    pub renewal_timers: Attr<bool>,
+    /// Arbitrary string, such as a date. Changing it reissues all certificates without restarting any member. The apply waits
+    /// until every member serves its new certificate.
+    #[tf(optional)]
+    pub renew_trigger: Attr<String>,
+    /// Arbitrary string, such as a date. Changing it to a new value triggers a rolling restart: one member at a time, the
+    /// leader last, and only while the other members form a quorum. Removing it restarts nothing.
+    #[tf(optional)]
+    pub restart_trigger: Attr<String>,
+    /// The etcd user that the provider, backups and timers authenticate as. Set it to `root`, the only accepted value, to use
+    /// [`etcd_rbac`](rbac.md) or if authentication is already enabled. Changing it reissues the client certificates on the
+    /// members' hosts without a restart, and takes effect unless `take_over` is set. Default: `<name>.client.etcd.internal`,
+    /// which is also the default user of clients.
+    #[tf(optional)]
+    pub admin_user: Attr<String>,
+    /// System user that the members run as. It is created if it does not exist. Any process of this user can read the
+    /// cluster's keys and data, so do not use it for anything else. Changing it triggers a rolling restart. Default:
+    /// `etcd-<name>`, shortened to 32 characters. Clusters created by older provider versions keep the shared user `etcd`.
+    #[tf(optional, computed)]
+    pub user: Attr<String>,
+    /// SHA-256 checksums of the etcd release archives by architecture (`amd64`, `arm64`), for a version that the provider
+    /// does not know yet. For custom builds, use the provider's `download.sha256sums` instead. Default: the provider's
+    /// built-in checksums, or else those in the release's checksum file at the first installation.
+    #[tf(optional, computed, may_be_unknown)]
+    pub release_sha256: Map<String>,
+    /// One client URL for each member of a running cluster. The new members [join that
+    /// cluster](../guides/migrate-by-joining.md) instead of starting their own. With `https` URLs, `issuer` must sign with
+    /// that cluster's CA, and the members accept every certificate of it while this attribute is set. With `http` URLs, peers
+    /// use no TLS while it is set. Removing it after the migration triggers a rolling restart.
+    #[tf(optional)]
+    pub join_endpoints: List<String>,
+    /// Set to `true` once all clients use the new members. The apply then removes the old members one at a time. Until then,
+    /// destroying this resource rolls the migration back. Default: `false`.
+    #[tf(optional)]
+    pub clients_moved: Attr<bool>,
+    /// Additional port on which every member serves clients without TLS or client certificates. It can be opened only while
+    /// `join_endpoints` has `http` URLs, and stays open until you remove it, which triggers a rolling restart. Default:
+    /// disabled.
+    #[tf(optional)]
+    pub plaintext_client_port: Attr<i64>,
+    /// Directory for the commands `etcd-<version>`, `etcdctl` and `etcdutl`, which are links to the releases in `/opt/etcd`.
+    /// It cannot be changed. Default: `/opt/bin`.
+    #[tf(optional)]
+    pub bin_dir: Attr<String>,
+    /// Directory for the members' configuration files. It cannot be changed. Default: `/etc/etcd`.
+    #[tf(optional)]
+    pub config_dir: Attr<String>,
+    /// Directory for the members' certificates and keys, and the link `root_ca.crt`. All users can list it. It cannot be
+    /// changed. Default: `/etc/etcd/ssl`.
+    #[tf(optional)]
+    pub certificate_dir: Attr<String>,
+    #[tf(flatten)]
+    pub options: OptionsConfig,
+    #[tf(block)]
+    pub restore: Attr<RestoreConfig>,
+    #[tf(block, may_be_unknown)]
+    pub final_snapshot: Attr<FinalSnapshot>,
+    /// Label that ties certificates to this instance of the cluster. A client certificate must have the DNS name
+    /// `<certificate_scope>.<name>.client.etcd.internal`, so clients of an earlier cluster with the same name are rejected.
+    /// It is `null` for clusters created by older provider versions, which require `<name>.client.etcd.internal`.
+    #[tf(computed)]
+    pub certificate_scope: Attr<String>,
+    /// The backup from which the cluster was last restored, or `null` if it was never restored.
+    #[tf(computed)]
+    pub restored_from: Attr<String>,
+    /// The members, by node key.
+    #[tf(computed, nested)]
+    pub members: Map<MemberHandle>,
+    /// Client URLs of all members, ordered by node key.
+    #[tf(computed)]
+    pub endpoints: List<String>,
+    /// The `endpoints` as one comma-separated string, for flags such as `--endpoints` and `--etcd-servers`.
+    #[tf(computed)]
+    pub endpoints_joined: Attr<String>,
+    /// Paths of the client certificate on the first node's host. For the other hosts, see `members`.
+    #[tf(computed, nested)]
+    pub client_certificate: Attr<CertificateFiles>,
+    /// Reference to this cluster, for the `cluster` argument of `etcd_backup_schedule`, `etcd_snapshot` and
+    /// `etcd_client_certificate`. It contains no secrets.
+    #[tf(computed, nested)]
+    pub cluster: Attr<ClusterHandle>,
 }
 
-impl Spec {
-    /// Validates a configuration. Collects diagnostics in `problems`, and returns `None` if there
-    /// is an error.
-    pub(crate) fn read(config: &Config, issuer: Issuer, problems: &mut Problems) -> Option<Self> {
-        let name = read_name(&config.name, problems);
-        let version = read_version(config.version.as_deref(), problems);
-        if config.nodes.is_empty() {
-            problems.error(
-                &["nodes"],
-                "No nodes",
-                "A cluster needs at least one node. Add an entry to nodes.",
-            );
+/// `take_over_credentials`.
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+pub struct CredentialFiles {
+    /// Absolute path of the certificate.
+    pub certificate_file: Attr<String>,
+    /// Absolute path of its private key.
+    pub key_file: Attr<String>,
+}
+
+impl Config {
+    /// The arguments that determine the steps and are known only after apply.
+    pub fn unknown(&self) -> Vec<AttributeName> {
+        let mut names = self.unknown_inputs();
+        let mut issuer = self.issuer.clone();
+        if let Some(issuer) = issuer.known_mut() {
+            issuer.root_fingerprint = Attr::Null;
         }
-        let nodes = node::resolve(&config.nodes, problems);
-        node::check_sans(&["server_sans"], &config.server_sans, problems);
-        if let Some(name) = &name {
-            check_roles(name, config, problems);
+        if !issuer.is_wholly_known() {
+            names.push(Self::ISSUER);
         }
-        check_member_count(config.nodes.len(), problems);
-        let client_port = port("client_port", config.client_port, 2379, problems);
-        let peer_port = port("peer_port", config.peer_port, 2380, problems);
-        let metrics_port = config
-            .metrics_port
-            .and_then(|number| port("metrics_port", Some(number), 0, problems));
-        let metrics_address = MetricsAddress::read(
-            config.metrics_address.as_deref(),
-            config.metrics_port.is_some(),
-            problems,
-        );
-        let migration = read_migration(config, problems);
-        let plaintext_port = migration.plaintext_client_port;
-        check_distinct_ports(
-            config,
-            [client_port, peer_port, metrics_port, plaintext_port],
-            problems,
-        );
-        let options = version.as_ref().map(|version| {
-            Options::read(&config.options, &config.extra_options, version, problems)
-        });
-        let defragmentation_hour = read_hour(config.defragmentation_hour, problems);
-        let lifetime = renewal::read_lifetime(config.certificate_lifetime.as_deref(), problems);
-        let disks = read_disks(config, problems);
-        check_scope(config, problems);
-        check_domain(config.certificate_domain.as_deref(), problems);
-        check_admin_user(config.admin_user.as_deref(), problems);
-        let adoption = read_adoption(config, problems);
-        let (is_password_only, client_names) = read_admission(config, problems);
-        let user = config
-            .user
-            .clone()
-            .unwrap_or_else(|| names::GROUP.to_owned());
-        system_user::check(&user, problems);
-        config.trusted_roots.check(&issuer, problems);
-        if problems.has_errors() {
-            return None;
-        }
-        Some(Self {
-            name: name?,
-            id: String::new(),
-            version: version?,
-            nodes,
-            client_port: client_port?,
-            peer_port: peer_port?,
-            metrics_port,
-            metrics_address,
-            has_gateway: config.http_gateway == Some(true),
-            is_password_only,
-            checks_revocation: config.certificate_revocation == Some(true),
-            client_names,
-            defragmentation_hour,
-            disks,
-            directories: config.directories.clone(),
-            options: options?,
-            server_sans: config.server_sans.clone(),
-            certificate_lifetime_s: lifetime?,
-            has_timers: config.renewal_timers != Some(false),
-            renew_trigger: config.renew_trigger.clone(),
-            restart_trigger: config.restart_trigger.clone(),
-            trusted_roots: config.trusted_roots.clone(),
-            certificate_scope: config.certificate_scope.clone(),
-            certificate_domain: config.certificate_domain.clone(),
-            admin_user: config.admin_user.clone(),
-            user,
-            archives: config.archives.clone(),
-            restore: config.restore.clone(),
-            issuer,
-            trust: if config.takes_over {
-                Trust::Kept
-            } else {
-                Trust::Issuer
-            },
-            adoption,
-            migration,
-            record: String::new(),
-        })
-        .filter(|spec| is_access_valid(config, spec, problems))
+        let first = [Common::NODES, Self::ISSUER, Common::NAME];
+        names.sort_by_key(|name| first.iter().take_while(|other| *other != name).count());
+        names
     }
 }
 
-fn read_name(name: &str, problems: &mut Problems) -> Option<Name> {
-    Name::parse(name)
-        .map_err(|error| {
-            problems.error(
-                &["name"],
-                "Invalid name",
-                format!(
-                    "{error}. The name is a permanent part of unit names, paths and \
-                         certificates."
-                ),
-            );
-        })
-        .ok()
-}
-
-fn check_admin_user(name: Option<&str>, problems: &mut Problems) {
-    if let Some(name) = name.filter(|name| *name != formats::role::ROOT_USER) {
-        problems.error(&["admin_user"], "Invalid admin_user", format!("The provider cannot authenticate as {name:?}, because a client certificate could have that name, and the \
-                 user could be deleted or be missing from a restored backup.")).hint("Set admin_user = \"root\". Every cluster \
-                 with authentication has this user, and its password is not needed.");
-    }
-}
-
-/// Refuses SANs that would grant access to another cluster.
-fn check_roles(cluster: &Name, config: &Config, problems: &mut Problems) {
-    let of_nodes = config.nodes.iter().map(|(key, node)| {
-        let place = vec!["nodes", key, "server_sans"];
-        (place, &node.server_sans)
-    });
-    let all = std::iter::once((vec!["server_sans"], &config.server_sans)).chain(of_nodes);
-    for (place, sans) in all {
-        for san in sans.iter().filter(|san| !may_have(cluster.as_str(), san)) {
-            problems.error(
-                place.as_slice(),
-                "Reserved name in server_sans",
-                format!(
-                    "A certificate for \"{san}\" could authenticate to another cluster or \
-                     impersonate a CA. Names under etcd.internal are assigned by the CA. Remove \
-                     this name."
-                ),
-            );
-        }
-    }
-}
-
-fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> {
-    let Some(text) = text else {
-        return Some(version::default_version());
-    };
-    // Require the canonical form: `v3.5.35`, for example, would differ from the value in the state.
-    let parsed = Version::parse(text).ok();
-    let Some(parsed) = parsed.filter(|parsed| version::plain(text).as_ref() == Some(parsed)) else {
-        let proposal = version::plain(text).unwrap_or_else(version::default_version);
-        problems.error(
-            &["version"],
-            "Invalid version",
-            format!("\"{text}\" is not a valid etcd version. Use \"{proposal}\"."),
-        );
-        return None;
-    };
-    let Some(line) = version::line(&parsed) else {
-        problems.error(
-            &["version"],
-            "Unsupported version",
-            format!(
-                "This provider does not support etcd {parsed}. Use a release of one of the \
-                 supported minor versions: {}.",
-                version::supported_lines()
-            ),
-        );
-        return None;
-    };
-    if parsed.patch > line.newest {
-        problems.warning(
-            &["version"],
-            "Version is newer than this provider",
-            format!(
-                "The latest 3.{} release known on {} is 3.{}.{}. Check that {parsed} exists.",
-                line.minor,
-                version::TABLE_DATE,
-                line.minor,
-                line.newest
-            ),
-        );
-    }
-    if parsed.patch < line.floor {
-        problems.warning(
-            &["version"],
-            "Version has known vulnerabilities",
-            format!(
-                "etcd {parsed} is older than 3.{}.{}: {}. Upgrade to 3.{}.{}.",
-                line.minor, line.floor, line.advisories, line.minor, line.newest
-            ),
-        );
-    }
-    Some(parsed)
-}
-
-const MAX_MEMBERS: usize = 9;
-
-fn check_member_count(nodes: usize, problems: &mut Problems) {
-    if nodes > 0 && nodes.is_multiple_of(2) {
-        problems.warning(
-            &["nodes"],
-            "Even number of members",
-            format!(
-                "A cluster of {nodes} members has a fault tolerance of {}, the same as a cluster \
-                 of {}. Use an odd number of members.",
-                Quorum::of(nodes).fault_tolerance(),
-                nodes - 1
-            ),
-        );
-    }
-    if nodes > MAX_MEMBERS {
-        problems.error(
-            &["nodes"],
-            "Too many members",
-            format!(
-                "The configuration has {nodes} nodes, but the limit is {MAX_MEMBERS}, because every write \
-                 must be replicated to a majority of the members."
-            ),
-        );
-    } else if nodes > 7 {
-        problems.warning(
-            &["nodes"],
-            "More than seven members",
-            "Every write must be replicated to a majority of the members, so larger clusters are \
-             slower. Three or five members suit most clusters.",
-        );
-    }
-}
-
-fn port(
-    attribute: &str,
-    number: Option<i64>,
-    default: u16,
-    problems: &mut Problems,
-) -> Option<u16> {
-    let Some(number) = number else {
-        return Some(default);
-    };
-    let port = u16::try_from(number).ok().filter(|port| *port > 0);
-    if port.is_none() {
-        problems.error(
-            &[attribute],
-            "Invalid port",
-            format!("{number} is not a valid port. Use a number from 1 to 65535."),
-        );
-    }
-    port
-}
-
-/// Refuses duplicates among the effective client, peer, metrics and plaintext ports (in that order).
-/// The error points to the last attribute that the user set.
-fn check_distinct_ports(config: &Config, ports: [Option<u16>; 4], problems: &mut Problems) {
-    let named = [
-        ("client_port", config.client_port),
-        ("peer_port", config.peer_port),
-        ("metrics_port", config.metrics_port),
-        ("plaintext_client_port", config.plaintext_client_port),
-    ];
-    for (index, ((name, written), port)) in named.iter().zip(ports).enumerate() {
-        let mut earlier = named.iter().zip(ports).take(index);
-        let duplicate = earlier.find(|(_, other)| port.is_some() && *other == port);
-        if let (Some(((other, _), _)), Some(port)) = (duplicate, port) {
-            let place = if written.is_some() { name } else { other };
-            problems.error(
-                *place,
-                "Ports must differ",
-                format!("{other} and {name} are both {port}."),
-            );
-        }
-    }
-}
-
-fn read_disks(config: &Config, problems: &mut Problems) -> Disks {
-    config.directories.check(config.takes_over, problems);
-    if config.takes_over && config.wal_dir.is_some() {
-        problems.error(
-            &["wal_dir"],
-            "wal_dir cannot be set together with take_over",
-            "A member that is taken over keeps its write-ahead log in its data directory. Set \
-             wal_dir after you have removed take_over.",
-        );
-    }
-    Disks::read(
-        config.data_dir.as_deref(),
-        config.wal_dir.as_deref(),
-        problems,
+fn issuer_description() -> String {
+    format!(
+        "The CA that signs the cluster's certificates. Set it to \
+                 `etcd_step_ca.<name>.issuer`, or describe [your own \
+                 step-ca](../guides/your-own-ca.md). Changing it [moves the members to the new \
+                 CA](../guides/lost-ca.md) while they keep serving. {ISSUER_REFERENCE}"
     )
 }
 
-/// Validates `defragmentation_hour`.
-fn read_hour(hour: Option<i64>, problems: &mut Problems) -> Option<u8> {
-    let read = hour.and_then(|hour| u8::try_from(hour).ok().filter(|hour| *hour < 24));
-    if let Some(hour) = hour.filter(|_| read.is_none()) {
-        problems.error(
-            &["defragmentation_hour"],
-            "Invalid hour",
-            format!("{hour} is not a valid hour. Use a number from 0 to 23."),
-        );
-    }
-    read
+fn common() -> Block {
+    let nodes = describe_nodes(
+        "The hosts that run the members, by node key. A key has 1 to 16 lowercase letters and \
+         digits. It is part of the member's name, unit and paths, and identifies the member for \
+         life. Add or remove an entry to [add or remove a member](../guides/change-members.md).",
+        &[
+            "- `address` (string): IP address that etcd listens on. Required if `host` is a DNS \
+             name. Default: `host`.",
+            "- `advertise` (string): DNS name or IP address that the member advertises to peers \
+             and clients. Default: `address`.",
+            "- `server_sans` (list of strings): Additional subject alternative names for this \
+             member's server certificate.",
+            "- `machine` (string): Value that changes when the machine is replaced, such as the \
+             ID of its VM resource. After a change, the apply waits for the machine to boot and \
+             resets its pinned host key. It also lets the plan refuse to replace more machines \
+             than the cluster can lose, and lets one apply move several members to new machines.",
+        ],
+    );
+    Common::described(Descriptions {
+        noun: "cluster",
+        name: "Name of the cluster: 1 to 40 lowercase letters, digits and hyphens. Cannot be \
+             changed.",
+        nodes: &nodes,
+        inherits_nodes: false,
+        delete_data: "Whether destroying the cluster deletes its data directories. If `false`, they are moved \
+         aside and stay on the hosts.",
+    })
 }
-
-/// Validates the scope, because an import reads it from the hosts and it is rendered into files
-/// there.
-fn check_scope(config: &Config, problems: &mut Problems) {
-    let scope = config.certificate_scope.as_deref();
-    if let Some(scope) = scope.filter(|scope| !is_scope(scope)) {
-        problems.error(
-            &["certificate_scope"],
-            "Invalid certificate scope",
-            format!(
-                "{scope:?} is not 16 hexadecimal digits. The provider generates this value when \
-                 it creates the cluster. Restore the original value in the state or in the ledger \
-                 on the hosts."
-            ),
-        );
-    }
-}
-
-fn read_migration(config: &Config, problems: &mut Problems) -> Migration {
-    if let Some(endpoints) = &config.join_endpoints {
-        check_endpoints(endpoints, problems);
-    } else if config.clients_moved.is_some() {
-        let summary = "clients_moved has no effect without join_endpoints";
-        problems.warning(&["clients_moved"], summary, "Remove the attribute.");
-    }
-    let migration = Migration {
-        endpoints: config.join_endpoints.clone().unwrap_or_default(),
-        are_clients_moved: config.join_endpoints.is_some() && config.clients_moved == Some(true),
-        plaintext_client_port: config
-            .plaintext_client_port
-            .and_then(|number| port("plaintext_client_port", Some(number), 0, problems)),
-    };
-    let is_unfinished = migration.joins() && !migration.are_clients_moved;
-    // Both depend on the names that such members do not check.
-    let checks_no_names = migration.accepts_whole_ca();
-    let conflicts = [
-        ("take_over", config.takes_over && migration.joins()),
-        ("restore", config.restore.is_some() && is_unfinished),
-        (
-            "http_gateway",
-            config.http_gateway == Some(true) && checks_no_names,
-        ),
-        (
-            "defragmentation_hour",
-            config.defragmentation_hour.is_some() && checks_no_names,
-        ),
-    ];
-    for (attribute, _) in conflicts.into_iter().filter(|(_, is_set)| *is_set) {
-        problems.error(
-            &[attribute],
-            format!("{attribute} cannot be set together with join_endpoints"),
-            format!("Remove {attribute} for the duration of the migration."),
-        );
-    }
-    migration
-}
-
-/// Whether clients need only a password, and which certificates are admitted otherwise.
-fn read_admission(config: &Config, problems: &mut Problems) -> (bool, super::ClientNames) {
-    use super::ClientNames::{Any, Verified};
-
-    let Some(named) = config.client_admission.as_deref() else {
-        let names = if config.verify_client_name == Some(false) {
-            Any
-        } else {
-            Verified
-        };
-        return (config.password_only_clients == Some(true), names);
-    };
-    for (alias, value) in [
-        ("password_only_clients", config.password_only_clients),
-        ("verify_client_name", config.verify_client_name),
-    ] {
-        if value.is_some() {
-            problems.error(
-                &[alias],
-                format!("{alias} cannot be set together with client_admission"),
-                format!("Remove {alias}."),
-            );
-        }
-    }
-    if !["cluster", "ca", "password"].contains(&named) {
-        problems.error(
-            &["client_admission"],
-            "Invalid client_admission",
-            format!("Use \"cluster\", \"ca\" or \"password\" instead of {named:?}."),
-        );
-    }
-    (
-        named == "password",
-        if named == "ca" { Any } else { Verified },
-    )
-}
-
-/// Only a configuration with `client_admission` is refused for a flaw. Earlier releases accepted the others, so their plans warn.
-fn is_access_valid(config: &Config, spec: &Spec, problems: &mut Problems) -> bool {
-    if let Some(flaw) = spec
-        .access()
-        .flaw()
-        .filter(|_| config.client_admission.is_some())
-    {
-        let alias = if spec.is_password_only {
-            "password_only_clients = true"
-        } else {
-            "verify_client_name = false"
-        };
-        let detail = format!(
-            "{} To accept this combination, replace client_admission with {alias}.",
-            flaw.detail
-        );
-        problems.error(&["client_admission"], flaw.summary, detail);
-        return false;
-    }
-    password_only::is_valid(spec, problems)
-}
-
-fn read_adoption(config: &Config, problems: &mut Problems) -> Adoption {
-    let sets_gateway = config
-        .extra_options
-        .keys()
-        .any(|name| name.ends_with(GATEWAY));
-    if config.http_gateway == Some(true) && config.takes_over {
-        problems.error(
-            &["http_gateway"],
-            "http_gateway cannot be set together with take_over",
-            "Adopted members keep their gateway. To keep it afterwards, set http_gateway in the \
-             apply that removes take_over.",
-        );
-    } else if config.http_gateway == Some(true) && sets_gateway {
-        problems.error(
-            &["http_gateway"],
-            "Duplicate option",
-            format!("http_gateway sets {GATEWAY}. Remove it from extra_options."),
-        );
-    }
-    Adoption {
-        accepted_losses: config.accept_losses.clone(),
-        credentials: Adoption::read_credentials(
-            config.take_over_credentials.as_ref(),
-            config.takes_over,
-            problems,
-        ),
-        keeps_gateway: config.takes_over && !sets_gateway,
-        ..Adoption::read(
-            config.converge.as_deref(),
-            &config.retire,
-            config.takes_over,
-            problems,
-        )
-    }
-}
-
-#[cfg(test)]
-mod tests;

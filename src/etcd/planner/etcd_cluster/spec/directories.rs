@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
-use super::{Spec, disks::is_plain_path};
+use super::{Spec, config::Config, disks::is_plain_path};
 use crate::{etcd_cluster::names, host::permissions::PUBLIC, name::NodeKey};
 
 /// A member's sandbox hides these, they do not survive a reboot, or the provider keeps other things there.
@@ -34,26 +34,25 @@ pub struct Directories {
 
 impl Default for Directories {
     fn default() -> Self {
-        Self::of(None, None, None)
+        Self {
+            bin: "/opt/bin".to_owned(),
+            config: "/etc/etcd".to_owned(),
+            certificates: names::TLS.to_owned(),
+        }
     }
 }
 
 impl Directories {
-    /// The configured directories, or their defaults.
-    pub fn of(bin: Option<&str>, config: Option<&str>, certificates: Option<&str>) -> Self {
-        Self {
-            bin: bin.unwrap_or("/opt/bin").to_owned(),
-            config: config.unwrap_or("/etc/etcd").to_owned(),
-            certificates: certificates.unwrap_or(names::TLS).to_owned(),
-        }
-    }
-
     /// The attributes whose values differ from those of `other`, with their values.
-    pub(crate) fn other_than(&self, other: &Self) -> Vec<(&'static str, &str)> {
+    pub(crate) fn other_than(&self, other: &Self) -> Vec<(AttributeName, &str)> {
         let all = [
-            ("bin_dir", &self.bin, &other.bin),
-            ("config_dir", &self.config, &other.config),
-            ("certificate_dir", &self.certificates, &other.certificates),
+            (Config::BIN_DIR, &self.bin, &other.bin),
+            (Config::CONFIG_DIR, &self.config, &other.config),
+            (
+                Config::CERTIFICATE_DIR,
+                &self.certificates,
+                &other.certificates,
+            ),
         ];
         all.into_iter()
             .filter(|(_, own, other)| own != other)
@@ -61,9 +60,19 @@ impl Directories {
             .collect()
     }
 
-    pub(super) fn check(&self, takes_over: bool, problems: &mut Problems) {
-        for (attribute, path) in self.other_than(&Self::default()) {
-            let detail = if takes_over {
+    /// The configured directories, or their defaults.
+    pub(super) fn read(config: &Config, problems: &mut Problems) -> Self {
+        let default = Self::default();
+        let read = Self {
+            bin: config.bin_dir.cloned().unwrap_or(default.bin),
+            config: config.config_dir.cloned().unwrap_or(default.config),
+            certificates: config
+                .certificate_dir
+                .cloned()
+                .unwrap_or(default.certificates),
+        };
+        for (attribute, path) in read.other_than(&Self::default()) {
+            let detail = if config.take_over.is_true() {
                 format!(
                     "A takeover moves the members to the default directories. Remove {attribute}."
                 )
@@ -76,8 +85,9 @@ impl Directories {
             } else {
                 continue;
             };
-            problems.error(&[attribute], "Invalid directory", detail);
+            problems.error(attribute, "Invalid directory", detail);
         }
+        read
     }
 }
 
@@ -150,7 +160,12 @@ mod tests {
             ("etcd", false, true),
         ] {
             let mut problems = Problems::default();
-            Directories::of(None, Some(path), None).check(takes_over, &mut problems);
+            let config = Config {
+                config_dir: path.into(),
+                take_over: takes_over.into(),
+                ..Config::default()
+            };
+            Directories::read(&config, &mut problems);
             assert_eq!(problems.has_errors(), is_refused, "{path}");
         }
     }

@@ -2,9 +2,10 @@
 
 use std::{fmt, path::Path};
 
-use model::Problems;
+use model::{AttributeName, Problems};
 use serde::{Deserialize, Serialize};
 
+use super::config::Config;
 use crate::{
     etcd_cluster::names,
     name::{Name, NodeKey},
@@ -63,7 +64,7 @@ impl Disks {
                 continue;
             };
             problems.error(
-                &[attribute],
+                attribute,
                 "Invalid directory",
                 format!("{path:?} {why}. Use a path such as \"/srv/etcd\"."),
             );
@@ -77,13 +78,13 @@ impl Disks {
     }
 
     /// The directories, each with the attribute that sets it.
-    pub fn by_attribute(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        let wal = self.wal.as_deref().map(|wal| ("wal_dir", wal));
-        std::iter::once(("data_dir", self.data.as_str())).chain(wal)
+    pub fn by_attribute(&self) -> impl Iterator<Item = (AttributeName, &str)> {
+        let wal = self.wal.as_deref().map(|wal| (Config::WAL_DIR, wal));
+        std::iter::once((Config::DATA_DIR, self.data.as_str())).chain(wal)
     }
 
     /// The configured directories and their ancestors except `/`, each with its attribute.
-    pub fn ancestors(&self) -> impl Iterator<Item = (&'static str, &str)> {
+    pub fn ancestors(&self) -> impl Iterator<Item = (AttributeName, &str)> {
         self.by_attribute().flat_map(|(attribute, path)| {
             let above = Path::new(path).ancestors().filter_map(Path::to_str);
             // The provider always makes root the owner of the default directory.

@@ -2,6 +2,7 @@
 
 use model::Problems;
 
+use super::config::Config;
 use crate::config::{address, node::Node};
 
 /// The addresses that the metrics port listens on.
@@ -23,7 +24,7 @@ impl MetricsAddress {
         };
         if !has_port {
             problems.error(
-                &["metrics_address"],
+                Config::METRICS_ADDRESS,
                 "metrics_address requires metrics_port",
                 "Metrics are served only if a port is set. Set metrics_port, for example to 2381.",
             );
@@ -34,7 +35,7 @@ impl MetricsAddress {
             "all" => Self::All,
             _ => {
                 problems.error(
-                    &["metrics_address"],
+                    Config::METRICS_ADDRESS,
                     "Invalid metrics address",
                     format!(
                         "\"{text}\" is not valid. Use \"loopback\", \"node\" (the address of each \
@@ -72,8 +73,8 @@ mod tests {
 
     fn metrics(address: &str) -> Config {
         Config {
-            metrics_port: Some(2381),
-            metrics_address: Some(address.to_owned()),
+            metrics_port: 2381.into(),
+            metrics_address: address.into(),
             ..config(1)
         }
     }
@@ -95,7 +96,7 @@ mod tests {
     fn refuses_an_address_without_a_port_and_unknown_values() {
         let reported = |config: &Config| problems(config).remove(0).summary;
         let alone = Config {
-            metrics_port: None,
+            metrics_port: model::Attr::Null,
             ..metrics("node")
         };
         assert_eq!(reported(&alone), "metrics_address requires metrics_port");

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use model::Problems;
 
+use super::config::Config;
 use crate::config::address;
 
 /// The cluster that the members join, and how far its clients have come.
@@ -39,7 +40,7 @@ impl Migration {
 /// Validates `join_endpoints`.
 pub(super) fn check_endpoints(endpoints: &[String], problems: &mut Problems) {
     let mut invalid = |detail: String| {
-        problems.error(&["join_endpoints"], "Invalid join_endpoints", detail);
+        problems.error(Config::JOIN_ENDPOINTS, "Invalid join_endpoints", detail);
     };
     if endpoints.is_empty() {
         invalid("The list is empty. Set it to one client URL for each old member.".to_owned());

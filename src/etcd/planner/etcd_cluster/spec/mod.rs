@@ -4,6 +4,7 @@ pub(crate) mod access;
 pub(crate) mod adoption;
 pub(crate) mod checksums;
 pub(crate) mod config;
+mod defaults;
 pub(crate) mod directories;
 pub(crate) mod disks;
 pub(crate) mod metrics;
@@ -11,9 +12,11 @@ pub(crate) mod migration;
 pub(crate) mod password_only;
 pub(crate) mod restore;
 pub(crate) mod trust;
+mod validation;
 
 use std::collections::BTreeMap;
 
+use model::AttributeName;
 use semver::Version;
 
 use crate::{
@@ -22,6 +25,7 @@ use crate::{
         names,
         spec::{
             adoption::Adoption,
+            config::Config,
             directories::Directories,
             disks::{Disks, Paths},
             metrics::MetricsAddress,
@@ -240,14 +244,14 @@ impl Spec {
     }
 
     /// The ports, each with the attribute that sets it.
-    pub fn ports_by_attribute(&self) -> Vec<(&'static str, u16)> {
-        let metrics = self.metrics_port.map(|port| ("metrics_port", port));
+    pub fn ports_by_attribute(&self) -> Vec<(AttributeName, u16)> {
+        let metrics = self.metrics_port.map(|port| (Config::METRICS_PORT, port));
         let always = [
-            ("client_port", self.client_port),
-            ("peer_port", self.peer_port),
+            (Config::CLIENT_PORT, self.client_port),
+            (Config::PEER_PORT, self.peer_port),
         ];
         let plaintext = self.migration.plaintext_client_port;
-        let plaintext = plaintext.map(|port| ("plaintext_client_port", port));
+        let plaintext = plaintext.map(|port| (Config::PLAINTEXT_CLIENT_PORT, port));
         always.into_iter().chain(metrics).chain(plaintext).collect()
     }
 }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::config::Config;
 use crate::name::NodeKey;
 
 /// Prefix of a restore source that names a member instead of a backup.
@@ -22,6 +23,20 @@ pub struct Restore {
 }
 
 impl Restore {
+    /// The requested restore, pinned to the backup that the plan selected, if any.
+    pub(super) fn read(config: &Config) -> Option<Self> {
+        let block = config.restore.known()?;
+        Some(Self {
+            from: config
+                .restored_from
+                .cloned()
+                .or_else(|| block.from.cloned())?,
+            trigger: block.trigger.cloned(),
+            lost_nodes: block.gone_nodes.to_vec(),
+            scope: None,
+        })
+    }
+
     /// The node to force a new cluster from, if the source is a member.
     pub fn source_member(&self) -> Option<&str> {
         self.from.strip_prefix(MEMBER)

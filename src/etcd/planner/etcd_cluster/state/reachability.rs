@@ -214,7 +214,7 @@ mod tests {
     fn probes_addresses_and_names() {
         let mut config = config(3);
         let node = |config: &mut crate::etcd_cluster::Config, key: &str, name: &str| {
-            config.nodes.get_mut(key).expect("a node").advertise = Some(name.to_owned());
+            config.common.nodes.get_mut(key).expect("a node").advertise = Some(name.to_owned());
         };
         node(&mut config, "2", "db2.example");
         node(&mut config, "3", "fd00::3");

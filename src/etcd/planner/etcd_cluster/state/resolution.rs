@@ -90,7 +90,8 @@ mod tests {
     #[test]
     fn an_unresolved_name_is_reported_and_blocks_the_removal_of_a_member() {
         let mut config = config(3);
-        config.nodes.get_mut("3").expect("a node").advertise = Some("db3.example".to_owned());
+        config.common.nodes.get_mut("3").expect("a node").advertise =
+            Some("db3.example".to_owned());
         let desired = read(&config);
         assert_eq!(desired.peer_names(&key("1")), ["db3.example"]);
         let mut facts = observed(&desired);

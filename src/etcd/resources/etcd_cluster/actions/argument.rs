@@ -3,15 +3,27 @@
 //! An action cannot read the state, and the record on the hosts is neither trusted nor always current. Core converts the
 //! resource to the argument's type, which drops every attribute that the type does not list.
 
-use model::{Attribute, Mode, Object, Path, Problem, Problems, Type, Value};
-use runtime::config::timeouts;
+use model::{Attr, Attribute, AttributeName, Mode, Model, Object, Problem, Problems, Type};
+use planner::{
+    backup::RestoreConfig,
+    config::{
+        common::Common,
+        reports::Reports,
+        timeouts::{Durations, Timeouts},
+    },
+    etcd_cluster::Config,
+};
 
-use crate::etcd_cluster::schema;
-
-pub(super) const NAME: &str = "cluster";
+pub(super) const NAME: AttributeName = AttributeName::new("cluster");
 
 /// Computed attributes that an operation needs. `status` is unknown whenever the same run changes the cluster.
-const COMPUTED: [&str; 4] = ["certificate_scope", "id", "restored_from", "status"];
+const COMPUTED: [AttributeName; 5] = [
+    Config::CERTIFICATE_SCOPE,
+    Common::HOST_KEYS,
+    Common::ID,
+    Config::RESTORED_FROM,
+    Reports::STATUS,
+];
 
 /// The argument, with these attributes of the resource. All are optional, so that a wrong value gets the error of [`check`].
 pub(super) fn attribute(members: impl IntoIterator<Item = (&'static str, Type)>) -> Attribute {
@@ -21,7 +33,7 @@ pub(super) fn attribute(members: impl IntoIterator<Item = (&'static str, Type)>)
     }
     object.optional = object.members.keys().cloned().collect();
     Attribute::required(
-        NAME,
+        NAME.as_str(),
         Type::Object(object),
         "The whole resource, such as `etcd_cluster.k8s`, and not its `cluster` attribute. It has the same \
          attributes as [`etcd_cluster`](../resources/cluster.md).",
@@ -32,34 +44,39 @@ pub(super) fn attribute(members: impl IntoIterator<Item = (&'static str, Type)>)
 pub(super) fn definition() -> Vec<(&'static str, Type)> {
     let is_needed = |attribute: &Attribute| {
         let is_secret = attribute.sensitive || attribute.write_only;
-        !is_secret && (attribute.mode != Mode::Computed || COMPUTED.contains(&attribute.name))
+        !is_secret && (attribute.mode != Mode::Computed || is_among(&COMPUTED, attribute))
     };
-    let attributes = schema::attributes().into_iter().filter(is_needed);
-    let restore = Type::object([
-        ("from", Type::String),
-        ("trigger", Type::String),
-        ("gone_nodes", Type::list(Type::String)),
-    ]);
+    let attributes = Config::block().attributes.into_iter().filter(is_needed);
+    let needed = [
+        RestoreConfig::FROM,
+        RestoreConfig::TRIGGER,
+        RestoreConfig::GONE_NODES,
+    ];
+    let mut restore = RestoreConfig::block();
+    restore.attributes.retain(|one| is_among(&needed, one));
+    restore.blocks.clear();
     attributes
         .map(|attribute| (attribute.name, attribute.ty))
         .chain([
-            ("host_keys", Type::map(Type::String)),
-            ("restore", restore),
-            ("timeouts", timeouts::block().block.ty()),
+            (Config::RESTORE.as_str(), restore.ty()),
+            (Timeouts::TIMEOUTS.as_str(), Durations::block().ty()),
         ])
         .collect()
 }
 
-/// Rejects a value that lacks `member`, which every `etcd_cluster` has.
-pub(super) fn check(config: &Value, member: &str) -> Problems {
-    let cluster = config.get(NAME);
-    if cluster.is_unknown() || !cluster.get(member).is_null() {
+fn is_among(names: &[AttributeName], attribute: &Attribute) -> bool {
+    names.iter().any(|name| name.as_str() == attribute.name)
+}
+
+/// Rejects a value that lacks an attribute that every `etcd_cluster` has.
+pub(super) fn check<M>(cluster: &Attr<M>, lacks: impl FnOnce(&M) -> bool) -> Problems {
+    if !cluster.is_null() && !cluster.known().is_some_and(lacks) {
         return Problems::new();
     }
     let detail = "Set cluster to a whole etcd_cluster resource, such as etcd_cluster.k8s, and not to its \
          cluster attribute.";
     Problem::error("Invalid cluster reference", detail)
-        .at(Path::attribute(NAME))
+        .at(NAME)
         .into()
 }
 
@@ -67,29 +84,39 @@ pub(super) fn check(config: &Value, member: &str) -> Problems {
 pub(super) fn blame(diagnostics: &Problems) -> Problems {
     let mut moved = Problems::new();
     for diagnostic in diagnostics.iter() {
-        moved.push(diagnostic.clone().at(Path::attribute(NAME)));
+        moved.push(diagnostic.clone().at(NAME));
     }
     moved
 }
 
 #[cfg(test)]
 mod tests {
+    use planner::config::nodes::Nodes;
+
     use super::*;
 
     #[test]
     fn the_definition_has_what_identifies_a_cluster_and_no_secret() {
         let names: Vec<&str> = definition().into_iter().map(|(name, _)| name).collect();
-        for name in COMPUTED.into_iter().chain(["nodes", "issuer", "version"]) {
-            assert!(names.contains(&name), "{name}");
+        for name in COMPUTED
+            .into_iter()
+            .chain([Common::NODES, Config::ISSUER, Config::VERSION])
+        {
+            assert!(names.contains(&name.as_str()), "{name}");
         }
-        assert!(!names.contains(&"issuer_password"));
+        assert!(!names.contains(&Config::ISSUER_PASSWORD.as_str()));
     }
 
     #[test]
     fn rejects_the_cluster_attribute_in_place_of_the_resource() {
-        let has_errors = |cluster| check(&Value::object([(NAME, cluster)]), "nodes").has_errors();
-        assert!(has_errors(Value::object([("name", Value::string("k8s"))])));
-        assert!(!has_errors(Value::object([("nodes", Value::unknown())])));
-        assert!(!has_errors(Value::unknown()));
+        let has_errors = |cluster| {
+            check(&cluster, |cluster: &Config| cluster.common.nodes.is_null()).has_errors()
+        };
+        let mut cluster = Config::default();
+        cluster.common.name = "k8s".into();
+        assert!(has_errors(Attr::Known(cluster.clone())));
+        cluster.common.nodes = Nodes::unknown();
+        assert!(!has_errors(Attr::Known(cluster)));
+        assert!(!has_errors(Attr::unknown()));
     }
 }

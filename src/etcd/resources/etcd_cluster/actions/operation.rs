@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
+use model::{Attr, Block, Model, Path, Problem, Problems, Schema, Value, field::Field as _};
 use planner::{
-    etcd_cluster::{Desired, Observed, Operation, View},
+    config::timeouts::Operation as Timeout,
+    etcd_cluster::{Config, Desired, Observed, Operation, View},
     lifecycle::{
         check::Stage,
         on_hosts::{OnHosts as _, Outlook},
@@ -22,18 +23,26 @@ use super::argument;
 use crate::{
     config::ssh,
     context::{Context, Shared},
-    etcd_cluster::{EtcdCluster, certify, work},
+    etcd_cluster::{EtcdCluster, certify, config, work},
     on_hosts::{Job, Kind as _, Target, observe::unobserved},
     remote::{hosts::Hosts, session},
 };
-
-const PASSWORD: &str = "issuer_password";
 
 const NOTHING_CHANGED: &str = "Nothing was changed.\nHint: An action repairs nothing. Resolve this, usually with \
     `tofu apply`, and invoke the action again.";
 
 const START_OVER: &str =
     "Completed steps are kept. Invoking the action again repeats all of its steps.";
+
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+struct Arguments {
+    /// Declared by [`argument::attribute`].
+    cluster: Attr<Config>,
+    /// Provisioner password of a step-ca that this provider does not manage. Use an ephemeral value, because Terraform stores
+    /// any other in a saved plan.
+    #[tf(optional, sensitive, write_only)]
+    issuer_password: Attr<String>,
+}
 
 /// The wording of one action.
 struct Text {
@@ -103,28 +112,28 @@ impl OperationAction {
     }
 
     /// Such as `Compaction of cluster k8s`.
-    fn title(&self, cluster: &Value) -> String {
+    fn title(&self, cluster: &Config) -> String {
         let noun = text(self.operation).noun;
-        match cluster.get("name").as_str() {
+        match cluster.common.name.known() {
             Some(name) => format!("{noun} of cluster {name}"),
             None => format!("{noun} of a cluster"),
         }
     }
 
     /// Observes the cluster, and runs the checks and the preview of an update.
-    async fn admit(&self, context: &Arc<Context>, cluster: &Value) -> Result<Admitted, Problems> {
+    async fn admit(&self, context: &Arc<Context>, cluster: &Config) -> Result<Admitted, Problems> {
         let mut found = Problems::new();
-        let read = EtcdCluster::read(cluster, &context.archives, &mut found);
+        let read = config::read(cluster, &context.archives, &mut found);
         let before = read.desired.ok_or_else(|| found.errors())?;
         let ca_nodes = read.issuer.map(|handle| handle.nodes).unwrap_or_default();
-        ssh::enforce_pinned_host_keys(&context.logins, cluster);
+        ssh::enforce_pinned_host_keys(&context.logins, &cluster.to_value());
         let target = Target {
             // An action could not store a key that it trusted on first use.
             hosts: Hosts::known(context, &read.nodes.entries)?,
             ca: Hosts::known(context, &ca_nodes)?,
             desired: before.performing(self.operation),
         };
-        let limit = timeouts::limit(cluster, "read");
+        let limit = cluster.common.timeouts.limit(Timeout::Read);
         let (facts, failures) = EtcdCluster::observe(&target, Stage::Change, limit).await;
         if facts.values().all(|fact| fact.known().is_none()) {
             return Err(unobserved(&target.hosts, &facts, &failures));
@@ -150,9 +159,10 @@ impl OperationAction {
     }
 
     /// The steps as a paragraph of the plan.
-    async fn preview(&self, cluster: &Value) -> Result<String, Problems> {
+    async fn preview(&self, cluster: &Attr<Config>) -> Result<String, Problems> {
         let context = ready(&self.shared.get()).ok();
-        let Some(context) = context.filter(|_| cluster.is_wholly_known()) else {
+        let known = cluster.known().filter(|_| cluster.is_wholly_known());
+        let Some((context, cluster)) = context.zip(known) else {
             return Ok("The steps cannot be listed, because this run first changes the cluster or the provider's \
                  configuration."
                 .to_owned());
@@ -173,16 +183,17 @@ impl OperationAction {
         Ok(format!("Steps:\n  - {}", outlook.steps.join("\n  - ")))
     }
 
-    async fn perform(&self, config: &Value, progress: &Progress) -> Result<(), Problems> {
+    async fn perform(&self, config: Arguments, progress: &Progress) -> Result<(), Problems> {
         let context = ready(&self.shared.get())?;
-        let mut cluster = config.get(argument::NAME).clone();
+        let mut cluster = config.cluster.or_default();
         let what = self.title(&cluster);
         let Admitted {
             target,
             view,
             outlook,
         } = Box::pin(self.admit(&context, &cluster)).await?;
-        cluster.set(PASSWORD, config.get(PASSWORD).clone());
+        cluster.issuer_password = config.issuer_password;
+        let cluster = cluster.to_value();
         let owner = target.desired.owner();
         let locked = session::lock(&target.hosts, &owner, &view.observed.hosts)
             .await
@@ -204,20 +215,32 @@ impl OperationAction {
     }
 }
 
+impl Arguments {
+    /// Decodes and checks a configuration. Core has not checked the numbers in a cluster that is written by hand.
+    fn read(config: &Value) -> (Self, Problems) {
+        let mut found = Problems::new();
+        let read = Self::from_value(config, &mut found);
+        found.extend(argument::check(&read.cluster, |cluster| {
+            cluster.common.nodes.is_null()
+        }));
+        (read, argument::blame(&found))
+    }
+}
+
 /// Rejects a reissue from an unmanaged CA without its password.
-fn check_password(config: &Value) -> Problems {
-    let issuer = config.get(argument::NAME).get("issuer");
+fn check_password(config: &Arguments) -> Problems {
+    let issuer = config.cluster.member(|cluster| &cluster.issuer);
     let is_unmanaged = issuer
-        .get("nodes")
-        .as_list()
-        .is_some_and(<[Value]>::is_empty);
-    if !is_unmanaged || !config.get(PASSWORD).is_null() {
+        .member(|issuer| &issuer.nodes)
+        .known()
+        .is_some_and(Vec::is_empty);
+    if !is_unmanaged || !config.issuer_password.is_null() {
         return Problems::new();
     }
     let detail = "The cluster's CA is not managed by this provider, and signs certificates only with its \
          provisioner password. Set issuer_password in this action.";
     Problem::error("Missing provisioner password", detail)
-        .at(Path::attribute(PASSWORD))
+        .at(Arguments::ISSUER_PASSWORD)
         .into()
 }
 
@@ -233,13 +256,11 @@ impl Action for OperationAction {
         } = text(self.operation);
         let mut attributes = vec![argument::attribute(argument::definition())];
         if self.operation == Operation::ReissueCertificates {
-            let password = Attribute::optional(
-                PASSWORD,
-                Type::String,
-                "Provisioner password of a step-ca that this provider does not manage. Use an ephemeral value, \
-                 because Terraform stores any other in a saved plan.",
+            attributes.extend(
+                Arguments::block()
+                    .attribute(Arguments::ISSUER_PASSWORD.as_str())
+                    .cloned(),
             );
-            attributes.push(password.sensitive().write_only());
         }
         Schema {
             version: 0,
@@ -256,25 +277,25 @@ impl Action for OperationAction {
     }
 
     async fn validate(&self, config: &Value) -> Problems {
-        argument::check(config, "nodes")
+        Arguments::read(config).1
     }
 
     async fn plan(&self, config: &Value) -> Problems {
-        let mut found = argument::check(config, "nodes");
+        let (config, mut found) = Arguments::read(config);
         if self.operation == Operation::ReissueCertificates {
-            found.extend(check_password(config));
+            found.extend(check_password(&config));
         }
         if found.has_errors() {
             return found;
         }
-        let cluster = config.get(argument::NAME);
+
         // A warning is the only text that an action can add to a plan.
-        match self.preview(cluster).await {
+        match self.preview(&config.cluster).await {
             Ok(steps) => {
                 let effect = text(self.operation).effect;
                 found.warning(
                     Path::NONE,
-                    self.title(cluster),
+                    self.title(&config.cluster.or_default()),
                     format!("{effect}\n{steps}"),
                 );
             }
@@ -285,11 +306,11 @@ impl Action for OperationAction {
 
     async fn invoke(&self, config: Value, progress: &Progress) -> Problems {
         // A value that was unknown in the plan has not been checked.
-        let found = argument::check(&config, "nodes");
+        let (config, found) = Arguments::read(&config);
         if found.has_errors() {
             return found;
         }
-        let result = Box::pin(self.perform(&config, progress)).await;
+        let result = Box::pin(self.perform(config, progress)).await;
         argument::blame(&result.err().unwrap_or_default())
     }
 }

@@ -123,7 +123,7 @@ impl Action for SnapshotAction {
     }
 
     async fn validate(&self, config: &Value) -> Problems {
-        let mut found = argument::check(config, Cluster::CLUSTER.as_str());
+        let mut found = argument::check(&Arguments::of(config).cluster, |whole| whole.cluster.is_null());
         if !found.has_errors() {
             let values = as_resource(config);
             found = self.resource.validate(&values.to_value()).await;

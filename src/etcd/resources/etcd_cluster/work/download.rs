@@ -14,8 +14,11 @@ const MAX_DELTAS: usize = 1500;
 impl ClusterWork<'_> {
     /// What a host needs to download an object. Returns `None` if it must be streamed.
     async fn link(&self, backup: &Backup) -> Result<Option<DownloadSnapshotRequest>, HostError> {
-        let streams = self.config.get("restore").get("stream_through_controller");
-        if streams.as_bool() == Some(true) {
+        let streams = self
+            .config
+            .restore
+            .member(|restore| &restore.stream_through_controller);
+        if streams.is_true() {
             return Ok(None);
         }
         Ok(Box::pin(backup.access())

@@ -27,11 +27,11 @@ use std::{
 
 use async_trait::async_trait;
 use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::Work as Care};
-use model::Value;
+use model::Model as _;
 use planner::{
     etcd_cluster::{
-        Blocker, Desired, InitialState, Note, Notes, Observed, Removal, Run, Step, may_hold_data,
-        names, remaining_after,
+        Blocker, Config, Desired, InitialState, Note, Notes, Observed, Removal, Run, Step,
+        may_hold_data, names, remaining_after,
     },
     host::item::Item,
     name::NodeKey,
@@ -84,7 +84,7 @@ impl Waiting {
 /// A cluster change in progress.
 struct ClusterWork<'a> {
     /// Includes the write-only values that decrypt a backup.
-    config: &'a Value,
+    config: Config,
     hosts: &'a Hosts,
     ca: &'a Hosts,
     desired: &'a Desired,
@@ -117,7 +117,7 @@ struct ClusterWork<'a> {
 impl<'a> ClusterWork<'a> {
     fn new(job: &'a Job<'_, Desired>, desired: &'a Desired, run: Run, observed: &Observed) -> Self {
         let work = Self {
-            config: job.config,
+            config: Config::of(job.config),
             hosts: &job.target.hosts,
             ca: &job.target.ca,
             desired,

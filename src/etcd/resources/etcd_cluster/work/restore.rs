@@ -26,7 +26,7 @@ impl ClusterWork<'_> {
     ) -> Result<Ensure, HostError> {
         let from = cluster::backup_to_restore(self.desired, &held(&self.last));
         let backup = restore::find(
-            &<planner::backup::RestoreConfig as model::Model>::of(self.config.get("restore")),
+            &self.config.restore.or_default(),
             restore::Subject::cluster(self.desired),
             &from,
         )

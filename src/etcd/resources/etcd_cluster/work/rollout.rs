@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use futures::future::{join_all, try_join_all};
 use host::proto::EnsureRequest;
-use model::Value;
+use model::{Map, field::Field as _};
 use planner::etcd_cluster::{
-    Desired, Failure, Halt, Observed, Rollout, Run, Target, Task, names, updated_records,
+    Config, Desired, Failure, Halt, Observed, Rollout, Run, Target, Task, names, updated_records,
 };
 use runtime::{
     diagnostics::{HostError, chain},
@@ -217,12 +217,12 @@ impl<'a, 'b> Apply<'a, 'b> {
             .remove(&self.job.desired.version)
             .into_iter()
             .flatten();
-        let archives = archives.map(|(architecture, sha256)| (architecture, Value::string(sha256)));
+        let archives: Map<String> = archives.collect();
         RunResult {
             result,
             observed: self.converged,
             exists: self.exists,
-            found: vec![("release_sha256", Value::Map(archives.collect()))],
+            found: vec![(Config::RELEASE_SHA256.as_str(), archives.encode())],
         }
     }
 }

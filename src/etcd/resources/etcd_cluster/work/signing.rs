@@ -67,11 +67,8 @@ impl ClusterWork<'_> {
         let order = Order {
             external_ca: Provisioner::of(
                 &self.desired.issuer,
-                &model::field::Field::decode(
-                    self.config.get("issuer"),
-                    &mut model::Problems::new(),
-                ),
-                &self.config.get("issuer_password").as_str().into(),
+                &self.config.issuer,
+                &self.config.issuer_password,
             )?,
             ..order(&desired, key, role, &sources)
         };

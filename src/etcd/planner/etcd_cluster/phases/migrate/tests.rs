@@ -36,7 +36,7 @@ fn url(scheme: &str, id: u64, port: u16) -> String {
 
 fn config(scheme: &str) -> Config {
     Config {
-        join_endpoints: Some(OLD.map(|id| url(scheme, id, 2379)).into()),
+        join_endpoints: OLD.map(|id| url(scheme, id, 2379)).into_iter().collect(),
         ..fixture::config(3)
     }
 }
@@ -47,7 +47,7 @@ fn joining() -> Desired {
 
 fn cutover() -> Desired {
     let confirmed = Config {
-        clients_moved: Some(true),
+        clients_moved: true.into(),
         ..config("https")
     };
     read(&confirmed).succeeding(&joining())
@@ -480,7 +480,7 @@ fn the_linter_rejects_unsafe_removals_and_a_bootstrap() {
 #[test]
 fn files_name_the_old_members_and_never_allow_a_bootstrap() {
     let plaintext = read(&Config {
-        plaintext_client_port: Some(2479),
+        plaintext_client_port: 2479.into(),
         ..config("http")
     });
     let (tls, node) = (joining(), key("1"));
@@ -576,7 +576,7 @@ fn endpoints_must_be_distinct_urls_with_one_scheme() {
     let is_valid = |urls: &[&str]| {
         let endpoints = urls.iter().map(|url| (*url).to_owned());
         problems(&Config {
-            join_endpoints: Some(endpoints.collect()),
+            join_endpoints: endpoints.collect(),
             ..fixture::config(3)
         })
         .is_empty()

@@ -29,7 +29,7 @@ fn left(finished: &[&str]) -> Observed {
 
 fn with_ports() -> Desired {
     let mut config = config(3);
-    config.client_port = Some(12379);
+    config.client_port = 12379.into();
     read(&config)
 }
 
@@ -140,7 +140,7 @@ fn warns_before_removing_leftovers_that_never_had_quorum() {
 #[test]
 fn keeps_leftovers_if_a_host_cannot_be_checked() {
     let mut moved = config(3);
-    moved.nodes.get_mut("3").expect("a node").host = "10.0.1.30".to_owned();
+    moved.common.nodes.get_mut("3").expect("a node").host = "10.0.1.30".to_owned();
     let moved = read(&moved);
     let mut observed = left(&[]);
     let bare = crate::etcd_cluster::fixture::bare(&moved, &key("3"));

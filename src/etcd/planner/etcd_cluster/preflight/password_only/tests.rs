@@ -68,29 +68,29 @@ fn errors(before: Option<&Desired>, desired: &Desired, facts: &Observed) -> Stri
 fn the_rest_of_the_configuration_must_keep_the_port_safe() {
     let summaries = |change: &dyn Fn(&mut Config)| {
         let mut config = fixture::config(3);
-        config.password_only_clients = Some(true);
-        config.admin_user = Some("root".to_owned());
+        config.password_only_clients = true.into();
+        config.admin_user = "root".into();
         change(&mut config);
         let found = fixture::problems(&config).into_iter();
         let found = found.filter(|found| found.is_error());
         found.map(|found| found.summary).collect::<String>()
     };
     let with = |name: &str, value: &str| {
-        summaries(&|config| config.extra_options = [(name.to_owned(), value.to_owned())].into())
+        summaries(&|config| config.options.extra_options = [(name, value)].into_iter().collect())
     };
     assert_eq!(
         with("auth-token-ttl", "60") + &with("log-level", "warn"),
         ""
     );
     let found = [
-        summaries(&|config| config.admin_user = None),
-        summaries(&|config| config.takes_over = true),
-        summaries(&|config| config.version = Some("3.5.21".to_owned())),
+        summaries(&|config| config.admin_user = model::Attr::Null),
+        summaries(&|config| config.take_over = true.into()),
+        summaries(&|config| config.version = "3.5.21".into()),
         with("auth-token", "simple"),
         with("enable-pprof", "true"),
         with("log-level", "debug"),
     ];
-    let plaintext = summaries(&|config| config.plaintext_client_port = Some(2378));
+    let plaintext = summaries(&|config| config.plaintext_client_port = 2378.into());
     assert!(plaintext.contains("plaintext_client_port"), "{plaintext}");
     expect![[r#"
         password_only_clients requires authentication

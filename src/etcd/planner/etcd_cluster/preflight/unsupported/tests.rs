@@ -1,9 +1,12 @@
 use model::Problem;
 
 use super::*;
-use crate::etcd_cluster::{
-    fixture::{config, desired, host_mut, lose, observed, read},
-    spec::config::Config,
+use crate::{
+    etcd_cluster::{
+        fixture::{config, desired, host_mut, lose, observed, read},
+        spec::config::Config,
+    },
+    options::OptionsConfig,
 };
 
 fn with(version: &str, extra: &[(&str, &str)]) -> Desired {
@@ -11,8 +14,11 @@ fn with(version: &str, extra: &[(&str, &str)]) -> Desired {
         .iter()
         .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
     read(&Config {
-        version: Some(version.to_owned()),
-        extra_options: extra.collect(),
+        version: version.into(),
+        options: OptionsConfig {
+            extra_options: extra.collect(),
+            ..OptionsConfig::default()
+        },
         ..config(3)
     })
 }

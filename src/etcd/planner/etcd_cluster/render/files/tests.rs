@@ -5,11 +5,12 @@ use formats::member::parse;
 
 use super::*;
 use crate::{
-    config::node::NodeConfig,
+    config::{common::Common, node::NodeConfig},
     etcd_cluster::{
         fixture::{config, desired, key, observed, read, unlist},
         spec::config::Config,
     },
+    options::OptionsConfig,
 };
 
 /// All files of node 1, as one text.
@@ -29,7 +30,7 @@ fn check(config: &Config, phase: InitialState, golden: &ExpectFile) {
 
 fn version(version: &str) -> Config {
     Config {
-        version: Some(version.to_owned()),
+        version: version.into(),
         ..config(3)
     }
 }
@@ -73,27 +74,32 @@ fn renders_ipv6_names_and_every_option() {
         ("cors", "https://a.example:443,https://b.example:443"),
     ];
     let config = Config {
-        name: "team-a".to_owned(),
-        version: Some("3.5.35".to_owned()),
-        nodes: [("1", node(1)), ("2", node(2))]
-            .map(|(key, node)| (key.to_owned(), node))
-            .into(),
-        client_port: Some(12379),
-        peer_port: Some(12380),
-        metrics_port: Some(12381),
-        options: [
-            ("heartbeat_interval_ms", "100"),
-            ("election_timeout_ms", "1000"),
-            ("snapshot_count", "50000"),
-            ("auto_compaction_mode", "revision"),
-            ("auto_compaction_retention", "1000"),
-            ("quota_backend_bytes", "4294967296"),
-        ]
-        .map(|(name, value)| (name, value.to_owned()))
-        .into(),
-        extra_options: extra
-            .map(|(name, value)| (name.to_owned(), value.to_owned()))
-            .into(),
+        common: Common {
+            name: "team-a".into(),
+            nodes: [("1", node(1)), ("2", node(2))]
+                .map(|(key, node)| (key.to_owned(), node))
+                .into_iter()
+                .collect(),
+            ..Common::default()
+        },
+        version: "3.5.35".into(),
+
+        client_port: 12379.into(),
+        peer_port: 12380.into(),
+        metrics_port: 12381.into(),
+        options: OptionsConfig {
+            attributes: [
+                ("heartbeat_interval_ms", "100"),
+                ("election_timeout_ms", "1000"),
+                ("snapshot_count", "50000"),
+                ("auto_compaction_mode", "revision"),
+                ("auto_compaction_retention", "1000"),
+                ("quota_backend_bytes", "4294967296"),
+            ]
+            .into_iter()
+            .collect(),
+            extra_options: extra.into_iter().collect(),
+        },
         ..Config::default()
     };
     let golden = expect_file!["../golden/ipv6.txt"];

@@ -181,6 +181,6 @@ fn rejects_a_user_that_belongs_to_another_owner() {
 
 #[test]
 fn a_cluster_from_an_older_release_runs_as_etcd() {
-    assert_eq!(config(3).user, None);
+    assert!(config(3).user.is_null());
     assert_eq!(desired(3).spec.user, "etcd");
 }

@@ -53,7 +53,7 @@ pub(crate) fn attribute_in_home(desired: &Desired) -> Option<&'static str> {
     let mut disks = desired.disks.by_attribute();
     disks
         .find(|(_, path)| is_inside(path))
-        .map(|(attribute, _)| attribute)
+        .map(|(attribute, _)| attribute.as_str())
 }
 
 /// A healthy old member that can receive membership requests.

@@ -171,9 +171,9 @@ fn lost_options_block_converging_until_they_are_accepted() {
 fn the_gateway_stays_without_restarting_members_that_converged_without_it() {
     let configured = |gateway: Option<&str>| {
         let mut config = config(1);
-        config.takes_over = true;
+        config.take_over = true.into();
         let option = gateway.map(|value| ("enable-grpc-gateway".to_owned(), value.to_owned()));
-        config.extra_options.extend(option);
+        config.options.extra_options = option.into_iter().collect();
         read(&config)
     };
     let (unset, off, on) = (

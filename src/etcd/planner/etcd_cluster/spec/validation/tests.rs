@@ -39,15 +39,15 @@ fn applies_defaults() {
 #[test]
 fn refuses_bad_names() {
     for name in ["", "K8s", "-k8s", "k8s-", "k_8"] {
-        let bad = check(|config| name.clone_into(&mut config.name));
+        let bad = check(|config| config.common.name = name.into());
         assert_eq!(bad, ["error name: Invalid name"], "{name}");
     }
     let key = check(|config| {
-        let node = config.nodes.remove("1").expect("a node");
-        config.nodes.insert("A".to_owned(), node);
+        let node = config.common.nodes.remove("1").expect("a node");
+        config.common.nodes.insert("A".to_owned(), node);
     });
     assert_eq!(key, ["error nodes.A: Invalid node key"]);
-    let sans = check(|config| config.server_sans = vec!["a b".to_owned()]);
+    let sans = check(|config| config.server_sans = ["a b"].into_iter().collect());
     assert_eq!(sans, ["error server_sans: Invalid name for a certificate"]);
 }
 
@@ -79,14 +79,14 @@ fn counts_members() {
 #[test]
 fn two_nodes_need_two_addresses() {
     let same = check(|config| {
-        config.nodes.get_mut("2").expect("a node").host = "10.0.1.11".to_owned();
+        config.common.nodes.get_mut("2").expect("a node").host = "10.0.1.11".to_owned();
     });
     assert_eq!(same, ["error nodes.2.host: Two nodes on one host"]);
 }
 
 #[test]
 fn validates_the_version() {
-    let version = |text: &str| check(|config| config.version = Some(text.to_owned()));
+    let version = |text: &str| check(|config| config.version = text.into());
     for good in ["3.5.35", "3.6.16", "3.7.3"] {
         assert_eq!(version(good), Vec::<String>::new(), "{good}");
     }
@@ -101,7 +101,7 @@ fn validates_the_version() {
     ] {
         assert_eq!(version(bad), ["error version: Invalid version"], "{bad}");
         let mut config = config(3);
-        config.version = Some(bad.to_owned());
+        config.version = bad.into();
         let detail = &problems(&config)[0].detail();
         assert!(detail.ends_with(&format!("Use \"{meant}\".")), "{detail}");
     }
@@ -125,17 +125,17 @@ fn validates_the_version() {
 #[test]
 fn ports_must_be_valid_and_distinct() {
     for port in [0, -1, 65_536] {
-        let bad = check(|config| config.client_port = Some(port));
+        let bad = check(|config| config.client_port = port.into());
         assert_eq!(bad, ["error client_port: Invalid port"]);
     }
-    let same = check(|config| config.peer_port = Some(2379));
+    let same = check(|config| config.peer_port = 2379.into());
     assert_eq!(same, ["error peer_port: Ports must differ"]);
     // The conflicting port is a default.
-    let other = check(|config| config.client_port = Some(2380));
+    let other = check(|config| config.client_port = 2380.into());
     assert_eq!(other, ["error client_port: Ports must differ"]);
-    let metrics = check(|config| config.metrics_port = Some(2380));
+    let metrics = check(|config| config.metrics_port = 2380.into());
     assert_eq!(metrics, ["error metrics_port: Ports must differ"]);
-    assert_eq!(check(|config| config.metrics_port = Some(2381)), [""; 0]);
+    assert_eq!(check(|config| config.metrics_port = 2381.into()), [""; 0]);
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn lifetime_must_be_within_the_limits_of_the_ca() {
         ("26281h", false),
         ("two years", false),
     ] {
-        let reported = check(|config| config.certificate_lifetime = Some(text.to_owned()));
+        let reported = check(|config| config.certificate_lifetime = text.into());
         assert_eq!(reported.is_empty(), good, "{text}: {reported:?}");
     }
 }
@@ -155,11 +155,11 @@ fn lifetime_must_be_within_the_limits_of_the_ca() {
 #[test]
 fn reports_all_errors_at_once() {
     let all = check(|config| {
-        config.name.clear();
-        config.version = Some("new".to_owned());
-        config.client_port = Some(0);
-        config.nodes.get_mut("2").expect("a node").host = "db".to_owned();
-        config.certificate_lifetime = Some(String::new());
+        config.common.name = "".into();
+        config.version = "new".into();
+        config.client_port = 0.into();
+        config.common.nodes.get_mut("2").expect("a node").host = "db".to_owned();
+        config.certificate_lifetime = String::new().into();
     });
     assert_eq!(all.len(), 5, "{all:?}");
 }
@@ -167,7 +167,7 @@ fn reports_all_errors_at_once() {
 #[test]
 fn builds_urls_from_the_node() {
     let mut config = config(1);
-    let node = config.nodes.get_mut("1").expect("a node");
+    let node = config.common.nodes.get_mut("1").expect("a node");
     node.address = Some("fd00::1".to_owned());
     let desired = read(&config);
     let node = &desired.nodes[&key("1")];
@@ -188,31 +188,32 @@ fn same_configuration_has_the_same_fingerprint() {
     let same = of(|_| {});
     assert_eq!(
         same,
-        of(|config| drop(config.options.insert("snapshot_count", "1".to_owned())))
+        of(|config| config.options.attributes = [("snapshot_count", "1")].into_iter().collect())
     );
-    assert_ne!(same, of(|config| config.name = "other".to_owned()));
-    assert_ne!(same, of(|config| config.peer_port = Some(1)));
+    assert_ne!(same, of(|config| config.common.name = "other".into()));
+    assert_ne!(same, of(|config| config.peer_port = 1.into()));
     let moved = |config: &mut Config| {
-        config.nodes.get_mut("2").expect("a node").host = "10.0.1.99".to_owned();
+        config.common.nodes.get_mut("2").expect("a node").host = "10.0.1.99".to_owned();
     };
     assert_ne!(same, of(moved));
 }
 
 #[test]
 fn a_named_admission_refuses_what_its_alias_only_warns_of() {
-    let refused_at = |named: Option<&str>, verify_client_name, admin_user: Option<&str>| {
-        let config = Config {
-            client_admission: named.map(str::to_owned),
-            verify_client_name,
-            admin_user: admin_user.map(str::to_owned),
-            http_gateway: Some(true),
-            ..config(3)
+    let refused_at =
+        |named: Option<&str>, verify_client_name: Option<bool>, admin_user: Option<&str>| {
+            let config = Config {
+                client_admission: named.into(),
+                verify_client_name: verify_client_name.into(),
+                admin_user: admin_user.into(),
+                http_gateway: true.into(),
+                ..config(3)
+            };
+            problems(&config)
+                .into_iter()
+                .map(|problem| problem.path.dotted())
+                .collect::<String>()
         };
-        problems(&config)
-            .into_iter()
-            .map(|problem| problem.path.dotted())
-            .collect::<String>()
-    };
     assert_eq!(refused_at(Some("ca"), None, None), "");
     assert_eq!(refused_at(None, Some(false), Some("root")), "");
     assert_eq!(
