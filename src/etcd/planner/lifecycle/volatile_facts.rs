@@ -40,6 +40,7 @@ fn steady(host: &HostFacts) -> HostFacts {
     host.sources.clear();
     host.loopback_names.clear();
     host.cut_off.clear();
+    host.leaderless_remote_voters.clear();
     host.space.clear();
     host.accounts.clear();
     host.processes.clear();

@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use formats::health::{MemberHealth, Probe};
+pub use formats::health::MemberHealth;
+use formats::health::Probe;
 pub use planning::fact::Fact;
 use serde::{Deserialize, Serialize};
 
@@ -52,6 +53,10 @@ pub struct HostFacts {
     /// only the members of an unfinished change.
     #[serde(default, rename = "heard", skip_serializing_if = "BTreeSet::is_empty")]
     pub healthy_remote_voters: BTreeSet<u64>,
+    /// IDs of voters on other hosts that completed a read but reported no leader, as during an election. They are
+    /// serving, although their votes cannot be relied on. Not stored.
+    #[serde(skip)]
+    pub leaderless_remote_voters: BTreeSet<u64>,
     /// The responses of the members of a cluster that is being migrated, by the endpoint that this host queried.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub old_members: BTreeMap<String, EtcdFact>,

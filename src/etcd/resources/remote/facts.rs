@@ -9,8 +9,8 @@ use std::{
 use host::proto::{self, ObserveResponse, file_fact::Kind, firewall_fact};
 use planner::observation::facts::{
     AccountFact, CaFact, CertificateFact, EtcdFact, FileFact, FileKind, Firewall, HostFacts,
-    JournalFact, MemberFact, OwnerFact, PortConflict, PortFact, Process, SpaceFact, TlsFault,
-    UnitFact,
+    JournalFact, MemberFact, MemberHealth, OwnerFact, PortConflict, PortFact, Process, SpaceFact,
+    TlsFault, UnitFact,
 };
 pub(crate) use planner::observation::observed::Facts;
 use planner::observation::{generation::Generation, previous_ca::PreviousCa};
@@ -64,7 +64,8 @@ pub(crate) fn from_response(mut response: ObserveResponse, owner: &str) -> HostF
             .map(unit)
             .collect(),
         certificates: response.certificates.into_iter().map(certificate).collect(),
-        healthy_remote_voters: healthy_remote_voters(&response.etcd),
+        healthy_remote_voters: remote_readers(&response.etcd, MemberHealth::Healthy),
+        leaderless_remote_voters: remote_readers(&response.etcd, MemberHealth::NoLeader),
         etcd: response.etcd.into_iter().next().map(etcd),
         old_members: BTreeMap::new(),
         etcd_in_rotation: None,
@@ -294,11 +295,11 @@ pub(crate) fn etcd(fact: proto::EtcdFact) -> EtcdFact {
     }
 }
 
-/// The healthy voters among the remote members. The local member is queried first.
-fn healthy_remote_voters(responses: &[proto::EtcdFact]) -> BTreeSet<u64> {
+/// The remote members with this health that completed a linearizable read. The local member is queried first.
+fn remote_readers(responses: &[proto::EtcdFact], health: MemberHealth) -> BTreeSet<u64> {
     let others = responses.iter().skip(1).cloned().map(etcd);
-    let healthy = others.filter(|other| other.health().is_healthy());
-    healthy.map(|other| other.member_id).collect()
+    let readers = others.filter(|other| other.linearizable && other.health() == health);
+    readers.map(|other| other.member_id).collect()
 }
 
 fn ca(fact: proto::CaFact) -> CaFact {
@@ -374,6 +375,31 @@ pub(crate) fn link_destination(path: &str, file: &proto::FileFact) -> Option<Str
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_remote_voter_that_reads_without_a_leader_is_not_healthy_but_is_recorded() {
+        let member = |member_id, leader_id, linearizable| proto::EtcdFact {
+            reachable: true,
+            member_id,
+            leader_id,
+            linearizable,
+            ..proto::EtcdFact::default()
+        };
+        let responses = [
+            member(1, 0, true),
+            member(2, 2, true),
+            member(3, 0, true),
+            member(4, 0, false),
+        ];
+        assert_eq!(
+            remote_readers(&responses, MemberHealth::Healthy),
+            [2].into()
+        );
+        assert_eq!(
+            remote_readers(&responses, MemberHealth::NoLeader),
+            [3].into()
+        );
+    }
 
     #[test]
     fn a_host_cannot_add_dns_names_to_its_certificate() {

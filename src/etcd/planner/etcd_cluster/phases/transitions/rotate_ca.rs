@@ -203,7 +203,7 @@ pub(crate) fn clean_up(progress: &Progress<'_>, desired: &Desired) -> Result<Vec
 fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<Problem> {
     let hosts = observed.hosts.values().filter_map(Fact::known);
     let remote: BTreeSet<u64> = hosts
-        .flat_map(|host| host.healthy_remote_voters.iter().copied())
+        .flat_map(|host| &host.healthy_remote_voters | &host.leaderless_remote_voters)
         .collect();
     let mut unresponsive = unreachable_nodes(desired, observed);
     let key = unresponsive.find(|key| match standing(desired, observed, key) {

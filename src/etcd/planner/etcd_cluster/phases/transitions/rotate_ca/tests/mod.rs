@@ -284,6 +284,16 @@ fn a_member_that_serves_is_not_left_behind() {
 }
 
 #[test]
+fn a_member_that_serves_during_an_election_is_not_left_behind() {
+    let (configured, mut facts) = (moving(), observed(&desired(3)));
+    lose(&mut facts, "3");
+    host_mut(&mut facts, "1")
+        .leaderless_remote_voters
+        .insert(id(&key("3")));
+    assert!(check_unreachable_members(&configured, &facts).is_some());
+}
+
+#[test]
 fn a_member_returning_with_the_old_ca_is_repaired_without_reverting_the_others() {
     let mut desired = moving();
     desired.change.former_issuer = None;
