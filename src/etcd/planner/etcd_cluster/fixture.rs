@@ -22,6 +22,7 @@ use crate::{
         },
         spec::config::Config,
         state::{
+            cluster::ClusterState,
             manifest::{Manifest, Noted},
             membership::{Standing, standing},
         },
@@ -453,7 +454,7 @@ pub(crate) fn role_of(desired: &Desired, observed: &Observed, node: &str) -> &'s
 /// The warnings of a refresh, with one line each for summary and detail. Asserts that there are no errors.
 pub(crate) fn warned(desired: &Desired, observed: &Observed) -> String {
     let mut problems = Problems::default();
-    warnings(desired, observed, &mut problems);
+    warnings(&ClusterState::new(desired, observed), &mut problems);
     assert!(!problems.has_errors(), "{problems:?}");
     let reported = problems.0.iter();
     let reported = reported.map(|problem| format!("{}\n{}", problem.summary, problem.detail()));

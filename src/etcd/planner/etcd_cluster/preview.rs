@@ -4,8 +4,13 @@ use model::Problem;
 
 use crate::{
     etcd_cluster::{
-        blocker::sentences, change::Desired, forecast::Forecast, phases::table::SPLIT,
-        preflight::unapplied::not_applied, state::root_certificate::reissued, step::Step,
+        blocker::sentences,
+        change::Desired,
+        forecast::Forecast,
+        phases::table::SPLIT,
+        preflight::unapplied::not_applied,
+        state::{cluster::ClusterState, root_certificate::reissued},
+        step::Step,
     },
     lifecycle::on_hosts::{Outlook, View},
 };
@@ -34,9 +39,10 @@ pub(crate) fn outlook(view: &View<Desired>) -> Outlook {
             .extend(forecast.steps.iter().filter_map(Step::grant).collect());
         outlook.blocked.extend(sentences(&forecast.blocked));
         if let Some(before) = before {
-            outlook
-                .blocked
-                .extend(not_applied(before, &update.desired, &update.observed));
+            outlook.blocked.extend(not_applied(
+                before,
+                &ClusterState::new(&update.desired, &update.observed),
+            ));
         }
     }
     outlook

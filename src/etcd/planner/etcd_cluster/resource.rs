@@ -18,7 +18,7 @@ use crate::{
         preview::outlook,
         spec::{adoption::Adoption, trust::Trust},
         state::{
-            membership::{Standing, standing},
+            cluster::ClusterState,
             status::{Unavailable, status, unavailable},
         },
         steady::is_same,
@@ -79,7 +79,7 @@ impl OnHosts for Desired {
     }
 
     fn identified(&self, observed: &Observed, id: String) -> Self {
-        identified(self, observed, id)
+        identified(&ClusterState::new(self, observed), id)
     }
 
     fn creation_fingerprint(&self) -> String {
@@ -99,7 +99,7 @@ impl OnHosts for Desired {
     }
 
     fn check_machine_loss(&self, nodes: &[String], known: &Observed) -> Problems {
-        machine_loss::check(self, nodes, known)
+        machine_loss::check(&ClusterState::new(self, known), nodes)
     }
 
     fn is_recreated(&self, desired: &Self, known: &Observed) -> bool {
@@ -126,10 +126,7 @@ impl OnHosts for Desired {
             .filter(|_| forces_new_cluster(before, self));
         let lost_nodes = lost_nodes.flat_map(|restore| &restore.lost_nodes);
         let lost_nodes = lost_nodes.filter_map(|key| NodeKey::parse(key).ok());
-        let unlisted = self
-            .nodes
-            .keys()
-            .filter(|key| standing(self, observed, key) == Standing::Absent);
+        let unlisted = ClusterState::new(self, observed).absent().into_iter();
         lost_nodes.chain(unlisted.cloned()).collect()
     }
 
@@ -162,7 +159,7 @@ impl OnHosts for Desired {
     }
 
     fn not_applied(&self, desired: &Self, observed: &Observed) -> Vec<String> {
-        not_applied(self, desired, observed)
+        not_applied(self, &ClusterState::new(desired, observed))
     }
 
     fn is_gone(observed: &Observed) -> bool {
@@ -170,15 +167,15 @@ impl OnHosts for Desired {
     }
 
     fn drift(&self, observed: &Observed) -> Vec<String> {
-        drift(self, observed)
+        drift(&ClusterState::new(self, observed))
     }
 
     fn status(&self, observed: &Observed) -> String {
-        status(self, observed)
+        status(&ClusterState::new(self, observed))
     }
 
     fn has_lost_quorum(&self, observed: &Observed) -> bool {
-        unavailable(self, observed) == Some(Unavailable::QuorumLost)
+        unavailable(&ClusterState::new(self, observed)) == Some(Unavailable::QuorumLost)
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {

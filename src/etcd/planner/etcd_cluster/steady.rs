@@ -13,15 +13,15 @@ use crate::{
 
 /// Whether two observations are equivalent for both the plan and the user.
 pub(crate) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> bool {
-    let has_one_leader =
-        |observed: &Observed| check_single_leader(&ClusterState::new(desired, observed)).is_ok();
+    let state = |observed: &Observed| ClusterState::new(desired, observed);
+    let has_one_leader = |observed: &Observed| check_single_leader(&state(observed)).is_ok();
     let agrees = |observed: &Observed| {
         has_one_leader(observed) && has_one_leader(&observed.with_members_in_rotation())
     };
     now.on_same_machines(before)
         && volatile_facts::is_same(&now.hosts, &before.hosts)
         && plan(desired, &now.without_leader()) == plan(desired, &before.without_leader())
-        && drift(desired, now) == drift(desired, before)
+        && drift(&state(now)) == drift(&state(before))
         // An observation taken during an election has two leaders, and must not be kept for later plans.
         && (agrees(before) || !agrees(now))
 }

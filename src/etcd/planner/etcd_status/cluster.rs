@@ -13,7 +13,7 @@ use super::{
 use formats::quorum::Quorum;
 
 use crate::{
-    etcd_cluster::{Desired, Role, Trust, kept_stem, names, raised},
+    etcd_cluster::{ClusterState, Desired, Role, Trust, kept_stem, names, raised},
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
     observation::{
@@ -97,7 +97,7 @@ impl Cluster {
         let healthy = healthy.count();
         let leader = desired.nodes.keys().find(|key| observed.leads(key));
         let versions: BTreeSet<&str> = responding().map(|etcd| etcd.version.as_str()).collect();
-        let alarms: BTreeSet<String> = raised(desired, observed)
+        let alarms: BTreeSet<String> = raised(&ClusterState::new(desired, observed))
             .into_iter()
             .map(|(_, kind)| kind)
             .collect();
@@ -127,7 +127,10 @@ impl Cluster {
             problems: Vec::new(),
             drift,
         };
-        let mut problems = problems::find(desired, observed, cluster.database_bytes);
+        let mut problems = problems::find(
+            &ClusterState::new(desired, observed),
+            cluster.database_bytes,
+        );
         problems.extend(
             dependents
                 .iter()

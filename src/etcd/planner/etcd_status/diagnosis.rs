@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     backup::log_file,
-    etcd_cluster::{Desired, cut_off, firewall_hint_for_peers, names},
+    etcd_cluster::{ClusterState, Desired, cut_off, firewall_hint_for_peers, names},
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
     release::version,
@@ -67,9 +67,10 @@ pub fn diagnose(desired: &Desired, observed: &Observed, dependents: &[Dependent]
     findings
         .extend(hosts(desired, observed).flat_map(|(key, host)| unit_failure(desired, key, host)));
     let keys: Vec<&NodeKey> = desired.nodes.keys().collect();
-    let blocked = cut_off(desired, observed, &keys);
+    let state = &ClusterState::new(desired, observed);
+    let blocked = cut_off(state, &keys);
     if !blocked.is_empty() {
-        let hint = firewall_hint_for_peers(desired, observed);
+        let hint = firewall_hint_for_peers(state);
         findings.push(warning(format!("{}: {hint}", blocked.join("; ")), None));
     }
     for (key, host) in hosts(desired, observed) {

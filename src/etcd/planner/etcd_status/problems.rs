@@ -7,43 +7,40 @@ use super::{
     units::{count, size},
 };
 
-use crate::{
-    etcd_cluster::{
-        Desired, DriftKind, Unavailable, alarm_source, drift_entries, is_open, member_label,
-        raised, unavailable, unknown_members, warn_of_kept_certificates, why_not_healthy,
-    },
-    observation::observed::Observed,
+use crate::etcd_cluster::{
+    ClusterState, DriftKind, Unavailable, alarm_source, drift_entries, is_open, member_label,
+    raised, unavailable, warn_of_kept_certificates, why_not_healthy,
 };
 
 /// The percentage of the backend quota at which a database counts as nearly full.
 pub const NEARLY_FULL_PERCENT: u64 = 80;
 
-pub(super) fn find(desired: &Desired, observed: &Observed, database_bytes: u64) -> Vec<Symptom> {
-    let mut problems = nodes(desired, observed);
-    problems.extend(unavailability(desired, observed));
-    problems.extend(alarms(desired, observed));
-    if is_open(desired, observed) {
+pub(super) fn find(state: &ClusterState<'_>, database_bytes: u64) -> Vec<Symptom> {
+    let mut problems = nodes(state);
+    problems.extend(unavailability(state));
+    problems.extend(alarms(state));
+    if is_open(state) {
         let sentence = "authentication is disabled and clients need no certificate, so anyone can read and write all \
                         keys; apply the cluster's etcd_rbac";
         problems.push(Symptom::new(Health::Critical, Cause::Resource, sentence));
     }
 
-    let mut warnings = desired.unresolved_names(observed, None);
-    for member in unknown_members(desired, observed) {
+    let mut warnings = state.unresolved_names(None);
+    for member in state.unknown_members() {
         warnings.push(format!(
             "{} is not in the configuration",
             member_label(member)
         ));
     }
-    let used = percent(database_bytes, desired.quota_bytes());
+    let used = percent(database_bytes, state.desired.quota_bytes());
     if used >= NEARLY_FULL_PERCENT {
         warnings.push(format!(
             "the database uses {used}% of its {} quota; etcd rejects writes when the quota is exceeded",
-            size(desired.quota_bytes())
+            size(state.desired.quota_bytes())
         ));
     }
     let mut expiring = Problems::default();
-    warn_of_kept_certificates(desired, observed, &mut expiring);
+    warn_of_kept_certificates(state, &mut expiring);
     warnings.extend(expiring.0.into_iter().map(|warning| warning.summary));
     let warning = |sentence| Symptom::new(Health::Warning, Cause::Resource, sentence);
     problems.extend(warnings.into_iter().map(warning));
@@ -55,20 +52,20 @@ pub(super) fn percent(part: u64, whole: u64) -> u64 {
 }
 
 /// Drift, and unhealthy members that no drift explains.
-fn nodes(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
-    let drift = drift_entries(desired, observed);
+fn nodes(state: &ClusterState<'_>) -> Vec<Symptom> {
+    let drift = drift_entries(state);
     let mut problems = Vec::new();
-    for key in desired.nodes.keys() {
+    for key in state.nodes() {
         let has_drift = drift.iter().any(|entry| entry.node.as_ref() == Some(key));
-        let health = if observed.port_holder(key).is_some() {
+        let health = if state.port_holder(key).is_some() {
             // Clients of this node reach another database.
             Health::Critical
-        } else if !observed.is_healthy(key) && !has_drift {
+        } else if !state.is_healthy(key) && !has_drift {
             Health::Warning
         } else {
             continue;
         };
-        let reason = why_not_healthy(desired, observed, key);
+        let reason = why_not_healthy(state, key);
         problems.push(Symptom::new(health, Cause::Node(key.clone()), reason));
     }
     for entry in drift {
@@ -88,9 +85,9 @@ fn nodes(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
 }
 
 /// With no healthy member, the cluster has either lost quorum or cannot be observed.
-fn unavailability(desired: &Desired, observed: &Observed) -> Option<Symptom> {
-    let total = desired.nodes.len();
-    Some(match unavailable(desired, observed)? {
+fn unavailability(state: &ClusterState<'_>) -> Option<Symptom> {
+    let total = state.desired.nodes.len();
+    Some(match unavailable(state)? {
         Unavailable::Denied => {
             let sentence = "the members deny access to their health status";
             Symptom::new(Health::Unknown, Cause::Resource, sentence)
@@ -109,18 +106,18 @@ fn unavailability(desired: &Desired, observed: &Observed) -> Option<Symptom> {
     })
 }
 
-fn alarms(desired: &Desired, observed: &Observed) -> Vec<Symptom> {
+fn alarms(state: &ClusterState<'_>) -> Vec<Symptom> {
     let problem = |(id, alarm): (u64, String)| {
         let meaning = match alarm.as_str() {
             "NOSPACE" => ": the database is full and the cluster rejects writes",
             "CORRUPT" => ": its data differs from that of the other members",
             _ => "",
         };
-        let member = alarm_source(desired, observed, id);
+        let member = alarm_source(state, id);
         let sentence = format!("{member} raised a {alarm} alarm{meaning}");
         Symptom::new(Health::Critical, Cause::Resource, sentence)
     };
-    raised(desired, observed).into_iter().map(problem).collect()
+    raised(state).into_iter().map(problem).collect()
 }
 
 #[cfg(test)]
@@ -129,6 +126,7 @@ mod tests {
     use crate::{
         etcd_cluster::fixture::{NOW_MS, etcd_mut, host_mut, lose, stop, without_quorum},
         etcd_status::fixture::cluster,
+        observation::observed::Observed,
     };
 
     fn rated(change: impl Fn(&mut Observed)) -> Vec<(Health, Cause)> {

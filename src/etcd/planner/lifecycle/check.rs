@@ -36,9 +36,12 @@ pub(crate) const ALL_WRITES: &[Stage] = &[
 pub(crate) const JOINS: &[Stage] = &[Stage::PlanJoin, Stage::Change];
 
 /// One check of a resource whose view has the type `V`.
-pub(crate) struct Check<V: 'static> {
+pub(crate) type Check<V> = Row<fn(&V, &mut Problems)>;
+
+/// A function, and the stages at which it runs.
+pub(crate) struct Row<F> {
     pub(crate) stages: &'static [Stage],
-    pub(crate) find: fn(&V, &mut Problems),
+    pub(crate) find: F,
 }
 
 /// A check that runs at these stages.
@@ -48,6 +51,15 @@ pub(crate) const fn row<V>(stages: &'static [Stage], find: fn(&V, &mut Problems)
 
 /// Runs the checks of a stage.
 pub(crate) fn run<V>(checks: &[Check<V>], stage: Stage, view: &V) -> Problems {
+    run_with(checks, stage, |find, problems| find(view, problems))
+}
+
+/// The same for checks that take more than a view.
+pub(crate) fn run_with<F>(
+    checks: &[Row<F>],
+    stage: Stage,
+    call: impl Fn(&F, &mut Problems),
+) -> Problems {
     // Plans and creations report every problem at once. Other stages stop at the first error,
     // because on the wrong hosts every later check would fail too.
     let reports_all = matches!(
@@ -57,7 +69,7 @@ pub(crate) fn run<V>(checks: &[Check<V>], stage: Stage, view: &V) -> Problems {
     let mut problems = Problems::default();
     for check in checks {
         if check.stages.contains(&stage) && (reports_all || !problems.has_errors()) {
-            (check.find)(view, &mut problems);
+            call(&check.find, &mut problems);
         }
     }
     problems

@@ -5,10 +5,7 @@ use std::sync::Arc;
 
 use host::proto::Consumer;
 use model::{Model as _, Path, Problems, json};
-use planner::{
-    config::timeouts::Operation,
-    etcd_cluster::{self, Config, Desired, Observed, names},
-};
+use planner::{config::timeouts::Operation, etcd_cluster::{self, Config, Desired, Observed, names, ClusterState}};
 
 use super::{EtcdCluster, certify, observe};
 use crate::{
@@ -46,7 +43,7 @@ pub(crate) async fn has_left(context: &Arc<Context>, consumer: &Consumer) -> boo
     };
     let limit = state.common.timeouts.limit(Operation::Read);
     let (facts, _) = observe::all(&target.hosts, &target.desired, limit, false).await;
-    etcd_cluster::has_left(&target.desired, &Observed::of(facts))
+    etcd_cluster::has_left(&ClusterState::new(&target.desired, &Observed::of(facts)))
 }
 
 /// Removes an unfinished cluster that never reached quorum from its hosts. Returns `None` if another state may own it,

@@ -5,13 +5,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use host::proto::ObserveRequest;
 use model::{Problem, Problems};
-use planner::{
-    etcd_cluster as cluster,
-    etcd_cluster::{Answers, Config, Desired, Observed, Registered, View, leftovers, names},
-    lifecycle::{check::Stage, on_hosts::OnHosts as _},
-    name::NodeKey,
-    observation::facts::Fact,
-};
+use planner::{etcd_cluster as cluster, etcd_cluster::{Answers, Config, Desired, Observed, Registered, View, leftovers, names, ClusterState}, lifecycle::{check::Stage, on_hosts::OnHosts as _}, name::NodeKey, observation::facts::Fact};
 use runtime::diagnostics;
 use semver::Version;
 
@@ -97,7 +91,7 @@ async fn registered(target: &Target<Desired>, diagnostics: &mut Problems) -> Opt
 
 /// Queries the members left by an earlier creation, on the ports that it used.
 async fn query_leftovers(target: &Target<Desired>, view: &mut View) {
-    let left = leftovers(&target.desired, &view.observed);
+    let left = leftovers(&ClusterState::new(&target.desired, &view.observed));
     let queries = left.iter().filter_map(|left| {
         let reach = left.reach(&target.desired)?;
         let request = observe::leftover(&reach);
@@ -180,7 +174,7 @@ async fn answers(
 async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Problems) {
     let (desired, context) = (&target.desired, target.hosts.context());
     let observed = architectures(facts);
-    let path = cluster::version_path(desired, &Observed::of(facts.clone()));
+    let path = cluster::version_path(&ClusterState::new(desired, &Observed::of(facts.clone())));
     let path = path.unwrap_or_else(|_| vec![desired.version.clone()]);
     // An unhealthy cluster is first repaired on its current version.
     let is_needed = |version: &Version| {

@@ -1,14 +1,7 @@
 //! Finds the backup that a plan restores, and describes what it returns.
 
 use model::{Problem, Problems};
-use planner::{
-    backup::RestoreConfig,
-    etcd_cluster::{
-        Config, RestoredAccess, View, backup_in_progress, is_restore_pending, scope_of,
-    },
-    lifecycle::check::Stage,
-    timestamp::rfc3339,
-};
+use planner::{backup::RestoreConfig, etcd_cluster::{Config, RestoredAccess, View, backup_in_progress, is_restore_pending, scope_of, ClusterState}, lifecycle::check::Stage, timestamp::rfc3339};
 
 use crate::restore::{self, Backup, Subject, point_in_time::is_moving};
 
@@ -30,7 +23,7 @@ pub(super) async fn query(
     if !is_new && (restore.trigger.is_none() || view.desired.change.is_restore_applied) {
         return;
     }
-    if !is_new && !is_restore_pending(&view.desired, &view.observed) {
+    if !is_new && !is_restore_pending(&ClusterState::new(&view.desired, &view.observed)) {
         let detail = "The hosts have completed a restore with this trigger.";
         let hint = "To restore again, set a trigger that has not been used.";
         diagnostics.push(

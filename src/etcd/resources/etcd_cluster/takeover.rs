@@ -6,7 +6,8 @@ use futures::future::join_all;
 use host::proto::{CertificateQuery, ObserveRequest};
 use planner::{
     etcd_cluster::{
-        Credentials, Desired, Observed, Origin, Pair, Trust, View, original_certificates,
+        ClusterState, Credentials, Desired, Observed, Origin, Pair, Trust, View,
+        original_certificates,
     },
     lifecycle::check::Stage,
     name::NodeKey,
@@ -48,7 +49,7 @@ pub(super) async fn query(target: &Target<Desired>, stage: Stage, view: &mut Vie
         let origin = match view.observed.manifest(key) {
             None => Origin::find(desired, key, host).ok()?,
             Some(_) if is_creation => return None,
-            Some(_) => Origin::of_copies(desired, &view.observed, key)
+            Some(_) => Origin::of_copies(&ClusterState::new(desired, &view.observed), key)
                 .filter(|origin| origin.is_untouched)?,
         };
         let credentials = Credentials::for_origin(&origin, host);
@@ -140,7 +141,7 @@ pub(super) async fn add_originals(
     limit: Duration,
 ) {
     let queries = hosts.keys().filter_map(|key| {
-        let pairs = original_certificates(desired, observed, key);
+        let pairs = original_certificates(&ClusterState::new(desired, observed), key);
         if pairs.is_empty() {
             return None;
         }

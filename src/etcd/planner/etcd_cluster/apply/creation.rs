@@ -2,7 +2,10 @@
 
 use crate::{
     etcd_cluster::{
-        apply::notes::Notes, change::Desired, spec::trust::Trust, state::safety::is_unavailable,
+        apply::notes::Notes,
+        change::Desired,
+        spec::trust::Trust,
+        state::{cluster::ClusterState, safety::is_unavailable},
     },
     lifecycle::creation::unfinished,
     observation::observed::Observed,
@@ -11,7 +14,8 @@ use crate::{
 /// Whether clients may have written to the cluster, which must then be stored in the state even if its creation fails.
 pub fn may_hold_data(desired: &Desired, observed: &Observed, notes: &Notes) -> bool {
     // Adopted members are healthy before the first step.
-    let serves = desired.trust != Trust::Kept && !is_unavailable(desired, observed);
+    let serves =
+        desired.trust != Trust::Kept && !is_unavailable(&ClusterState::new(desired, observed));
     serves || observed.bootstrapped() || notes.is_bootstrapped()
 }
 
@@ -23,5 +27,5 @@ pub fn is_abandoned(desired: &Desired, observed: &Observed) -> bool {
     is_observed
         && journal.is_some_and(|journal| journal.id == desired.id)
         && !observed.bootstrapped()
-        && is_unavailable(desired, observed)
+        && is_unavailable(&ClusterState::new(desired, observed))
 }

@@ -11,7 +11,7 @@ use crate::{
         phases::plan::{plan, plan_without_ca},
         plan::Plan,
         preflight::lost_ledger::forgotten,
-        state::{machines::wrong_machine, status::status},
+        state::{cluster::ClusterState, machines::wrong_machine, status::status},
         step::Step,
     },
     observation::{facts::Fact, observed::Observed},
@@ -97,7 +97,8 @@ impl Run {
             let hint = hint.to_owned();
             Err(Problem::refusal(why, hint))
         };
-        let forgotten = forgotten(desired, observed);
+        let state = &ClusterState::new(desired, observed);
+        let forgotten = forgotten(state);
         if let (Some(key), true) = (forgotten.first(), self.announced.is_some()) {
             let host = &desired.nodes[*key].host;
             return refuse(
@@ -105,7 +106,7 @@ impl Run {
                 "run `tofu plan` again for recovery instructions.",
             );
         }
-        let wrong = wrong_machine(desired, observed, &self.machines);
+        let wrong = wrong_machine(state, &self.machines);
         if !wrong.is_empty() {
             return refuse(
                 sentences(&wrong).join("; "),
@@ -158,7 +159,7 @@ impl Run {
                 // Blocked and not refused, so that the apply waits for a host that is unreachable only briefly.
                 let reason = Blocker::LessToleranceThanAnnounced {
                     announced: Box::new(step.with_tolerance(promised)),
-                    status: status(desired, observed),
+                    status: status(&ClusterState::new(desired, observed)),
                 };
                 return Ok(Plan {
                     steps: Vec::new(),

@@ -4,7 +4,6 @@ use formats::role::Role;
 
 use crate::{
     etcd_cluster::{
-        change::Desired,
         findings::{Findings, Remedy},
         state::{cluster::ClusterState, machines, port_conflict, split_brain::split_brain},
         takeover,
@@ -33,8 +32,8 @@ pub(crate) enum DriftKind {
 }
 
 /// The `drift` attribute: sorted, and free of values that change by themselves.
-pub(crate) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
-    let entries = drift_entries(desired, observed).into_iter();
+pub(crate) fn drift(state: &ClusterState<'_>) -> Vec<String> {
+    let entries = drift_entries(state).into_iter();
     let mut sentences: Vec<String> = entries.map(|entry| entry.sentence).collect();
     sentences.sort();
     sentences.dedup();
@@ -42,8 +41,9 @@ pub(crate) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
 }
 
 /// Empty until the cluster is bootstrapped.
-pub(crate) fn drift_entries(desired: &Desired, observed: &Observed) -> Vec<Drift> {
-    if !observed.bootstrapped() {
+pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
+    let desired = state.desired;
+    if !state.is_bootstrapped() {
         return Vec::new();
     }
     let of_cluster = |kind, sentence| Drift {
@@ -52,14 +52,12 @@ pub(crate) fn drift_entries(desired: &Desired, observed: &Observed) -> Vec<Drift
         sentence,
     };
     // On the wrong machine everything would appear to be missing.
-    let machines = machines::wrong_machine(desired, observed, &Observed::default()).into_iter();
+    let machines = machines::wrong_machine(state, &Observed::default()).into_iter();
     let mut entries: Vec<Drift> = machines
         .map(|blocker| of_cluster(DriftKind::Other, blocker.to_string()))
         .collect();
     // In a split brain, the member list of one side says nothing about the other.
-    entries.extend(
-        split_brain(desired, observed).map(|sentence| of_cluster(DriftKind::SplitBrain, sentence)),
-    );
+    entries.extend(split_brain(state).map(|sentence| of_cluster(DriftKind::SplitBrain, sentence)));
     if !entries.is_empty() {
         return entries;
     }
@@ -70,8 +68,8 @@ pub(crate) fn drift_entries(desired: &Desired, observed: &Observed) -> Vec<Drift
             sentence: format!("{}: {sentence}", desired.label(key)),
         });
     };
-    for (key, found) in Findings::all(&ClusterState::new(desired, observed)).by_node() {
-        let Some(host) = observed.host(key) else {
+    for (key, found) in Findings::all(state).by_node() {
+        let Some(host) = state.host(key) else {
             continue;
         };
         let certificate = |role: Role| {
@@ -80,7 +78,7 @@ pub(crate) fn drift_entries(desired: &Desired, observed: &Observed) -> Vec<Drift
         };
         let is_invalid =
             |role| certificate(role).is_some_and(|fact| fact.is_outside_validity(host.now_ms));
-        for conflict in observed.port_conflicts(key) {
+        for conflict in state.port_conflicts(key) {
             let kind = if conflict.held_address.is_some() {
                 DriftKind::PortTaken
             } else {
@@ -105,7 +103,7 @@ pub(crate) fn drift_entries(desired: &Desired, observed: &Observed) -> Vec<Drift
                 host.now_ms,
             )
         });
-        for sentence in renewals.chain(takeover::stale_copies(desired, observed, key)) {
+        for sentence in renewals.chain(takeover::stale_copies(state, key)) {
             add(key, DriftKind::Other, sentence);
         }
     }

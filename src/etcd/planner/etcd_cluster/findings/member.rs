@@ -17,7 +17,7 @@ use crate::{
     },
     host::drop_in,
     name::NodeKey,
-    observation::facts::{Fact, HostFacts, UnitFact},
+    observation::facts::{HostFacts, UnitFact},
     release::{archive::Project, binaries::other_archive},
 };
 
@@ -30,7 +30,7 @@ pub(super) fn running(
     host: &HostFacts,
     found: &mut Vec<Finding>,
 ) {
-    let manifest = state.observed.manifest(key);
+    let manifest = state.manifest(key);
     if manifest
         .as_ref()
         .is_none_or(|manifest| !manifest.bootstrapped)
@@ -53,7 +53,7 @@ pub(super) fn running(
         found.extend(restart);
         return;
     }
-    if let Some(member) = outdated(desired, &state.observed, key) {
+    if let Some(member) = outdated(&state.towards(desired), key) {
         let sentence = format!(
             "its peer URL in the member list is {}, expected {}",
             member.peer_urls.join(","),
@@ -84,7 +84,7 @@ pub(super) fn running(
         found.push(drifted(sentence, Remedy::Relieve(relief)));
     }
     if !state.is_healthy(key) && !refuses && !is_overridden && can_attribute_failure(state) {
-        let answers = match state.observed.member(key) {
+        let answers = match state.member(key) {
             Some(_) => "has no quorum",
             None => "is not responding",
         };
@@ -132,7 +132,7 @@ fn rejoin_reason(
     host: &HostFacts,
 ) -> Option<String> {
     let name = names::member(&desired.name, key);
-    if state.observed.is_outdated(key) {
+    if state.is_outdated(key) {
         return Some(format!(
             "{name} has data from before a restore, so the other members reject it"
         ));
@@ -140,7 +140,7 @@ fn rejoin_reason(
     match state.standing(key) {
         Standing::Absent => Some(format!("{name} is not in the member list")),
         Standing::Learner(_) => Some(format!("{name} is a learner and does not vote")),
-        Standing::Voter(_) if state.observed.has_stale_data(key) => Some(format!(
+        Standing::Voter(_) if state.has_stale_data(key) => Some(format!(
             "{name} exits because its data is out of date: its disk may have been reverted"
         )),
         Standing::Voter(_) | Standing::Unknown => desired
@@ -153,26 +153,18 @@ fn rejoin_reason(
 /// Whether an unhealthy member should be reported. If fewer than a quorum of hosts were observed, the unreachable hosts
 /// are the likely cause.
 fn can_attribute_failure(state: &ClusterState<'_>) -> bool {
-    let observed_hosts =
-        |key: &&NodeKey| matches!(state.observed.hosts.get(*key), Some(Fact::Known(_)));
+    let observed_hosts = |key: &&NodeKey| state.host(key).is_some();
     let observed_hosts = state.nodes().filter(observed_hosts).count();
-    state.observed.members().is_some()
-        || observed_hosts >= Quorum::of(state.desired.nodes.len()).size()
+    state.members().is_some() || observed_hosts >= Quorum::of(state.desired.nodes.len()).size()
 }
 
 /// Checks a member of a cluster that is being created.
-pub(super) fn starting(
-    state: &ClusterState<'_>,
-    key: &NodeKey,
-    host: &HostFacts,
-    found: &mut Vec<Finding>,
-) {
+pub(super) fn starting(state: &ClusterState<'_>, key: &NodeKey, found: &mut Vec<Finding>) {
     found.push(requested(Remedy::Finish));
     if state.is_late_for_bootstrap(key) {
         return;
     }
-    let unit = host.units.get(&names::unit(&state.desired.name, key));
-    if !unit.is_some_and(UnitFact::is_up) {
+    if !state.is_up(key) {
         found.push(requested(Remedy::Start));
     }
     if !state.is_healthy(key) {

@@ -27,7 +27,7 @@ use crate::{
         state::cluster::ClusterState,
     },
     name::NodeKey,
-    observation::{facts::HostFacts, observed::Observed},
+    observation::facts::HostFacts,
 };
 
 /// One difference between a host and the configuration.
@@ -81,8 +81,7 @@ pub(crate) struct Findings<'a>(BTreeMap<&'a NodeKey, Vec<Finding>>);
 
 impl<'a> Findings<'a> {
     pub(crate) fn all(state: &ClusterState<'a>) -> Self {
-        let of_node =
-            |(key, node)| Some((key, findings(state, key, node, state.observed.host(key)?)));
+        let of_node = |(key, node)| Some((key, findings(state, key, node, state.host(key)?)));
         Self(state.desired.nodes.iter().filter_map(of_node).collect())
     }
 
@@ -91,8 +90,8 @@ impl<'a> Findings<'a> {
     pub(crate) fn without_ca(state: &ClusterState<'a>) -> Self {
         let mut all = Self::all(state);
         all.0.retain(|key, _| {
-            let desired = as_it_runs(state.desired, &state.observed, key);
-            let host = state.observed.host(key);
+            let desired = as_it_runs(state, key);
+            let host = state.host(key);
             host.is_some_and(|host| certificates::are_valid(&desired, key, host))
         });
         all.retain(|_, remedy| !matches!(remedy, Remedy::Issue(_)));
@@ -154,14 +153,13 @@ pub(crate) enum Fitness {
 
 /// Whether the host of a node was observed with such a certificate of a role.
 pub(crate) fn has_certificate(
-    desired: &Desired,
-    observed: &Observed,
+    state: &ClusterState<'_>,
     key: &NodeKey,
     role: Role,
     fitness: Fitness,
 ) -> bool {
-    let desired = as_it_runs(desired, observed, key);
-    observed.host(key).is_some_and(|host| match fitness {
+    let desired = as_it_runs(state, key);
+    state.host(key).is_some_and(|host| match fitness {
         Fitness::Loadable => certificates::loadable(&desired, key, host, role).is_some(),
         Fitness::Intact => certificates::intact(&desired, key, host, role).is_some(),
         Fitness::Accepted => certificates::is_accepted(&desired, key, host, role),
@@ -183,11 +181,11 @@ fn findings(
     host: &HostFacts,
 ) -> Vec<Finding> {
     let (bootstrapped, mut found) = (state.is_bootstrapped(), Vec::new());
-    if !state.desired.converges() && state.observed.is_adopted() {
+    if !state.desired.converges() && state.is_adopted() {
         // The previous tool still manages the members.
         return found;
     }
-    if let Some(origin) = state.observed.origin(key) {
+    if let Some(origin) = state.origin(key) {
         // Nothing else is installed before the takeover.
         let sentence = format!("{} still runs its member", origin.unit);
         return vec![drifted(sentence, Remedy::TakeOver)];
@@ -200,8 +198,8 @@ fn findings(
             found.push(drifted(sentence, Remedy::Restart));
         }
     }
-    if state.observed.is_on_other_disks(state.desired, key) {
-        let now = &state.observed.located(state.desired, key).disks;
+    if state.is_on_other_disks(key) {
+        let now = &state.located(key).disks;
         found.push(drifted(
             format!(
                 "its data is stored in {now}, expected {}",
@@ -218,15 +216,10 @@ fn findings(
             found.push(requested(Remedy::Prepare));
         }
     }
-    let desired = &*as_it_runs(state.desired, &state.observed, key);
+    let desired = &*as_it_runs(state, key);
     host::prepared(desired, key, host, &mut found);
-    found.extend(revocation::lists(desired, &state.observed, host));
-    found.extend(token_key::finding(
-        state.desired,
-        &desired.user,
-        &state.observed,
-        key,
-    ));
+    found.extend(revocation::lists(state, host));
+    found.extend(token_key::finding(state, &desired.user, key));
     found.extend(tmpfiles::rule(desired, host));
     host::binaries(desired, host, &mut found);
     certificates::certificates(desired, key, host, &mut found);
@@ -236,7 +229,7 @@ fn findings(
     if bootstrapped {
         member::running(state, desired, key, node, host, &mut found);
     } else {
-        member::starting(state, key, host, &mut found);
+        member::starting(state, key, &mut found);
     }
     // Leave the journal entry of another cluster instance open.
     let ours = |id: &str| id == desired.id;

@@ -4,19 +4,19 @@ use formats::revocation::{copy_path, crl_path, list_path, parse};
 
 use crate::{
     etcd_cluster::{
-        change::Desired,
         findings::{Finding, Remedy, drifted},
+        state::cluster::ClusterState,
     },
     host::permissions::exposed,
-    observation::{facts::HostFacts, observed::Observed},
+    observation::facts::HostFacts,
 };
 
 /// etcd reads its CRL at each handshake, so no repair needs a restart.
-pub(super) fn lists(desired: &Desired, observed: &Observed, host: &HostFacts) -> Vec<Finding> {
-    if !desired.checks_revocation {
+pub(super) fn lists(state: &ClusterState<'_>, host: &HostFacts) -> Vec<Finding> {
+    if !state.desired.checks_revocation {
         return Vec::new();
     }
-    let cluster = &desired.name;
+    let cluster = &state.desired.name;
     let check = |path: String| match host.files.get(&path) {
         None => Some(format!("{path} is missing")),
         Some(file) if file.is_edited() => Some(format!("{path} was edited")),
@@ -26,7 +26,7 @@ pub(super) fn lists(desired: &Desired, observed: &Observed, host: &HostFacts) ->
     let mut sentences: Vec<String> = paths.into_iter().filter_map(check).collect();
     let list = host.files.get(&list_path(cluster));
     if let Some(own) = list.and_then(|file| file.content.as_deref()).map(parse)
-        && !own.is_superset(&observed.revoked())
+        && !own.is_superset(&state.revoked())
     {
         sentences
             .push("the member accepts certificates that other members have revoked".to_owned());
@@ -44,11 +44,15 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::{
+            change::Desired,
             fixture::{desired, key, observed},
             render::files::fingerprint,
         },
         fixture::written,
-        observation::facts::{Fact, FileFact},
+        observation::{
+            facts::{Fact, FileFact},
+            observed::Observed,
+        },
     };
 
     fn enabled() -> Desired {
@@ -75,8 +79,13 @@ mod tests {
     }
 
     fn count(desired: &Desired, facts: &Observed) -> [usize; 3] {
-        ["1", "2", "3"]
-            .map(|node| lists(desired, facts, facts.host(&key(node)).expect("a host")).len())
+        ["1", "2", "3"].map(|node| {
+            lists(
+                &ClusterState::new(desired, facts),
+                facts.host(&key(node)).expect("a host"),
+            )
+            .len()
+        })
     }
 
     #[test]

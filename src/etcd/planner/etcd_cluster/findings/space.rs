@@ -50,14 +50,14 @@ impl Relief {
 
 /// The next action for a member whose database is full, or was when the alarm was raised. There is none if live keys fill it.
 pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> {
-    let etcd = state.observed.member(key)?;
+    let etcd = state.member(key)?;
     let has_room = |bytes: u64| bytes > 0 && !is_nearly_full(state.desired, bytes);
-    let mut alarms = raised(state.desired, &state.observed);
+    let mut alarms = raised(state);
     alarms.retain(|(_, kind)| kind == "NOSPACE");
     let (size, used) = (etcd.database_size_bytes, etcd.database_used_bytes);
     if !has_room(size) {
         // A member updates its figure at its next commit, which the alarm can postpone indefinitely. All have the same keys.
-        let members = state.nodes().filter_map(|key| state.observed.member(key));
+        let members = state.nodes().filter_map(|key| state.member(key));
         let voters =
             members.filter(|etcd| !alarms.is_empty() && !etcd.is_learner && etcd.linearizable);
         let used = voters
@@ -76,7 +76,7 @@ pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> 
     }
     // An alarm outlives the removal of the member that raised it.
     let answers = |id: u64| {
-        let mut members = state.nodes().filter_map(|key| state.observed.member(key));
+        let mut members = state.nodes().filter_map(|key| state.member(key));
         members.any(|etcd| etcd.member_id == id)
     };
     let is_raiser = alarms
@@ -127,7 +127,7 @@ mod tests {
         let (desired, observed) = full(100, 100);
         assert_eq!(actions(&desired, &observed), ["disarm the NOSPACE alarm"]);
         assert_eq!(
-            drift(&desired, &observed),
+            drift(&ClusterState::new(&desired, &observed)),
             [
                 "node 2 (10.0.1.12): etcd-k8s-2 refuses writes: the NOSPACE alarm is still active, although its database is \
              below the quota"
@@ -164,7 +164,7 @@ mod tests {
             etcd_mut(&mut observed, node).alarms.clear();
         }
         let why = "node 2 (10.0.1.12): the database of etcd-k8s-2 is near its quota and needs defragmentation";
-        assert_eq!(drift(&desired, &observed)[1], why);
+        assert_eq!(drift(&ClusterState::new(&desired, &observed))[1], why);
         assert_eq!(actions(&desired, &observed).len(), 4);
     }
 
@@ -172,6 +172,6 @@ mod tests {
     fn plans_nothing_if_no_space_is_reclaimable() {
         let (desired, observed) = full(2040, 2040);
         assert_eq!(actions(&desired, &observed), [""; 0]);
-        assert_eq!(drift(&desired, &observed), [""; 0]);
+        assert_eq!(drift(&ClusterState::new(&desired, &observed)), [""; 0]);
     }
 }

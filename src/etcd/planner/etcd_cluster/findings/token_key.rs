@@ -4,36 +4,30 @@ use formats::member::is_password_only;
 
 use crate::{
     etcd_cluster::{
-        change::Desired,
         findings::{Finding, Remedy, drifted, requested},
         names,
         render::{
             certificate::KEY_MODE,
             token_key::{TokenKeyAction, file, source, token_key_action},
         },
+        state::cluster::ClusterState,
     },
     host::permissions::exposed,
     name::NodeKey,
-    observation::observed::Observed,
 };
 
 /// `user` is the one that the member currently runs as. etcd reads the key only at startup, so restoring the file needs
 /// no restart.
-pub(super) fn finding(
-    desired: &Desired,
-    user: &str,
-    observed: &Observed,
-    key: &NodeKey,
-) -> Option<Finding> {
-    match token_key_action(desired, observed, key) {
+pub(super) fn finding(state: &ClusterState<'_>, user: &str, key: &NodeKey) -> Option<Finding> {
+    match token_key_action(state, key) {
         TokenKeyAction::Keep => return None,
         TokenKeyAction::Remove => return Some(requested(Remedy::Prepare)),
         TokenKeyAction::CopyFrom(_) | TokenKeyAction::Generate => {}
     }
-    let path = desired.token_key_path(key);
-    let text = observed.configuration(desired, key);
-    let common = source(desired, observed).map(|(_, hash)| hash);
-    let sentence = match file(desired, observed, key) {
+    let path = state.desired.token_key_path(key);
+    let text = state.configuration(key);
+    let common = source(state).map(|(_, hash)| hash);
+    let sentence = match file(state, key) {
         None if !text.is_some_and(is_password_only) => return Some(requested(Remedy::Prepare)),
         None => format!("{path} is missing"),
         Some(file) if file.is_edited() => format!("{path} was edited"),

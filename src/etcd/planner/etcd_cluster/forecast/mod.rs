@@ -19,7 +19,10 @@ use crate::{
                 stage::{Halt, Next, Progress, Task},
             },
         },
-        state::membership::{Standing, standing},
+        state::{
+            cluster::ClusterState,
+            membership::{Standing, standing},
+        },
         step::{Step, summary},
     },
     lifecycle::on_hosts::View,
@@ -48,7 +51,7 @@ impl Forecast {
         forecast.scale_up = view.before.as_ref().and_then(|before| {
             let keys = view.desired.nodes.keys();
             let new = keys.filter(|key| !before.nodes.contains_key(*key));
-            let summary = growth(before, &view.desired, &view.observed)?;
+            let summary = growth(before, &ClusterState::new(&view.desired, &view.observed))?;
             Some((summary, new.cloned().collect()))
         });
         // The last configuration that the cluster was brought to, and the facts expected then.
@@ -107,7 +110,7 @@ impl Forecast {
     /// Like [`Self::walk`], for the facts of the refresh. In a CA rotation the apply queries members with other credentials.
     fn walk_first(&mut self, stage: &Desired, facts: &Observed) {
         if stage.restarts_together() {
-            if let Some(blocker) = before_full_restart(stage, facts) {
+            if let Some(blocker) = before_full_restart(&ClusterState::new(stage, facts)) {
                 self.blocked.push(blocker);
                 return;
             }
@@ -127,7 +130,7 @@ impl Forecast {
         } else {
             self.walk(stage, facts);
         }
-        if may_hide_members(stage, facts) {
+        if may_hide_members(&ClusterState::new(stage, facts)) {
             self.blocked.retain(holds_with_hidden_members);
             let all = serving(stage, facts, &reached_by(stage, facts));
             self.add_missing(stage, &all, |step| {

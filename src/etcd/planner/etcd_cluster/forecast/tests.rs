@@ -7,7 +7,7 @@ use crate::{
         fixture::{bare, desired, host_mut, id, key, lose_data, observed, silence, stop},
         phases::transitions::change_version::at_version,
         spec::restore::Restore,
-        state::configuration_file::other_trusted_roots,
+        state::{cluster::ClusterState, configuration_file::other_trusted_roots},
         step::Removal,
     },
     lifecycle::on_hosts::OnHosts as _,
@@ -114,8 +114,7 @@ fn a_resumed_rotation_announces_the_restarts_of_members_that_the_refresh_cannot_
     let after = before.with(|next| next.issuer.name = Name::parse("next").expect("a name"));
     let rotation = after.clone().succeeding(&before);
     let stages = crate::etcd_cluster::phases::transitions::rotate_ca::configurations(
-        &rotation,
-        &observed(&before),
+        &ClusterState::new(&rotation, &observed(&before)),
     );
     let mut facts = observed(&stages[1]);
     *host_mut(&mut facts, "1") = host_mut(&mut observed(&stages[2]), "1").clone();

@@ -313,12 +313,7 @@ fn plausible_but_wrong_rules_are_caught() {
                 && (state.voters().healthy() - 1) * 2 >= state.quorum().voters()
         }),
         ("counts learners", |state| {
-            let learns = |node: &NodeKey| {
-                state
-                    .observed
-                    .member(node)
-                    .is_some_and(|etcd| etcd.is_learner)
-            };
+            let learns = |node: &NodeKey| state.member(node).is_some_and(|etcd| etcd.is_learner);
             state.is_healthy(&key("1"))
                 && state
                     .quorum()

@@ -30,13 +30,9 @@ pub(crate) fn require_ca(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow
         node: Location::of(desired, key),
         ca: desired.issuer.name.clone(),
         why: why.to_owned(),
-        firewalls: ca_firewall_advice(desired, &state.observed, key),
+        firewalls: ca_firewall_advice(state, key),
     };
-    plan.stop_if(
-        without_ca(desired, &state.observed)
-            .into_iter()
-            .map(blocker),
-    )
+    plan.stop_if(without_ca(state).into_iter().map(blocker))
 }
 
 /// Starts the members of a new cluster together, because none becomes ready until a majority runs.

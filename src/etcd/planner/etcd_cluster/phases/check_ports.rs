@@ -11,8 +11,7 @@ use crate::etcd_cluster::{
 
 /// A service that is only enabled does not block a restore. One that listens does: the member could not start again.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
-    let (desired, observed) = (state.desired, &*state.observed);
-    let conflict = port_conflict::blocker(desired, observed)
-        .filter(|_| port_conflict::is_port_taken(desired, observed) || !restore::is_pending(state));
+    let conflict = port_conflict::blocker(state)
+        .filter(|_| port_conflict::is_port_taken(state) || !restore::is_pending(state));
     plan.stop_if(conflict.map(|diagnosis| Blocker::PortConflict { diagnosis }))
 }

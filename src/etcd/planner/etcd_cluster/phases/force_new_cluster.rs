@@ -35,9 +35,8 @@ pub(crate) fn force_new_cluster(
         return;
     };
     let others = || state.nodes().filter(|key| *key != node);
-    let may_return = |key: &&NodeKey| {
-        has_data(key) || (state.observed.host(key).is_none() && !restore.is_lost(key))
-    };
+    let may_return =
+        |key: &&NodeKey| has_data(key) || (state.host(key).is_none() && !restore.is_lost(key));
     let returning: Vec<&NodeKey> = others().filter(may_return).collect();
     let new = returning
         .iter()
@@ -62,10 +61,10 @@ pub(crate) fn force_new_cluster(
     let is_quorum = |others: usize, voters| others > 0 && others + 1 >= Quorum::of(voters).size();
     let may_serve =
         is_quorum(returning.len() - new, voters) || is_quorum(returning.len(), voters + new);
-    if !is_resumed && state.observed.members().is_some() {
+    if !is_resumed && state.members().is_some() {
         plan.block(Blocker::ForceNewClusterWithQuorum);
         // A killed apply can leave the option behind, and the member's next start would then split the cluster.
-        let configuration = state.observed.configuration(state.desired, node);
+        let configuration = state.configuration(node);
         if configuration.is_some_and(|text| text.contains(FORGETS_OTHERS)) {
             let (node, requires_restart) = (node.clone(), false);
             plan.push(Step::WriteFiles {
@@ -85,7 +84,7 @@ pub(crate) fn force_new_cluster(
     for_restore(state, plan);
     plan.push(Step::ForceNewCluster { node: node.clone() });
     for key in others() {
-        if let Some(host) = state.observed.host(key) {
+        if let Some(host) = state.host(key) {
             add(state.desired, key, host, plan);
         }
     }
@@ -235,7 +234,9 @@ mod tests {
         for node in ["2", "3"] {
             lose(&mut facts, node);
         }
-        let replace = |node: &str| desired(3).tolerance_exceeded_by(&[node.to_owned()], &facts);
+        let replace = |node: &str| {
+            ClusterState::new(&desired(3), &facts).tolerance_exceeded_by(&[node.to_owned()])
+        };
         assert_eq!((replace("1"), replace("2")), (Some(1), None));
     }
 

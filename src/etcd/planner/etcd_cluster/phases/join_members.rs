@@ -10,13 +10,12 @@ use crate::{
         blocker::{Blocker, Location},
         change::Desired,
         findings::{Findings, Remedy},
-        names,
         phases::{draft::Draft, move_leader::move_leader_first},
         render::files::files_to_join,
         state::{
             cluster::ClusterState,
             manifest::disks_on,
-            membership::{Standing, label, unknown_members},
+            membership::{Standing, label},
             old_cluster,
             permission::denied,
             resolution,
@@ -25,10 +24,7 @@ use crate::{
         step::{Removal, Step},
     },
     name::NodeKey,
-    observation::{
-        facts::{HostFacts, MemberFact, UnitFact},
-        observed::Observed,
-    },
+    observation::facts::{HostFacts, MemberFact},
 };
 
 /// What a node needs, in order of priority.
@@ -54,9 +50,7 @@ fn need(state: &ClusterState<'_>, key: &NodeKey) -> Need {
         Standing::Unknown => Need::Unknown,
         Standing::Absent => Need::Add,
         Standing::Voter(member)
-            if has_wal
-                && !state.observed.is_outdated(key)
-                && !state.observed.has_stale_data(key) =>
+            if has_wal && !state.is_outdated(key) && !state.has_stale_data(key) =>
         {
             Need::FinishJoin(member.id)
         }
@@ -75,27 +69,24 @@ fn need(state: &ClusterState<'_>, key: &NodeKey) -> Need {
 /// Whether a learner started to join with a different peer URL or different disks than the node has now.
 fn has_moved(state: &ClusterState<'_>, key: &NodeKey, member: &MemberFact) -> bool {
     let url = state.desired.peer_url(&state.desired.nodes[key]);
-    member.is_learner
-        && (!member.peer_urls.contains(&url)
-            || state.observed.is_on_other_disks(state.desired, key))
+    member.is_learner && (!member.peer_urls.contains(&url) || state.is_on_other_disks(key))
 }
 
 /// Nodes whose data appears to be lost. Hosts are not observed atomically: a member that was starting when its host was
 /// observed may already have a name in the list that another member returns. A second observation settles whether it
 /// has data.
-pub fn without_data<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
-    let state = ClusterState::new(desired, observed);
+pub fn without_data<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
     let is_lost = |key: &&NodeKey| {
-        let needs = observed.host(key).map(|_| need(&state, key));
+        let needs = state.host(key).map(|_| need(state, key));
         matches!(needs, Some(Need::ReplaceLearner(_) | Need::Replace(_)))
     };
-    desired.nodes.keys().filter(is_lost).collect()
+    state.nodes().filter(is_lost).collect()
 }
 
 /// Whether a host has nothing of its node, and no quorum can confirm that it may join. An interrupted destroy leaves
 /// such hosts, and installing there would not help.
 pub(crate) fn is_empty_without_quorum(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    let host = state.observed.host(key).filter(|host| host.owner.is_none());
+    let host = state.host(key).filter(|host| host.owner.is_none());
     host.is_some() && need(state, key) == Need::Unknown
 }
 
@@ -104,7 +95,7 @@ pub(crate) fn can_run(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let is_welcome = match state.standing(key) {
         Standing::Absent => false,
         Standing::Learner(member) => !has_moved(state, key, member),
-        Standing::Voter(_) if state.observed.has_stale_data(key) => false,
+        Standing::Voter(_) if state.has_stale_data(key) => false,
         Standing::Voter(_) | Standing::Unknown => true,
     };
     state.has_data(key) && is_welcome
@@ -112,11 +103,9 @@ pub(crate) fn can_run(state: &ClusterState<'_>, key: &NodeKey) -> bool {
 
 /// Whether the join of a node is completed by a promotion, without starting its member.
 pub(crate) fn is_only_promoted(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    let host = state.observed.host(key);
+    let host = state.host(key);
     matches!(need(state, key), Need::FinishJoin(_) | Need::Promote(_))
-        && host.is_some_and(|host| {
-            is_up(state.desired, key, host) && !has_stale_initial_cluster(state, key, host)
-        })
+        && host.is_some_and(|host| state.is_up(key) && !has_stale_initial_cluster(state, key, host))
 }
 
 /// Plans the joins and rejoins.
@@ -125,13 +114,13 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         .findings()
         .nodes_with(Remedy::Rejoin)
         .filter_map(|key| {
-            let host = state.observed.host(key)?;
+            let host = state.host(key)?;
             Some((need(state, key), key, host))
         })
         .collect();
     needs.sort_by_key(|(need, key, _)| (*need, *key));
     let obstacle = obstacle(state);
-    let denied = denied(state.desired, &state.observed).map(|[why, way]| format!("{why}; {way}"));
+    let denied = denied(state).map(|[why, way]| format!("{why}; {way}"));
     // etcd adds no member unless the live voters are a quorum of the larger cluster.
     if obstacle.is_none() && matches!(needs.first(), Some((Need::Add, ..))) {
         for (need, key, _) in &mut needs {
@@ -167,7 +156,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
                 member_id,
             }),
             (Need::Promote(member_id), _) => {
-                if !is_up(state.desired, key, host) || has_stale_initial_cluster(state, key, host) {
+                if !state.is_up(key) || has_stale_initial_cluster(state, key, host) {
                     plan.push(Step::StartMembers {
                         nodes: vec![key.clone()],
                     });
@@ -205,10 +194,9 @@ pub(crate) fn first_lost(state: &ClusterState<'_>, findings: &Findings<'_>) -> O
 /// Removes a member whose data is lost, when a former member cannot be removed for lack of quorum. The dead member then
 /// no longer counts towards the quorum size.
 pub(crate) fn remove_lost_member(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> Option<Step> {
-    let is_allowed = denied(state.desired, &state.observed).is_none()
-        && resolution::obstacle(state.desired, &state.observed).is_none();
+    let is_allowed = denied(state).is_none() && resolution::obstacle(state).is_none();
     nodes.iter().filter(|_| is_allowed).find_map(|key| {
-        state.observed.host(key)?;
+        state.host(key)?;
         let Need::Replace(member_id) = need(state, key) else {
             return None;
         };
@@ -240,41 +228,30 @@ pub(crate) fn remove_learner(state: &ClusterState<'_>, key: &NodeKey) -> Option<
     ])
 }
 
-fn is_up(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
-    host.units
-        .get(&names::unit(&desired.name, key))
-        .is_some_and(UnitFact::is_up)
-}
-
 /// Whether an unstarted learner's `initial-cluster` differs from the member list, which changed after it was written.
 fn has_stale_initial_cluster(state: &ClusterState<'_>, key: &NodeKey, host: &HostFacts) -> bool {
     let path = state.desired.configuration_path(key);
     let content = host.files.get(&path).and_then(|file| file.content.clone());
     let initial = |text: &str| parse(text).get("initial-cluster").cloned();
-    let desired = files_to_join(
-        state.desired,
-        &state.observed,
-        key,
-        &state.desired.nodes[key],
-    );
-    let desired = desired.iter().find(|file| file.path == path);
+    let files = files_to_join(state, key, &state.desired.nodes[key]);
+    let expected = files.iter().find(|file| file.path == path);
     !state.has_data(key)
-        && desired.and_then(|file| initial(&file.content))
+        && expected.and_then(|file| initial(&file.content))
             != content.and_then(|text| initial(&text))
 }
 
 /// Why a member that is removed now could not rejoin.
 pub(crate) fn join_obstacle(state: &ClusterState<'_>) -> Option<String> {
-    let denied = denied(state.desired, &state.observed).map(|[why, way]| format!("{why}; {way}"));
+    let denied = denied(state).map(|[why, way]| format!("{why}; {way}"));
     denied.or_else(|| obstacle(state))
 }
 
 /// What prevents any node from joining.
 fn obstacle(state: &ClusterState<'_>) -> Option<String> {
-    if let Some(obstacle) = old_cluster::join_obstacle(state.desired, &state.observed) {
+    if let Some(obstacle) = old_cluster::join_obstacle(state) {
         return Some(obstacle);
     }
-    if let Some(unmanaged) = unknown_members(state.desired, &state.observed).first() {
+    if let Some(unmanaged) = state.unknown_members().first() {
         return Some(format!(
             "the member list contains {}, which is not a node of this cluster; if you do not need \
              it, remove it with `etcdctl member remove {:x}`",
@@ -282,11 +259,11 @@ fn obstacle(state: &ClusterState<'_>) -> Option<String> {
             unmanaged.id
         ));
     }
-    if let Some(obstacle) = resolution::obstacle(state.desired, &state.observed) {
+    if let Some(obstacle) = resolution::obstacle(state) {
         return Some(obstacle);
     }
     let is_joining = |key: &&NodeKey| {
-        state.observed.host(key).is_none() && matches!(state.standing(key), Standing::Learner(_))
+        state.host(key).is_none() && matches!(state.standing(key), Standing::Learner(_))
     };
     let other = state.nodes().find(is_joining)?;
     Some(format!(
@@ -304,7 +281,7 @@ pub(crate) fn add(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut
 /// Stops a member that is not in the member list and moves its data aside, unless an earlier phase has planned that.
 pub(crate) fn clear(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut Draft<'_>) {
     let node = || key.clone();
-    if is_up(desired, key, host) {
+    if plan.state().is_up(key) {
         plan.push_once(Step::StopMember { node: node() });
     }
     let is_populated = |path: &String| host.files.get(path).is_some_and(|data| data.populated);
@@ -350,7 +327,7 @@ fn replace(
         return;
     }
     let mut others = state.nodes().filter(|other| *other != key);
-    let has_old_member = state.observed.serving_old_members().next().is_some();
+    let has_old_member = state.serving_old_members().next().is_some();
     if !has_old_member && !others.any(|other| state.is_healthy(other)) {
         plan.block(Blocker::LastCopyInMemory {
             node: Location::of(state.desired, key),

@@ -30,9 +30,9 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let mut nodes: Vec<&NodeKey> = plan
         .findings()
         .nodes_with(Remedy::Relocate)
-        .filter(|key| can_run(state, key) && !state.observed.is_outdated(key))
+        .filter(|key| can_run(state, key) && !state.is_outdated(key))
         .collect();
-    nodes.sort_by_key(|key| (state.is_healthy(key), state.observed.leads(key)));
+    nodes.sort_by_key(|key| (state.is_healthy(key), state.leads(key)));
     for key in nodes {
         let member_id = match may_relocate(plan.state(), key) {
             Ok(member_id) => member_id,
@@ -64,9 +64,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 
 /// Whether a stopped member moves without being started first. A full disk may be the reason for the move.
 pub(crate) fn replaces_start(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    !state.is_healthy(key)
-        && state.observed.is_on_other_disks(state.desired, key)
-        && may_relocate(state, key).is_ok()
+    !state.is_healthy(key) && state.is_on_other_disks(key) && may_relocate(state, key).is_ok()
 }
 
 /// The ID of a member that may be removed. A move is not urgent, so all other members must be healthy.
@@ -81,7 +79,7 @@ fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, String> 
     if let Some(sick) =
         others.find(|other| !state.is_healthy(other) && !state.recovering().contains(*other))
     {
-        return Err(why_not_healthy(state.desired, &state.observed, sick));
+        return Err(why_not_healthy(state, sick));
     }
     if let Err(reason) = may_disrupt(state, key) {
         return Err(reason.to_string());
@@ -108,6 +106,7 @@ mod tests {
             fixture::{data_mut, desired, host_mut, key, lose, observed, planned, stop, unlist},
             preflight::data_directories::{admit, refuse},
             spec::disks::Disks,
+            state::cluster::ClusterState,
         },
         observation::observed::Observed,
     };
@@ -195,7 +194,7 @@ mod tests {
         host_mut(&mut facts, "1")
             .files
             .insert("/srv/wal".to_owned(), of_member);
-        admit(&moved(1), &facts, &mut problems);
+        admit(&ClusterState::new(&moved(1), &facts), &mut problems);
         refuse(&desired(1), &moved(1), false, &mut problems);
         let places: Vec<_> = problems
             .0

@@ -5,7 +5,6 @@ use formats::role::Role;
 use crate::{
     etcd_cluster::{
         findings::{Findings, Fitness, Remedy, has_certificate},
-        names,
         phases::{
             draft::Draft,
             join_members::{can_run, is_empty_without_quorum},
@@ -22,7 +21,6 @@ use crate::{
         step::Step,
     },
     name::NodeKey,
-    observation::facts::UnitFact,
 };
 
 /// Drops findings whose repair could not help.
@@ -50,7 +48,7 @@ pub(crate) fn defer_peer_certificates(state: &ClusterState<'_>, plan: &mut Draft
     if is_reissuing && findings.nodes().any(|key| findings.needs_restart(key)) {
         plan.retain_findings(|key, remedy| {
             remedy != Remedy::Issue(Role::Peer)
-                || !has_certificate(desired, &state.observed, key, Role::Peer, Fitness::Intact)
+                || !has_certificate(state, key, Role::Peer, Fitness::Intact)
         });
     }
 }
@@ -65,13 +63,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
             // The member may be unresponsive because these are missing, and its peers never see them.
             issue_certificates(key, &[Role::Server, Role::Client], plan);
             // It cannot start without a peer certificate. The new one also has its previous names.
-            if !has_certificate(
-                state.desired,
-                &state.observed,
-                key,
-                Role::Peer,
-                Fitness::Loadable,
-            ) {
+            if !has_certificate(state, key, Role::Peer, Fitness::Loadable) {
                 issue_certificates(key, &[Role::Peer], plan);
             }
         }
@@ -154,14 +146,14 @@ fn write_files(key: &NodeKey, plan: &mut Draft<'_>) {
 fn defers_certificates(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey) -> bool {
     findings.needs_restart(key)
         && can_run(state, key)
-        && is_renamed(state.desired, &state.observed, key)
+        && is_renamed(state, key)
         && !stranded(state).contains(&key)
 }
 
 /// Whether files are written only right before the restart that tests them. An option that etcd rejects must stop one
 /// member, rather than break another one at its next restart.
 fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey) -> bool {
-    let (desired, observed) = (state.desired, &*state.observed);
+    let desired = state.desired;
     if restart_all::is_needed(state) {
         return false;
     }
@@ -172,7 +164,7 @@ fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey
     }
     // The file may be the only thing that identifies this member in the member list.
     if (findings.has(key, Remedy::Update) && findings.needs_restart(key))
-        || is_expected_back(desired, observed, key)
+        || is_expected_back(state, key)
         || stranded(state).contains(&key)
     {
         return true;
@@ -181,15 +173,14 @@ fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey
         return false;
     };
     // The configuration of its last start is known to work.
-    let is_proven = observed.manifest(key).is_some_and(|manifest| {
+    let is_proven = state.manifest(key).is_some_and(|manifest| {
         manifest.started_with == fingerprint(desired, key, &desired.nodes[key])
             && !state.runs_other_version(key)
     });
     // A member that is not serving and has broken files has nothing to lose.
     let is_broken = finding.drift.is_some() && !state.is_healthy(key);
     // The only stopped member starts with the new files, because the old ones may be why it stopped.
-    let unit = names::unit(&desired.name, key);
-    let unit = observed.host(key).and_then(|host| host.units.get(&unit));
-    let is_down = !unit.is_some_and(UnitFact::is_up) && may_disrupt_now(state, key).is_ok();
-    !is_proven && !is_broken && !is_down && !has_ownership_mismatch(desired, observed, key)
+
+    let is_down = !state.is_up(key) && may_disrupt_now(state, key).is_ok();
+    !is_proven && !is_broken && !is_down && !has_ownership_mismatch(state, key)
 }

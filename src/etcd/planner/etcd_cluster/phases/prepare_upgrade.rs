@@ -2,17 +2,12 @@
 
 use crate::{
     etcd_cluster::{
-        change::Desired,
         names,
         phases::{draft::Draft, join_members},
-        state::{
-            cluster::ClusterState,
-            versions::{running, runs_another},
-        },
+        state::cluster::ClusterState,
         step::Step,
     },
     name::NodeKey,
-    observation::observed::Observed,
 };
 
 /// The maximum age of the snapshot when the first member changes version, in milliseconds.
@@ -22,7 +17,7 @@ const MAX_SNAPSHOT_AGE_MS: i64 = 3_600_000;
 const LAST_MINOR_WITH_V2: u64 = 5;
 
 pub(crate) fn snapshot(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    plan.extend(snapshot_first(state.desired, &state.observed));
+    plan.extend(snapshot_first(state));
 }
 
 /// Enables or cancels a downgrade.
@@ -35,7 +30,8 @@ pub(crate) fn storage_version(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 }
 
 /// The members to check for v2 data before a snapshot, each with the etcdutl that can run the check.
-pub fn v2_checks<'a>(desired: &'a Desired, observed: &Observed) -> Vec<(&'a NodeKey, String)> {
+pub fn v2_checks<'a>(state: &ClusterState<'a>) -> Vec<(&'a NodeKey, String)> {
+    let desired = state.desired;
     let leaves = desired
         .change
         .final_version
@@ -44,8 +40,9 @@ pub fn v2_checks<'a>(desired: &'a Desired, observed: &Observed) -> Vec<(&'a Node
         .minor
         > LAST_MINOR_WITH_V2;
     let check = |key: &'a NodeKey| {
-        let runs =
-            running(desired, observed, key).filter(|runs| runs.minor == LAST_MINOR_WITH_V2)?;
+        let runs = state
+            .version(key)
+            .filter(|runs| runs.minor == LAST_MINOR_WITH_V2)?;
         // The next patch release may be the first whose check also reads the write-ahead log.
         let version = if desired.version.minor == LAST_MINOR_WITH_V2 {
             &desired.version
@@ -54,23 +51,23 @@ pub fn v2_checks<'a>(desired: &'a Desired, observed: &Observed) -> Vec<(&'a Node
         };
         Some((key, format!("{}/etcdutl", names::binaries(version))))
     };
-    desired
-        .nodes
-        .keys()
-        .filter(|key| leaves && observed.has_data(desired, key))
+    state
+        .nodes()
+        .filter(|key| leaves && state.has_data(key))
         .filter_map(check)
         .collect()
 }
 
 /// Takes a snapshot before the first member runs another version, unless a host already has one.
-pub(crate) fn snapshot_first(desired: &Desired, observed: &Observed) -> Option<Step> {
+pub(crate) fn snapshot_first(state: &ClusterState<'_>) -> Option<Step> {
+    let desired = state.desired;
     let kept = names::kept(&desired.name, &desired.version);
-    let mut nodes = desired.nodes.keys();
+    let mut nodes = state.nodes();
     let is_in_progress = nodes
         .clone()
-        .any(|key| running(desired, observed, key).as_ref() == Some(&desired.version));
+        .any(|key| state.version(key).as_ref() == Some(&desired.version));
     let has_it = |key: &NodeKey| {
-        let host = observed.host(key);
+        let host = state.host(key);
         let file = host.and_then(|host| Some((host, host.files.get(&kept)?)));
         file.is_some_and(|(host, file)| {
             // A snapshot from before the member's last start belongs to another change. A start time in the future is
@@ -82,14 +79,12 @@ pub(crate) fn snapshot_first(desired: &Desired, observed: &Observed) -> Option<S
                 || (host.now_ms - file.modified_ms < MAX_SNAPSHOT_AGE_MS && !was_restarted)
         })
     };
-    let is_due = nodes
-        .clone()
-        .any(|key| runs_another(desired, observed, key))
-        && !nodes.clone().any(has_it);
-    let node = nodes.find(|key| observed.is_healthy(key))?;
+    let is_due =
+        nodes.clone().any(|key| state.runs_other_version(key)) && !nodes.clone().any(has_it);
+    let node = nodes.find(|key| state.is_healthy(key))?;
     is_due.then(|| Step::KeepSnapshot {
         node: node.clone(),
         version: desired.version.to_string(),
-        checks_v2: !v2_checks(desired, observed).is_empty(),
+        checks_v2: !v2_checks(state).is_empty(),
     })
 }

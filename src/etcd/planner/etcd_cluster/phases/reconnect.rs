@@ -4,7 +4,6 @@ use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
         findings::Remedy,
-        names,
         phases::{
             draft::{Ca, Draft, Flow},
             update_peer_urls::peer_url_update,
@@ -17,25 +16,23 @@ use crate::{
         step::Step,
     },
     name::NodeKey,
-    observation::facts::UnitFact,
 };
 
 /// The members that cannot be reached at their peer URLs, if no quorum exists without them.
 pub(crate) fn stranded<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
-    let (desired, observed) = (state.desired, &*state.observed);
     let with_data = state.nodes().filter(|key| state.has_data(key));
-    let (lost, others): (Vec<_>, Vec<_>) = with_data.partition(|key| {
-        has_lost_address(desired, observed, key) && !has_arrived(desired, observed, key)
-    });
-    let may_have_quorum = desired.nodes.len() == 1
-        || observed.members().is_some()
+    let (lost, others): (Vec<_>, Vec<_>) =
+        with_data.partition(|key| has_lost_address(state, key) && !has_arrived(state, key));
+    let may_have_quorum = state.desired.nodes.len() == 1
+        || state.members().is_some()
         || state.nodes().any(|key| state.is_healthy(key))
         || state.quorum().is_met_by(others.len());
     if may_have_quorum { Vec::new() } else { lost }
 }
 
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
-    let (desired, observed, stranded) = (state.desired, &*state.observed, stranded(state));
+    let desired = state.desired;
+    let stranded = stranded(state);
     if stranded.is_empty() {
         return Flow::Continue;
     }
@@ -59,18 +56,13 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     if plan.ca() == Ca::Unavailable {
         return Flow::Stop;
     }
-    let is_up = |key: &NodeKey| {
-        observed
-            .host(key)
-            .and_then(|host| host.units.get(&names::unit(&desired.name, key)))
-            .is_some_and(UnitFact::is_up)
-    };
+
     let (mut proxied, mut others): (Vec<_>, Vec<_>) = with_data
         .iter()
         .cloned()
         .partition(|key| stranded.contains(&key));
-    proxied.retain(|key| !(is_up(key) && has_proxy(desired, observed, key)));
-    others.retain(|key| !is_up(key));
+    proxied.retain(|key| !(state.is_up(key) && has_proxy(state, key)));
+    others.retain(|key| !state.is_up(key));
     plan.extend((!proxied.is_empty()).then_some(Step::Reconnect { nodes: proxied }));
     plan.extend((!others.is_empty()).then_some(Step::StartMembers { nodes: others }));
     plan.push(Step::AwaitHealthy { nodes: with_data });
@@ -91,14 +83,10 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
 
 /// Updates the peer URLs that only a proxy can reach, before any member gives up its proxy.
 pub(crate) fn update_peer_urls(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
-    let (desired, observed) = (state.desired, &*state.observed);
-    let proxied: Vec<&NodeKey> = state
+    let proxied: Vec<&NodeKey> = state.nodes().filter(|key| has_proxy(state, key)).collect();
+    let lost = state
         .nodes()
-        .filter(|key| has_proxy(desired, observed, key))
-        .collect();
-    let lost = state.nodes().filter(|key| {
-        has_lost_address(desired, observed, key) && outdated(desired, observed, key).is_some()
-    });
+        .filter(|key| has_lost_address(state, key) && outdated(state, key).is_some());
     for key in lost.filter(|_| !proxied.is_empty()) {
         if !state.nodes().any(|key| state.is_healthy(key)) {
             plan.push_once(Step::AwaitHealthy {

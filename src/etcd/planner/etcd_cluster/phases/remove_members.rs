@@ -16,9 +16,8 @@ use crate::{
         state::{
             cluster::ClusterState,
             interrupted_join::added,
-            membership::{Standing, listed_former},
+            membership::Standing,
             safety::{check_member_list_known, may_leave},
-            voters::{healthy_ids, is_unreachable},
         },
         step::Step,
     },
@@ -37,7 +36,10 @@ pub(crate) fn with_former_health(mut desired: Desired, known: &Observed) -> Desi
         });
         former.is_live = runs_it && known.is_healthy(&former.key);
     }
-    desired.change.former.extend(added(&desired, known));
+    desired
+        .change
+        .former
+        .extend(added(&ClusterState::new(&desired, known)));
     desired
 }
 
@@ -49,10 +51,10 @@ fn joiners<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
 }
 
 /// Describes the fault tolerance before a scale-up and after each promotion; `None` if the cluster does not grow.
-pub(crate) fn growth(before: &Desired, desired: &Desired, observed: &Observed) -> Option<String> {
-    let (from, to) = (before.nodes.len(), desired.nodes.len());
-    let keys = desired.nodes.keys();
-    let down = keys.filter(|key| is_unreachable(observed, key)).count();
+pub(crate) fn growth(before: &Desired, state: &ClusterState<'_>) -> Option<String> {
+    let (from, to) = (before.nodes.len(), state.desired.nodes.len());
+    let keys = state.nodes();
+    let down = keys.filter(|key| state.is_unreachable(key)).count();
     let tolerated = (from..=to).map(|voters| {
         let failures = Quorum::of(voters).fault_tolerance().saturating_sub(down);
         format!("{failures} of {voters}")
@@ -95,7 +97,7 @@ fn clear_removed_manually(state: &ClusterState<'_>, removals: usize, plan: &mut 
     for key in state.nodes() {
         if state.standing(key) == Standing::Absent
             && state.has_data(key)
-            && let Some(host) = state.observed.host(key)
+            && let Some(host) = state.host(key)
         {
             clear(state.desired, key, host, plan);
         }
@@ -104,10 +106,7 @@ fn clear_removed_manually(state: &ClusterState<'_>, removals: usize, plan: &mut 
 
 /// The steps that remove former members one at a time, or why the first one cannot be removed now.
 pub(crate) fn due_removals(state: &ClusterState<'_>) -> Result<Vec<Step>, Blocker> {
-    let (mut listed, healthy) = (
-        listed_former(state.desired, &state.observed),
-        healthy_ids(state.desired, &state.observed),
-    );
+    let (mut listed, healthy) = (state.listed_former(), state.healthy_ids());
     if !joiners(state).is_empty() {
         listed.retain(|(former, _)| !former.is_live);
     }
@@ -130,7 +129,7 @@ pub(crate) fn due_removals(state: &ClusterState<'_>) -> Result<Vec<Step>, Blocke
 
 /// Previews the removal of live members after the steps of `plan` have joined all other nodes.
 pub(crate) fn live(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    let mut live = listed_former(state.desired, &state.observed);
+    let mut live = state.listed_former();
     live.retain(|(former, _)| former.is_live);
     let joiners = joiners(state);
     let Some((first, _)) = live.first().filter(|_| !joiners.is_empty()) else {
@@ -166,7 +165,7 @@ fn retirements(listed: &[(&Former, &MemberFact)], voters: usize) -> Vec<Step> {
 /// it has left the list would lose a vote.
 fn unknown_member_list(state: &ClusterState<'_>) -> Option<Blocker> {
     let former = state.desired.change.former.first()?;
-    if state.observed.members().is_some() {
+    if state.members().is_some() {
         return None;
     }
     let reason = check_member_list_known(state).err()?;

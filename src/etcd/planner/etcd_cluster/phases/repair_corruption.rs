@@ -8,7 +8,7 @@ use crate::etcd_cluster::{
 /// The removed members rejoin in a later phase, like any node that is not in the member list.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     if let Some(verdict) = verdict(state) {
-        plan.extend(verdict.steps(&state.observed));
+        plan.extend(verdict.steps(state));
         plan.refresh_findings();
     }
 }

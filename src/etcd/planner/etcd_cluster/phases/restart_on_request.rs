@@ -14,7 +14,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
     let findings = plan.findings();
     for key in findings.nodes() {
-        let manifest = state.observed.manifest(key);
+        let manifest = state.manifest(key);
         let is_due = manifest
             .is_some_and(|manifest| manifest.restart_trigger != state.desired.restart_trigger);
         let is_started = findings.has(key, Remedy::Start)

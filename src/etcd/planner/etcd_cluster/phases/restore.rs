@@ -5,7 +5,6 @@ use formats::quorum::Quorum;
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
-        change::Desired,
         phases::{
             draft::{Draft, Flow},
             force_new_cluster::force_new_cluster,
@@ -17,14 +16,12 @@ use crate::{
         step::Step,
     },
     name::NodeKey,
-    observation::observed::Observed,
 };
 
 /// Restores the backup on the nodes of a new cluster that have no data yet.
 pub(crate) fn at_creation(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     // A cluster that has formed without a backup is restored in place, on all members.
-    if state.observed.members().is_some() && state.observed.restore_marks(state.desired).is_empty()
-    {
+    if state.members().is_some() && state.restore_marks().is_empty() {
         return;
     }
     let nodes: Vec<NodeKey> = state
@@ -66,18 +63,13 @@ pub(crate) fn in_place(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
 }
 
 /// Whether [`in_place`] has something to do or to report.
-pub(crate) fn is_pending(state: &ClusterState<'_>) -> bool {
+pub fn is_pending(state: &ClusterState<'_>) -> bool {
     pending(state).is_some()
-}
-
-/// Whether an update replaces the data, or would if it were not blocked.
-pub fn is_restore_pending(desired: &Desired, observed: &Observed) -> bool {
-    is_pending(&ClusterState::new(desired, observed))
 }
 
 fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
     let desired = state.desired;
-    let marks = state.observed.restore_marks(desired);
+    let marks = state.restore_marks();
     let unfinished = marks.iter().find(|mark| is_unfinished(state, &marks, mark));
     let restore = desired
         .restore
@@ -130,10 +122,7 @@ fn is_done(mark: &Restored, restore: &Restore) -> bool {
 fn is_unfinished(state: &ClusterState<'_>, marks: &[Restored], mark: &Restored) -> bool {
     let is_obsolete = if mark.is_forced_cluster() {
         // A member that never carried out its forced new cluster remains an ordinary member while others serve.
-        state
-            .observed
-            .members()
-            .is_some_and(|members| members.len() > 1)
+        state.members().is_some_and(|members| members.len() > 1)
     } else {
         // A restore changes no data until a majority has its mark. A mark that the majority lacks was superseded while
         // this host was unreachable, or its restore never started.
@@ -146,19 +135,16 @@ fn is_unfinished(state: &ClusterState<'_>, marks: &[Restored], mark: &Restored) 
 }
 
 fn from_backup(state: &ClusterState<'_>, restore: &Restore, plan: &mut Draft<'_>) {
-    let (desired, observed) = (state.desired, &*state.observed);
-    let is_gone = |key: &NodeKey| observed.host(key).is_none() && restore.is_lost(key);
+    let is_gone = |key: &NodeKey| state.host(key).is_none() && restore.is_lost(key);
     let (lost_nodes, all): (Vec<NodeKey>, Vec<NodeKey>) = state.nodes().cloned().partition(is_gone);
-    if !Quorum::of(desired.nodes.len()).is_met_by(all.len()) {
+    if !Quorum::of(state.desired.nodes.len()).is_met_by(all.len()) {
         let lost_nodes = lost_nodes
             .iter()
-            .map(|key| Location::of(desired, key))
+            .map(|key| Location::of(state.desired, key))
             .collect();
         return plan.block(Blocker::RestoreWithoutQuorum { lost_nodes });
     }
-    let unobserved = all
-        .iter()
-        .filter_map(|key| why_unobserved(desired, observed, key));
+    let unobserved = all.iter().filter_map(|key| why_unobserved(state, key));
     if plan.stop_if(unobserved.map(|host| Blocker::RestoreAwaitsHost {
         host: Box::new(host),
     })) == Flow::Stop
@@ -166,9 +152,7 @@ fn from_backup(state: &ClusterState<'_>, restore: &Restore, plan: &mut Draft<'_>
         return;
     }
     let is_restored = |key: &NodeKey| {
-        let mark = observed
-            .manifest(key)
-            .and_then(|manifest| manifest.restored);
+        let mark = state.manifest(key).and_then(|manifest| manifest.restored);
         mark.is_some_and(|mark| is_done(&mark, restore))
     };
     for_restore(state, plan);

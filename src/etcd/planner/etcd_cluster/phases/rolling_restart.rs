@@ -94,7 +94,7 @@ fn is_stale_learner(state: &ClusterState<'_>, findings: &Findings<'_>, key: &Nod
 
 /// Unhealthy members first, the leader last.
 fn one_at_a_time(state: &ClusterState<'_>, mut nodes: Vec<&NodeKey>, plan: &mut Draft<'_>) {
-    nodes.sort_by_key(|key| (state.observed.leads(key), state.is_healthy(key), *key));
+    nodes.sort_by_key(|key| (state.leads(key), state.is_healthy(key), *key));
     for key in nodes {
         if let Err(blocker) = disrupt(state, key, plan) {
             plan.block(blocker);
@@ -136,7 +136,7 @@ fn disrupt(state: &ClusterState<'_>, key: &NodeKey, plan: &mut Draft<'_>) -> Res
 }
 
 fn restart(state: &ClusterState<'_>, key: &NodeKey) -> Step {
-    let host = state.observed.host(key);
+    let host = state.host(key);
     let moves = host.is_some_and(|host| former_user(state.desired, key, host).is_some());
     Step::RestartMember {
         node: key.clone(),

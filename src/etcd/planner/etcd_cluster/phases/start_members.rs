@@ -7,7 +7,7 @@ use crate::{
         names,
         phases::draft::Draft,
         state::{
-            cluster::ClusterState, configuration_file::has_missed_rotation, safety::may_disrupt,
+            cluster::ClusterState, root_certificate::has_missed_rotation, safety::may_disrupt,
         },
         step::Step,
     },
@@ -73,7 +73,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 /// configured issuer is outdated instead.
 fn left_behind<'a>(state: &ClusterState<'_>, nodes: &[&'a NodeKey]) -> Vec<&'a NodeKey> {
     let mut behind = nodes.to_vec();
-    behind.retain(|key| has_missed_rotation(state.desired, &state.observed, key));
+    behind.retain(|key| has_missed_rotation(state, key));
     if state.quorum().is_met_by(behind.len()) {
         behind.clear();
     }

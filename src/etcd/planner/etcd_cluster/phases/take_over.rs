@@ -6,7 +6,6 @@ use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
         findings::lacks_binaries,
-        names,
         phases::{
             draft::{Ca, Draft, Flow},
             move_leader::move_leader_first,
@@ -21,34 +20,30 @@ use crate::{
         takeover,
     },
     name::NodeKey,
-    observation::facts::UnitFact,
 };
 
 /// Refreshes copied certificates, and retires jobs of the previous tool.
 pub(crate) fn maintain_adopted(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     if plan.ca() == Ca::Available {
-        plan.extend(takeover::upkeep(state.desired, &state.observed));
+        plan.extend(takeover::upkeep(state));
     }
 }
 
 /// Plans the remaining steps of the takeover.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
-    let (desired, observed) = (state.desired, &*state.observed);
     let is_started = state.is_bootstrapped();
-    let is_finished = is_started && state.nodes().all(|key| observed.origin(key).is_none());
-    if desired.trust != Trust::Kept || is_finished {
+    let is_finished = is_started && state.nodes().all(|key| state.origin(key).is_none());
+    if state.desired.trust != Trust::Kept || is_finished {
         return Flow::Continue;
     }
-    let only_adopts = !desired.converges() && observed.is_adopted();
-    if (only_adopts && is_started)
-        || plan.stop_if(unobserved_hosts(desired, observed)) == Flow::Stop
-    {
+    let only_adopts = !state.desired.converges() && state.is_adopted();
+    if (only_adopts && is_started) || plan.stop_if(unobserved_hosts(state)) == Flow::Stop {
         return Flow::Stop;
     }
     let Plan { steps, blocked } = prepare(state);
     // All members are prepared before the first one is stopped. The plan must also announce the restarts, which follow
     // in a later wave.
-    let is_found = state.nodes().all(|key| observed.manifest(key).is_some());
+    let is_found = state.nodes().all(|key| state.manifest(key).is_some());
     let is_prepared = steps.is_empty() || (is_started && is_found);
     plan.extend(steps);
     if plan.stop_if(blocked) == Flow::Continue && is_prepared {
@@ -65,11 +60,11 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
 fn prepare(state: &ClusterState<'_>) -> Plan {
     let mut plan = Plan::default();
     for key in state.nodes() {
-        let Some(host) = state.observed.host(key) else {
+        let Some(host) = state.host(key) else {
             continue;
         };
         let node = || key.clone();
-        if state.observed.manifest(key).is_none() {
+        if state.manifest(key).is_none() {
             match Origin::find(state.desired, key, host) {
                 Ok(Origin { unit, .. }) => plan
                     .steps
@@ -83,7 +78,7 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
             }
         }
         if state.desired.converges()
-            && let Some(why) = takeover::why_unsuitable(state.desired, state.observed.as_ref(), key)
+            && let Some(why) = takeover::why_unsuitable(state, key)
         {
             let node = Location::of(state.desired, key);
             plan.blocked.push(Blocker::CannotAdopt { node, why });
@@ -101,22 +96,13 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
 
 /// Takes over one member at a time, the leader last. Each must be healthy before the next one is stopped.
 fn take(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    let unit = |key: &NodeKey| {
-        state
-            .observed
-            .host(key)?
-            .units
-            .get(&names::unit(&state.desired.name, key))
-    };
     let (mut left, taken): (Vec<_>, Vec<_>) = state
         .nodes()
-        .map(|key| (key, state.observed.origin(key)))
+        .map(|key| (key, state.origin(key)))
         .partition(|(_, origin)| origin.is_some());
     let sick = taken.iter().map(|(key, _)| *key);
     let sick: Vec<&NodeKey> = sick.filter(|key| !state.is_healthy(key)).collect();
-    let down = sick
-        .iter()
-        .filter(|key| !unit(key).is_some_and(UnitFact::is_up));
+    let down = sick.iter().filter(|key| !state.is_up(key));
     let down: Vec<NodeKey> = down.map(|key| (*key).clone()).collect();
     if !down.is_empty() {
         plan.push(Step::StartMembers { nodes: down });
@@ -125,7 +111,7 @@ fn take(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         let nodes = sick.into_iter().cloned().collect();
         plan.push(Step::AwaitHealthy { nodes });
     }
-    left.sort_by_key(|(key, _)| (state.observed.leads(key), state.is_healthy(key), *key));
+    left.sort_by_key(|(key, _)| (state.leads(key), state.is_healthy(key), *key));
     for (key, origin) in left {
         if let Err(reason) = may_disrupt(plan.state(), key) {
             plan.block(Blocker::UnsafeTakeover {

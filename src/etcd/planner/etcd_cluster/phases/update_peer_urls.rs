@@ -31,7 +31,7 @@ pub(crate) fn peer_url_update(
     state: &ClusterState<'_>,
     key: &NodeKey,
 ) -> Result<Option<Step>, Blocker> {
-    let (desired, observed) = (state.desired, &*state.observed);
+    let desired = state.desired;
     let blocker = |why| Blocker::CannotUpdatePeerUrl {
         node: Location::of(desired, key),
         why,
@@ -42,10 +42,10 @@ pub(crate) fn peer_url_update(
         .former_places
         .get(key)
         .is_some_and(|was| was.peer_url != url);
-    if moves && state.is_healthy(key) && observed.members().is_none() {
+    if moves && state.is_healthy(key) && state.members().is_none() {
         return Err(blocker("no member returned the member list".to_owned()));
     }
-    match (update(desired, observed, key), denied(desired, observed)) {
+    match (update(state, key), denied(state)) {
         (Some(_), Some([why, way])) => Err(blocker(format!("{why}; {way}"))),
         (step, _) => Ok(step),
     }

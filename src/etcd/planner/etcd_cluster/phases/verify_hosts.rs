@@ -9,14 +9,10 @@ use crate::{
 };
 
 pub(crate) fn check_machines(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
-    plan.stop_if(wrong_machine(
-        state.desired,
-        &state.observed,
-        &Observed::default(),
-    ))
+    plan.stop_if(wrong_machine(state, &Observed::default()))
 }
 
 /// A new cluster waits for all its hosts. An existing one skips those that were not observed.
 pub(crate) fn require_all(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
-    plan.stop_if(unobserved_hosts(state.desired, &state.observed))
+    plan.stop_if(unobserved_hosts(state))
 }

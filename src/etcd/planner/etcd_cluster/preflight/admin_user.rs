@@ -2,21 +2,16 @@
 
 use model::Problems;
 
-use crate::{etcd_cluster::change::Desired, observation::observed::Observed};
+use crate::etcd_cluster::{change::Desired, state::cluster::ClusterState};
 
-pub(super) fn check(
-    before: &Desired,
-    desired: &Desired,
-    observed: &Observed,
-    problems: &mut Problems,
-) {
-    let mut members = before.nodes.keys().filter_map(|key| observed.member(key));
+pub(super) fn check(before: &Desired, state: &ClusterState<'_>, problems: &mut Problems) {
+    let mut members = before.nodes.keys().filter_map(|key| state.member(key));
     if before.is_root()
-        && desired.admin_user.is_none()
+        && state.desired.admin_user.is_none()
         && !members.any(|etcd| etcd.is_authentication_off)
     {
         problems.error(&["admin_user"], "admin_user cannot be removed while authentication may be enabled", format!("No member of cluster {} reports that authentication is disabled, so the provider, backups and timers could \
-                 lose their access. Nothing was changed.", desired.name)).hint("Keep admin_user, or first apply enabled = false in the \
+                 lose their access. Nothing was changed.", state.desired.name)).hint("Keep admin_user, or first apply enabled = false in the \
                  cluster's etcd_rbac.");
     }
 }
@@ -24,7 +19,10 @@ pub(super) fn check(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_cluster::fixture::{self, desired, etcd_mut, observed, planned, warned};
+    use crate::{
+        etcd_cluster::fixture::{self, desired, etcd_mut, observed, planned, warned},
+        observation::observed::Observed,
+    };
 
     fn as_root() -> Desired {
         desired(3).with(|next| next.admin_user = Some("root".to_owned()))
@@ -73,7 +71,11 @@ mod tests {
         let mut facts = observed(&as_root());
         let is_refused = |facts: &Observed| {
             let mut problems = Problems::default();
-            check(&as_root(), &desired(3), facts, &mut problems);
+            check(
+                &as_root(),
+                &ClusterState::new(&desired(3), facts),
+                &mut problems,
+            );
             problems.has_errors()
         };
         assert!(is_refused(&facts));

@@ -14,32 +14,26 @@ use crate::{
         render::files::{InitialState, files},
         spec::trust::Trust,
         state::{
-            machines::clone, port_conflict, reachability, resolution, root_certificate::check_root,
+            cluster::ClusterState, machines::clone, port_conflict, reachability, resolution,
+            root_certificate::check_root,
         },
     },
     host::{disk_space, unmanaged},
     lifecycle::admission::check_host,
     name::NodeKey,
-    observation::{
-        facts::{Fact, FileFact, FileKind, HostFacts},
-        observed::Observed,
-    },
+    observation::facts::{Fact, FileFact, FileKind, HostFacts},
 };
 
 /// Reports what prevents creating the cluster. A host that could not be observed is a warning.
 ///
 /// `id` is the ID of an unfinished creation that is being resumed. Its own files and ports are not
 /// conflicts.
-pub(crate) fn admit(
-    desired: &Desired,
-    observed: &Observed,
-    id: Option<&str>,
-    problems: &mut Problems,
-) {
+pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, problems: &mut Problems) {
+    let desired = state.desired;
     let mut machines: BTreeMap<&str, &NodeKey> = BTreeMap::new();
     for (key, node) in &desired.nodes {
         let place = ["nodes", key.as_str(), "host"];
-        let host = match observed.hosts.get(key) {
+        let host = match state.fact(key) {
             Some(Fact::Known(host)) => host,
             Some(Fact::Unknown(why)) => {
                 problems.warning(
@@ -54,11 +48,11 @@ pub(crate) fn admit(
         if !host.machine_id.is_empty()
             && let Some(other) = machines.insert(&host.machine_id, key)
         {
-            if observed
+            if state
                 .host(other)
                 .is_some_and(|one| one.is_separate_from(host))
             {
-                clone(desired, observed, (other, key), problems);
+                clone(state, (other, key), problems);
             } else {
                 problems
                     .error(
@@ -87,26 +81,26 @@ pub(crate) fn admit(
         if desired.trust != Trust::Kept {
             check_ports(desired, key, node, host, problems);
             check_unmanaged_files(desired, key, node, host, problems);
-            port_conflict::refuse_enabled(desired, observed, key, None, problems);
+            port_conflict::refuse_enabled(state, key, None, problems);
         }
         check_root(desired, key, node, host, problems);
     }
-    loopback::warn(desired, observed, problems);
-    reachability::warn(desired, observed, problems);
-    resolution::warn(desired, observed, problems);
-    check_user(desired, observed, problems);
-    check_exists(desired, observed, id, problems);
+    loopback::warn(state, problems);
+    reachability::warn(state, problems);
+    resolution::warn(state, problems);
+    check_user(state, problems);
+    check_exists(state, id, problems);
 }
 
 /// Admission checks for members that stay on their machines but change ports or addresses.
 pub(crate) fn admit_readdressed(
     before: &Desired,
-    desired: &Desired,
-    observed: &Observed,
+    state: &ClusterState<'_>,
     problems: &mut Problems,
 ) {
+    let desired = state.desired;
     for (key, was, now) in staying(before, desired) {
-        let Some(host) = observed.host(key) else {
+        let Some(host) = state.host(key) else {
             continue;
         };
         if was.address != now.address {
@@ -133,12 +127,12 @@ pub struct Registered {
 /// would reject the first certificate request after files were already installed. [`admit`] reports
 /// a cluster on the same hosts.
 pub(crate) fn check_name(
-    desired: &Desired,
-    observed: &Observed,
+    state: &ClusterState<'_>,
     id: Option<&str>,
     registered: &Registered,
     problems: &mut Problems,
 ) {
+    let desired = state.desired;
     // A restore may be a test next to a live cluster, so the user must declare all of its nodes
     // lost.
     let lost_nodes = desired
@@ -153,7 +147,7 @@ pub(crate) fn check_name(
     {
         return;
     }
-    let hosts = observed.hosts.values().filter_map(Fact::known);
+    let hosts = state.hosts();
     let mut owners = hosts.filter_map(|host| host.owner.as_ref());
     if id == Some(registered.id.as_str()) || owners.any(|owner| owner.id == registered.id) {
         return;
@@ -272,14 +266,15 @@ fn removal_hint(owner: &str, host: &str) -> String {
 }
 
 /// Refuses hosts that already have a different cluster with this name.
-fn check_exists(desired: &Desired, observed: &Observed, id: Option<&str>, problems: &mut Problems) {
+fn check_exists(state: &ClusterState<'_>, id: Option<&str>, problems: &mut Problems) {
+    let desired = state.desired;
     let hosts = |only: &dyn Fn(&NodeKey) -> bool| -> Vec<&str> {
         let named = desired.nodes.iter().filter(|(key, _)| only(key));
         named.map(|(_, node)| node.host.as_str()).collect()
     };
-    let owner = |key: &NodeKey| observed.host(key).and_then(|host| host.owner.as_ref());
-    for key in desired.nodes.keys() {
-        if let Some(owner) = owner(key).filter(|_| is_leftover_member(desired, observed, key)) {
+    let owner = |key: &NodeKey| state.host(key).and_then(|host| host.owner.as_ref());
+    for key in state.nodes() {
+        if let Some(owner) = owner(key).filter(|_| is_leftover_member(state, key)) {
             let host = &desired.nodes[key].host;
             problems
                 .error(
@@ -300,7 +295,7 @@ fn check_exists(desired: &Desired, observed: &Observed, id: Option<&str>, proble
     }
     let exists = hosts(&|key| {
         let is_another = owner(key).is_some_and(|owner| Some(owner.id.as_str()) != id);
-        is_another && !is_leftover_member(desired, observed, key)
+        is_another && !is_leftover_member(state, key)
     });
     if exists.is_empty() {
         return;

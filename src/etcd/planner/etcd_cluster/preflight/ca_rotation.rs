@@ -8,26 +8,29 @@ use crate::{
         change::{Desired, ca_rotation::BOTH},
         phases::transitions::rotate_ca::{configurations, requires_restart, trusted},
         spec::trust::Trust,
-        state::{configuration_file::peer_roots, safety::is_unavailable, voters::tolerance},
+        state::{
+            cluster::ClusterState, root_certificate::peer_roots, safety::is_unavailable,
+            voters::tolerance,
+        },
     },
     name::NodeKey,
-    observation::observed::Observed,
 };
 
 /// Whether an interrupted rotation left some member trusting only a CA other than the configured
 /// one. If a quorum trusts the configured CA, that member is behind instead: its host was down
 /// during the rotation. An empty host trusts no CA, so it then suffices that half of the remaining members do.
-pub(crate) fn is_ahead(desired: &Desired, observed: &Observed) -> bool {
-    let path = |key: &NodeKey| peer_roots(desired, observed, key);
-    let paths: Vec<String> = desired.nodes.keys().filter_map(path).collect();
+pub(crate) fn is_ahead(state: &ClusterState<'_>) -> bool {
+    let desired = state.desired;
+    let path = |key: &NodeKey| peer_roots(state, key);
+    let paths: Vec<String> = state.nodes().filter_map(path).collect();
     let is_own = |path: &&String| **path == desired.issuer.root_path();
     let own = paths.iter().filter(is_own).count();
     let is_other = |path: &String| !is_own(&path) && !path.ends_with(BOTH);
     let is_empty = |key: &&NodeKey| {
-        observed.host(key).is_some_and(|host| host.owner.is_none())
-            && observed.configuration(desired, key).is_none()
+        state.host(key).is_some_and(|host| host.owner.is_none())
+            && state.configuration(key).is_none()
     };
-    let empty = desired.nodes.keys().filter(is_empty).count();
+    let empty = state.nodes().filter(is_empty).count();
     // Members that this change removes or moves may trust either CA.
     let members = desired.nodes.len() - empty + desired.change.former.len();
     let is_behind = empty > 0 && 2 * own >= members;
@@ -39,7 +42,8 @@ pub(crate) fn is_ahead(desired: &Desired, observed: &Observed) -> bool {
 
 /// Refuses to issue certificates from the new CA while a member may not have loaded
 /// `trusted_roots`.
-pub(crate) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(crate) fn check_roots(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     let path = desired.trusted_roots.path(&desired.name);
     if path.is_some() && (desired.trust != Trust::Issuer || desired.change.was_kept) {
         problems
@@ -55,14 +59,10 @@ pub(crate) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut
         return;
     };
     let is_behind = |key| {
-        path.as_ref().is_some_and(|path| {
-            !trusted(desired, observed, key).contains(path) || requires_restart(observed, key)
-        })
+        path.as_ref()
+            .is_some_and(|path| !trusted(state, key).contains(path) || requires_restart(state, key))
     };
-    let mut observed_nodes = desired
-        .nodes
-        .keys()
-        .filter(|key| observed.host(key).is_some());
+    let mut observed_nodes = state.nodes().filter(|key| state.host(key).is_some());
     // Without trusted_roots the rotation runs in a single apply, which does not need the old CA.
     if path.is_some() && (desired.change.has_new_roots || observed_nodes.any(is_behind)) {
         problems
@@ -84,8 +84,9 @@ pub(crate) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut
 }
 
 /// Warns if the cluster loses quorum while a member restarts.
-pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    let stages = configurations(desired, observed);
+pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
+    let stages = configurations(state);
     let (first, members) = (&stages[0], desired.nodes.len());
     let Some(exceptions) = &first.change.exceptions else {
         return;
@@ -93,7 +94,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
     let former = desired.change.former_issuer.as_ref();
     let former = former.map_or("the previous CA", |former| former.name.as_str());
     if exceptions.is_together {
-        if !is_unavailable(desired, observed) {
+        if !is_unavailable(state) {
             warn_of_full_restart(desired, former, problems);
         }
         return;

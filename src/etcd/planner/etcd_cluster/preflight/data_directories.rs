@@ -3,9 +3,11 @@
 use model::Problems;
 
 use crate::{
-    etcd_cluster::{change::Desired, phases::move_data::MIN_MEMBERS_TO_MOVE},
+    etcd_cluster::{
+        change::Desired, phases::move_data::MIN_MEMBERS_TO_MOVE, state::cluster::ClusterState,
+    },
     host::disk_space,
-    observation::{facts::FileKind, observed::Observed},
+    observation::facts::FileKind,
 };
 
 /// Refuses a change of directories that is impossible or is combined with another change.
@@ -52,19 +54,18 @@ pub(crate) fn refuse(
 
 /// Refuses new directories that have too little space, or whose contents another user could
 /// replace.
-pub(crate) fn admit(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(crate) fn admit(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     for (key, node) in &desired.nodes {
-        let Some(host) = observed.host(key) else {
+        let Some(host) = state.host(key) else {
             continue;
         };
         let is_new =
-            (host.owner.is_none() || observed.origin(key).is_some()) && !desired.disks.is_default();
-        if !is_new && !observed.is_on_other_disks(desired, key) {
+            (host.owner.is_none() || state.origin(key).is_some()) && !desired.disks.is_default();
+        if !is_new && !state.is_on_other_disks(key) {
             continue;
         }
-        let database = observed
-            .member(key)
-            .map_or(0, |etcd| etcd.database_size_bytes);
+        let database = state.member(key).map_or(0, |etcd| etcd.database_size_bytes);
         for ((attribute, path), bytes) in desired.disks.by_attribute().zip([database, 0]) {
             let needs = [(path, disk_space::DATA.1.saturating_add(bytes))];
             disk_space::check(&node.host, host, &needs, &[attribute.as_str()], problems);

@@ -7,16 +7,17 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         spec::access::{Access, Caller},
+        state::cluster::ClusterState,
     },
-    observation::observed::Observed,
     timestamp::rfc3339,
 };
 
 /// `known` has the hosts of the previous configuration.
-pub(super) fn warn(before: &Desired, desired: &Desired, known: &Observed, problems: &mut Problems) {
+pub(super) fn warn(before: &Desired, state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     let removed = desired.change.former.iter().map(|former| {
         let path = desired.certificate_stem(&former.key, Role::Client.as_str()) + ".crt";
-        let certificate = known
+        let certificate = state
             .host(&former.key)
             .and_then(|host| host.certificates.get(&path))
             .filter(|found| found.present);
@@ -57,6 +58,7 @@ mod tests {
     use crate::{
         etcd_cluster::fixture::{desired, observed},
         lifecycle::on_hosts::OnHosts as _,
+        observation::observed::Observed,
     };
 
     #[test]
@@ -66,8 +68,7 @@ mod tests {
             let mut problems = Problems::default();
             warn(
                 &before,
-                &desired(count).succeeding(&before),
-                known,
+                &ClusterState::new(&desired(count).succeeding(&before), known),
                 &mut problems,
             );
             problems

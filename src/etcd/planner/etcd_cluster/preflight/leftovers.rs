@@ -10,12 +10,13 @@ use model::Problems;
 
 use crate::{
     config::address,
-    etcd_cluster::{change::Desired, names, state::manifest::Manifest},
-    name::{Name, NodeKey},
-    observation::{
-        facts::{Fact, HostFacts},
-        observed::Observed,
+    etcd_cluster::{
+        change::Desired,
+        names,
+        state::{cluster::ClusterState, manifest::Manifest},
     },
+    name::{Name, NodeKey},
+    observation::facts::{Fact, HostFacts},
     pki::issuer::root_path,
 };
 
@@ -44,17 +45,17 @@ pub struct Reach {
 }
 
 /// Finds the leftovers of other creations with the name of `desired`.
-pub fn leftovers(desired: &Desired, observed: &Observed) -> Vec<Leftover> {
-    let config = desired.fingerprint();
+pub fn leftovers(state: &ClusterState<'_>) -> Vec<Leftover> {
+    let config = state.desired.fingerprint();
     let left = |key: &NodeKey| {
-        let journal = observed.host(key)?.journal.as_ref()?;
+        let journal = state.host(key)?.journal.as_ref()?;
         (journal.fingerprint != config).then(|| Leftover {
             key: key.clone(),
             by: journal.by.clone(),
-            manifest: observed.manifest(key),
+            manifest: state.manifest(key),
         })
     };
-    desired.nodes.keys().filter_map(left).collect()
+    state.nodes().filter_map(left).collect()
 }
 
 impl Leftover {

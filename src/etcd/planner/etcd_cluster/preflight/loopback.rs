@@ -3,13 +3,13 @@
 
 use model::Problems;
 
-use crate::{config::address, etcd_cluster::change::Desired, observation::observed::Observed};
+use crate::{config::address, etcd_cluster::state::cluster::ClusterState};
 
 /// Warns if clients on a member's host cannot reach it by its advertised name.
-pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    for (key, node) in &desired.nodes {
+pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+    for (key, node) in &state.desired.nodes {
         let name = &node.advertise;
-        let mapped = observed
+        let mapped = state
             .host(key)
             .and_then(|host| host.loopback_names.get(&name.to_ascii_lowercase()));
         let Some(mapped) = mapped.filter(|to| **to != address::loopback(node.address).to_string())
@@ -23,7 +23,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
                 format!(
                     "The host's /etc/hosts maps the name to an address that the member does not \
                  listen on, so local clients cannot connect to {}.",
-                    desired.client_url(node)
+                    state.desired.client_url(node)
                 ),
             )
             .hint(format!(
@@ -40,9 +40,12 @@ mod tests {
     use expect_test::expect;
 
     use super::*;
-    use crate::etcd_cluster::{
-        fixture::{bare, config, host_mut, key, observed, read, warned},
-        preflight::admission::admit,
+    use crate::{
+        etcd_cluster::{
+            fixture::{bare, config, host_mut, key, observed, read, warned},
+            preflight::admission::admit,
+        },
+        observation::observed::Observed,
     };
 
     #[test]
@@ -65,7 +68,7 @@ mod tests {
         *host_mut(&mut before, "1") = bare(&desired, &key("1"));
         map(&mut before, "127.0.1.1");
         let mut problems = Problems::default();
-        admit(&desired, &before, None, &mut problems);
+        admit(&ClusterState::new(&desired, &before), None, &mut problems);
         assert_eq!(problems.0.len(), 1, "{problems:?}");
         // The member does listen on this address.
         map(&mut facts, "127.0.0.1");

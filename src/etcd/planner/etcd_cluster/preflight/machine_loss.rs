@@ -3,34 +3,30 @@
 use formats::quorum::Quorum;
 use model::Problems;
 
-use crate::{etcd_cluster::change::Desired, name::NodeKey, observation::observed::Observed};
+use crate::{etcd_cluster::state::cluster::ClusterState, name::NodeKey};
 
-impl Desired {
+impl ClusterState<'_> {
     /// The number of hosts that it can lose, if it would not survive the additional loss of these hosts.
-    pub(crate) fn tolerance_exceeded_by(
-        &self,
-        lost_nodes: &[String],
-        known: &Observed,
-    ) -> Option<usize> {
-        let quorum = Quorum::of(self.nodes.len());
-        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) = self.nodes.keys().partition(|key| {
+    pub(crate) fn tolerance_exceeded_by(&self, lost_nodes: &[String]) -> Option<usize> {
+        let quorum = Quorum::of(self.desired.nodes.len());
+        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) = self.nodes().partition(|key| {
             lost_nodes
                 .iter()
                 .any(|lost_nodes| lost_nodes == key.as_str())
         });
         // Without quorum no member is healthy, and any copy of the data may be the last one.
-        let matters = |key: &&NodeKey| known.is_healthy(key) || known.has_data(self, key);
-        let left = left.iter().filter(|key| known.is_healthy(key)).count();
+        let matters = |key: &&NodeKey| self.is_healthy(key) || self.has_data(key);
+        let left = left.iter().filter(|key| self.is_healthy(key)).count();
         (lost.iter().any(matters) && !quorum.is_met_by(left)).then_some(quorum.fault_tolerance())
     }
 }
 
-pub(crate) fn check(before: &Desired, nodes: &[String], known: &Observed) -> Problems {
+pub(crate) fn check(state: &ClusterState<'_>, nodes: &[String]) -> Problems {
     let mut problems = Problems::default();
-    let Some(spare) = before.tolerance_exceeded_by(nodes, known) else {
+    let Some(spare) = state.tolerance_exceeded_by(nodes) else {
         return problems;
     };
-    let count = before.nodes.len();
+    let count = state.desired.nodes.len();
     let detail = format!(
         "This run may replace or destroy the machines of nodes {}. That would happen before the provider can \
          protect the cluster, which has {count} members and can lose {spare}. Nothing was changed.",
@@ -44,7 +40,10 @@ pub(crate) fn check(before: &Desired, nodes: &[String], known: &Observed) -> Pro
     problems
         .error(
             &["nodes"],
-            format!("Cluster {} could lose its data in this run", before.name),
+            format!(
+                "Cluster {} could lose its data in this run",
+                state.desired.name
+            ),
             detail,
         )
         .hint(hint);

@@ -2,15 +2,15 @@
 
 use model::Problems;
 
-use crate::{
-    etcd_cluster::{
-        change::Desired,
-        names,
-        state::old_cluster::{
+use crate::etcd_cluster::{
+    change::Desired,
+    names,
+    state::{
+        cluster::ClusterState,
+        old_cluster::{
             attribute_in_home, has_joined, join_obstacle, may_have_old_members, may_mix_versions,
         },
     },
-    observation::observed::Observed,
 };
 
 /// Paths that show that an old member keeps its data in the default `data_dir`: those of kubeadm and of the packages.
@@ -19,7 +19,8 @@ pub fn old_data_paths() -> [String; 2] {
 }
 
 /// Checks the creation of a cluster that joins another.
-pub(crate) fn check_creation(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(crate) fn check_creation(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     check_plaintext_port(None, desired, problems);
     if !desired.migration.joins() {
         return;
@@ -29,7 +30,7 @@ pub(crate) fn check_creation(desired: &Desired, observed: &Observed, problems: &
              clients_moved, move the clients, and then set it. If the old cluster no longer exists, \
              also remove join_endpoints.");
     }
-    check_directories(desired, observed, problems);
+    check_directories(state, problems);
     if desired.migration.is_plaintext() && !desired.has_gateway {
         problems
             .warning(
@@ -43,9 +44,9 @@ pub(crate) fn check_creation(desired: &Desired, observed: &Observed, problems: &
             );
     }
     // With TLS, the hosts can query the old members only once they have certificates.
-    if observed.old_responses().next().is_some()
-        && !observed.bootstrapped()
-        && let Some(why) = join_obstacle(desired, observed)
+    if state.old_responses().next().is_some()
+        && !state.is_bootstrapped()
+        && let Some(why) = join_obstacle(state)
     {
         problems.error(
             &["join_endpoints"],
@@ -66,29 +67,29 @@ pub(crate) fn check_creation(desired: &Desired, observed: &Observed, problems: &
              all clients these endpoints, then set clients_moved = true:\n  {}",
             desired.endpoints_for_old_clients().join(",")
         ));
-    warn_of_mixed_versions(desired, observed, problems);
+    warn_of_mixed_versions(state, problems);
 }
 
 /// The helper withholds these requests, but cannot stop other clients from sending them.
-fn warn_of_mixed_versions(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    if may_mix_versions(desired, observed) {
-        problems.warning(&["join_endpoints"], format!("Cluster {}: some requests harm old members that run etcd 3.4", desired.name), "Sent to a new member, `etcdctl auth status` crashes every member older than 3.4.31, and the cluster loses \
+fn warn_of_mixed_versions(state: &ClusterState<'_>, problems: &mut Problems) {
+    if may_mix_versions(state) {
+        problems.warning(&["join_endpoints"], format!("Cluster {}: some requests harm old members that run etcd 3.4", state.desired.name), "Sent to a new member, `etcdctl auth status` crashes every member older than 3.4.31, and the cluster loses \
              quorum. A password that is set through a new member is empty on all 3.4 members.").hint("While an old member \
              runs 3.4, do not use `etcdctl auth` or `etcdctl user`, or clients that send those requests.");
     }
 }
 
 /// Refuses to store data where cleaning up an old member would delete it.
-fn check_directories(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    for (key, node) in &desired.nodes {
-        let Some(host) = observed.host(key) else {
+fn check_directories(state: &ClusterState<'_>, problems: &mut Problems) {
+    for (key, node) in &state.desired.nodes {
+        let Some(host) = state.host(key) else {
             continue;
         };
         let mut paths = old_data_paths().into_iter();
         let Some(path) = paths.find(|path| host.files.contains_key(path)) else {
             continue;
         };
-        if let Some(attribute) = attribute_in_home(desired) {
+        if let Some(attribute) = attribute_in_home(state.desired) {
             problems.error(&[attribute], format!("{} on {} holds another member's data", names::HOME, node.host), format!("{path} exists. Cleaning up that member, for example with `kubeadm reset`, would \
                      also delete the data of the new one. Nothing was changed.")).hint(format!("Set {attribute} \
                      to a directory outside it, such as \"/var/lib/etcd-members\"."));
@@ -134,9 +135,9 @@ pub(crate) fn check_change(before: &Desired, desired: &Desired, problems: &mut P
 }
 
 /// Refuses a confirmation that no client can have acted on. Otherwise one apply would join and remove the old members.
-pub(crate) fn check_confirmation(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(crate) fn check_confirmation(state: &ClusterState<'_>, problems: &mut Problems) {
     // Without the member list, the plan announces neither a join nor a removal.
-    if desired.change.is_cutover && observed.members().is_some() && !has_joined(desired, observed) {
+    if state.desired.change.is_cutover && state.members().is_some() && !has_joined(state) {
         problems
             .error(
                 &["clients_moved"],
@@ -214,15 +215,16 @@ fn check_plaintext_port(before: Option<&Desired>, desired: &Desired, problems: &
 
 /// Warns, at every refresh, about each stage that is still to come. A refresh sees only the state, so each
 /// text must also be true when the configuration already has the next stage.
-pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     let (what, migration) = (format!("Cluster {}", desired.name), &desired.migration);
     if desired.is_migrating() {
-        let has_joined = has_joined(desired, observed);
+        let has_joined = has_joined(state);
         let detail = if !has_joined {
             "Not all nodes are known to be voters.\nHint: Do not move clients yet. Apply to finish the \
              joins, or destroy this resource to roll back."
                 .to_owned()
-        } else if may_have_old_members(desired, observed) {
+        } else if may_have_old_members(state) {
             format!(
                 "The old members remain, and count toward the quorum.\nHint: An apply with \
                  clients_moved = true removes them. Before that apply, all clients must use these \
@@ -240,7 +242,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         };
         let summary = format!("{what}: the migration {stage}");
         problems.warning(&["join_endpoints"], summary, detail);
-        warn_of_mixed_versions(desired, observed, problems);
+        warn_of_mixed_versions(state, problems);
     } else if migration.is_plaintext() {
         problems.warning(
             &["join_endpoints"],

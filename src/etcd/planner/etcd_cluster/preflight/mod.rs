@@ -48,72 +48,79 @@ use crate::{
             unsupported::{check_settings, check_token_files},
             user::check_user,
         },
-        state::{machines::check_machines, quota::check_quota, root_certificate::reissued},
+        state::{
+            cluster::ClusterState, machines::check_machines, quota::check_quota,
+            root_certificate::reissued,
+        },
         takeover,
     },
     lifecycle::{
-        check::{self, CREATIONS, Check, Stage, row},
+        check::{self, CREATIONS, Row, Stage},
         creation, on_hosts,
     },
     name::NodeKey,
-    observation::{
-        facts::{Fact, HostFacts},
-        observed::Observed,
-    },
+    observation::observed::Observed,
 };
 
 /// The input of every decision about a cluster.
 pub type View = on_hosts::View<Desired>;
 
 /// The observed state, with the hosts in `answers` replaced by those newer observations.
-fn with_answers(view: &View, answers: &Observed) -> Observed {
+fn with_answers<'a>(view: &'a View, answers: &Observed) -> ClusterState<'a> {
     let mut observed = view.observed.clone();
     observed.hosts.extend(answers.hosts.clone());
-    observed
+    ClusterState::new(&view.desired, &observed)
 }
 
 /// Runs the checks of a stage and returns their errors and warnings.
 pub(crate) fn check(stage: Stage, view: &View) -> Problems {
-    check::run(CHECKS, stage, view)
+    let state = &ClusterState::new(&view.desired, &view.observed);
+    check::run_with(CHECKS, stage, |find, problems| find(view, state, problems))
+}
+
+type Find = fn(&View, &ClusterState<'_>, &mut Problems);
+
+const fn row(stages: &'static [Stage], find: Find) -> Row<Find> {
+    Row { stages, find }
 }
 
 const PLANS: &[Stage] = &[Stage::PlanCreation, Stage::PlanChange];
 const CHANGES: &[Stage] = &[Stage::PlanChange, Stage::Change];
 
-const CHECKS: &[Check<View>] = &[
+const CHECKS: &[Row<Find>] = &[
     // Plan only: a plan that fails these checks is never applied.
-    row(PLANS, |view, problems| {
+    row(PLANS, |view, _, problems| {
         check_settings(view.before.as_ref(), &view.desired, problems);
     }),
-    row(PLANS, |view, problems| {
+    row(PLANS, |view, _, problems| {
         access::announce(view.before.as_ref(), &view.desired, problems);
     }),
-    row(PLANS, |view, problems| {
+    row(PLANS, |view, _, problems| {
         certificate_names::check(&view.desired, &view.answers.authorities, problems);
-        check_token_files(&view.desired, &view.answers.access, problems);
+        check_token_files(
+            &ClusterState::new(&view.desired, &view.answers.access),
+            problems,
+        );
     }),
-    row(&[Stage::PlanChange], |view, problems| {
+    row(&[Stage::PlanChange], |view, state, problems| {
         if let Some(before) = &view.before {
+            let known = &ClusterState::new(&view.desired, &view.known);
             refuse(before, &view.desired, problems);
             total_loss::check(before, &view.desired, &view.known, problems);
-            readdress::refuse_other_members(before, &view.desired, &view.known, problems);
+            readdress::refuse_other_members(before, known, problems);
             migration::check_change(before, &view.desired, problems);
-            migration::check_confirmation(&view.desired, &view.observed, problems);
-            former_members::warn(before, &view.desired, &view.known, problems);
-            admin_user::check(before, &view.desired, &view.observed, problems);
+            migration::check_confirmation(state, problems);
+            former_members::warn(before, known, problems);
+            admin_user::check(before, state, problems);
             // Adopted members get their directories when they converge.
-            if before
-                .nodes
-                .keys()
-                .any(|key| view.observed.origin(key).is_none())
-            {
+            if before.nodes.keys().any(|key| state.origin(key).is_none()) {
                 data_directories::refuse(before, &view.desired, view.connection_changed, problems);
             }
         }
     }),
     row(
         &[Stage::PlanCreation, Stage::Creation, Stage::PlanChange],
-        |view, problems| {
+        |view, _, problems| {
             let backup = view
                 .answers
                 .backup
@@ -150,76 +157,75 @@ const CHECKS: &[Check<View>] = &[
     ),
     // Not at plan time, because the same apply may create the new machine. Recovery from quorum
     // loss has no working node to lose.
-    row(&[Stage::Change], |view, problems| {
+    row(&[Stage::Change], |view, _, problems| {
         let before = view.before.as_ref();
         if before.is_some_and(|before| !forces_new_cluster(before, &view.desired)) {
             on_hosts::refuse_unreachable_new_hosts(view, problems);
         }
     }),
     // Hosts that join get the same admission checks as the hosts of a new cluster.
-    row(CHANGES, |view, problems| {
+    row(CHANGES, |view, state, problems| {
         let Some(before) = &view.before else { return };
         let mut joining = joining(before, &view.desired);
         joining.nodes.retain(|key, _| {
-            let host = view
-                .observed
-                .host(key)
-                .filter(|_| view.joining.contains(key));
+            let host = state.host(key).filter(|_| view.joining.contains(key));
             host.is_some_and(|host| host.owner.is_none())
         });
         if !joining.nodes.is_empty() {
-            admit(&joining, &view.observed, Some(&view.desired.id), problems);
+            admit(&state.towards(&joining), Some(&view.desired.id), problems);
         }
     }),
-    row(CHANGES, |view, problems| {
+    row(CHANGES, |view, _, problems| {
         if let Some(before) = &view.before {
-            let observed_now = with_answers(view, &view.answers.places);
-            admit_readdressed(before, &view.desired, &observed_now, problems);
-            readdress::refuse_duplicates(&view.desired, &observed_now, problems);
+            let now = with_answers(view, &view.answers.places);
+            admit_readdressed(before, &now, problems);
+            readdress::refuse_duplicates(&now, problems);
         }
     }),
-    row(&[Stage::PlanChange], |view, problems| {
-        readdress::warn(&view.desired, &view.answers.places, problems);
+    row(&[Stage::PlanChange], |view, _, problems| {
+        readdress::warn(
+            &ClusterState::new(&view.desired, &view.answers.places),
+            problems,
+        );
     }),
-    row(&[Stage::Change], |view, problems| {
-        readdress::refuse(&view.desired, &view.observed, problems);
+    row(&[Stage::Change], |_, state, problems| {
+        readdress::refuse(state, problems);
     }),
     // Creation checks run again after the lock is taken, because another run may have created the
     // cluster in the meantime.
-    row(CREATIONS, |view, problems| {
+    row(CREATIONS, |view, state, problems| {
         if view.replaced.is_none() {
-            check_unfinished_create(&view.desired, &view.observed, view.own_id(), problems);
+            check_unfinished_create(state, view.own_id(), problems);
         }
     }),
-    row(CREATIONS, |view, problems| {
-        admit(&view.desired, &view.observed, view.own_id(), problems);
+    row(CREATIONS, |view, state, problems| {
+        admit(state, view.own_id(), problems);
     }),
-    row(CREATIONS, |view, problems| {
-        migration::check_creation(&view.desired, &view.observed, problems);
+    row(CREATIONS, |_, state, problems| {
+        migration::check_creation(state, problems);
     }),
-    row(CREATIONS, |view, problems| {
-        takeover::check(&view.desired, &view.observed, problems);
+    row(CREATIONS, |_, state, problems| {
+        takeover::check(state, problems);
     }),
-    row(PLANS, |view, problems| {
-        takeover::warn_of_last_backup(&view.desired, &view.observed, problems);
+    row(PLANS, |view, state, problems| {
+        takeover::warn_of_last_backup(state, problems);
         if let Some(before) = &view.before {
-            takeover::check_new_credentials(before, &view.desired, &view.observed, problems);
+            takeover::check_new_credentials(before, state, problems);
         }
     }),
-    row(CHANGES, |view, problems| {
+    row(CHANGES, |view, state, problems| {
         if let Some(before) = &view.before {
-            takeover::check_change(before, &view.desired, &view.observed, problems);
+            takeover::check_change(before, state, problems);
         }
     }),
     // Only the hosts can tell whether the name is registered to an unfinished creation of this cluster.
-    row(&[Stage::PlanCreation], |view, problems| {
-        let mut hosts = view.observed.hosts.values();
-        if hosts.any(|fact| fact.known().is_some()) {
-            check_registration(view, problems);
+    row(&[Stage::PlanCreation], |view, state, problems| {
+        if state.hosts().next().is_some() {
+            check_registration(view, state, problems);
             return;
         }
         let mut refusal = Problems::default();
-        check_registration(view, &mut refusal);
+        check_registration(view, state, &mut refusal);
         if refusal.has_errors() {
             problems.warning(
                 &["name"],
@@ -233,54 +239,56 @@ const CHECKS: &[Check<View>] = &[
         }
     }),
     row(&[Stage::Creation], check_registration),
-    row(CREATIONS, on_hosts::warn_resumed),
-    row(CREATIONS, |view, problems| {
-        let left = leftovers::leftovers(&view.desired, &view.observed);
+    row(CREATIONS, |view, _, problems| {
+        on_hosts::warn_resumed(view, problems)
+    }),
+    row(CREATIONS, |view, state, problems| {
+        let left = leftovers::leftovers(state);
         check_leftovers(&view.desired, &left, &view.answers.left, problems);
     }),
     // A missing ledger is reported before any other finding about the hosts.
-    row(&[Stage::Read, Stage::Removal], |view, problems| {
-        for key in forgotten(&view.desired, &view.observed) {
+    row(&[Stage::Read, Stage::Removal], |view, state, problems| {
+        for key in forgotten(state) {
             report_lost_ledger(&view.desired, key, problems);
         }
     }),
     row(
         &[Stage::Read, Stage::PlanChange, Stage::Change],
-        |view, problems| {
-            for key in orphaned(&view.desired, &view.observed) {
-                if !view.observed.is_gone() && !view.joining.contains(key) {
+        |view, state, problems| {
+            for key in orphaned(state) {
+                if !state.is_gone() && !view.joining.contains(key) {
                     report_unmanaged_data(&view.desired, key, problems);
                 }
             }
         },
     ),
-    row(&[Stage::Read, Stage::Change], |view, problems| {
-        check_other_cluster(&view.desired, &view.observed, problems);
+    row(&[Stage::Read, Stage::Change], |_, state, problems| {
+        check_other_cluster(state, problems);
     }),
     // A plan only rechecks machines if a host is new or its route changed. The refresh has checked the
     // others.
-    row(&[Stage::PlanChange], |view, problems| {
+    row(&[Stage::PlanChange], |view, state, problems| {
         if view.connection_changed || !view.joining.is_empty() {
-            check_machines(&view.desired, &view.observed, &view.known, problems);
+            check_machines(state, &view.known, problems);
         }
     }),
-    row(&[Stage::Change], |view, problems| {
-        check_machines(&view.desired, &view.observed, &view.known, problems);
+    row(&[Stage::Change], |view, state, problems| {
+        check_machines(state, &view.known, problems);
     }),
     // Not an error at plan time, because a destroy plans first.
-    row(&[Stage::Change], |view, problems| {
+    row(&[Stage::Change], |view, _, problems| {
         let before = view.before.as_ref();
         if let Some((summary, detail)) = before.and_then(|before| reissued(before, &view.desired)) {
             problems.error(&["issuer"], summary, detail);
         }
     }),
-    row(&[Stage::PlanChange], |view, problems| {
+    row(&[Stage::PlanChange], |view, state, problems| {
         if view.desired.change.former_issuer.is_some() {
-            warn(&view.desired, &view.observed, problems);
+            warn(state, problems);
         }
     }),
-    row(&[Stage::Change], |view, problems| {
-        if is_ahead(&view.desired, &view.observed) {
+    row(&[Stage::Change], |_, state, problems| {
+        if is_ahead(state) {
             problems.error(&["issuer"], "The cluster has an unfinished CA rotation", "Some members already trust only the new CA, and would reject certificates from \
                  the configured one. Nothing was changed.").hint("Set issuer to the new CA again \
                  and apply to finish the rotation. Then change it back. If a finished rotation has \
@@ -294,18 +302,14 @@ const CHECKS: &[Check<View>] = &[
             Stage::PlanChange,
             Stage::Change,
         ],
-        |view, problems| {
-            data_directories::admit(
-                &view.desired,
-                &with_answers(view, &view.answers.disks),
-                problems,
-            );
+        |view, _, problems| {
+            data_directories::admit(&with_answers(view, &view.answers.disks), problems);
         },
     ),
     row(
         &[Stage::PlanCreation, Stage::PlanChange, Stage::Change],
-        |view, problems| {
-            check_roots(&view.desired, &view.observed, problems);
+        |_, state, problems| {
+            check_roots(state, problems);
         },
     ),
     // Authentication may have been disabled since the plan.
@@ -316,56 +320,42 @@ const CHECKS: &[Check<View>] = &[
             Stage::PlanChange,
             Stage::Change,
         ],
-        |view, problems| {
-            password_only::check(
-                view.before.as_ref(),
-                &view.desired,
-                &view.observed,
-                problems,
-            );
+        |view, state, problems| {
+            password_only::check(view.before.as_ref(), state, problems);
         },
     ),
     // The database may have grown since the plan.
-    row(CHANGES, |view, problems| {
+    row(CHANGES, |view, _, problems| {
         if let Some(before) = &view.before {
-            check_quota(
-                before,
-                &view.desired,
-                &with_answers(view, &view.answers.sizes),
-                problems,
-            );
+            check_quota(before, &with_answers(view, &view.answers.sizes), problems);
         }
     }),
-    row(CHANGES, |view, problems| {
+    row(CHANGES, |view, _, problems| {
         let before = view.before.as_ref();
         if before.is_some_and(|before| before.user != view.desired.user) {
-            check_user(
-                &view.desired,
-                &with_answers(view, &view.answers.access),
-                problems,
-            );
+            check_user(&with_answers(view, &view.answers.access), problems);
         }
     }),
-    row(&[Stage::PlanChange], |view, problems| {
+    row(&[Stage::PlanChange], |view, state, problems| {
         if !view.stores_settings_only && !view.has_new_machine() {
-            check_any_host_observed(&view.desired, &view.observed, problems);
+            check_any_host_observed(state, problems);
         }
     }),
     row(&[Stage::PlanChange], steps::check),
-    row(&[Stage::Read], |view, problems| {
-        if !view.observed.is_gone() {
-            warnings::warnings(&view.desired, &view.observed, problems);
-            migration::warn(&view.desired, &view.observed, problems);
-            takeover::warn(&view.desired, &view.observed, problems);
-            takeover::report(&view.desired, &view.observed, problems);
+    row(&[Stage::Read], |_, state, problems| {
+        if !state.is_gone() {
+            warnings::warnings(state, problems);
+            migration::warn(state, problems);
+            takeover::warn(state, problems);
+            takeover::report(state, problems);
         }
     }),
 ];
 
-fn check_registration(view: &View, problems: &mut Problems) {
+fn check_registration(view: &View, state: &ClusterState<'_>, problems: &mut Problems) {
     if let Some(registered) = &view.answers.registered {
         let id = view.own_id();
-        check_name(&view.desired, &view.observed, id, registered, problems);
+        check_name(state, id, registered, problems);
     }
 }
 
@@ -393,9 +383,10 @@ fn report_unmanaged_data(desired: &Desired, key: &NodeKey, problems: &mut Proble
 }
 
 /// Reports a host that runs a different cluster with the same name.
-fn check_other_cluster(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    let owner = |(key, fact): (_, &Fact<HostFacts>)| Some((key, fact.known()?.owner.clone()?));
-    let owners = || observed.hosts.iter().filter_map(owner);
+fn check_other_cluster(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
+    let owner = |key| Some((key, state.host(key)?.owner.as_ref()?));
+    let owners = || state.observed_nodes().filter_map(owner);
     let Some((key, owner)) = owners().find(|(_, owner)| owner.id != desired.id) else {
         return;
     };

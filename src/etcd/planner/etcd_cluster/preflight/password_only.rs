@@ -4,18 +4,15 @@ use formats::member::is_password_only;
 use model::{Problem, Problems};
 
 use crate::{
-    etcd_cluster::{change::Desired, names, spec::password_only::ATTRIBUTE},
+    etcd_cluster::{
+        change::Desired, names, spec::password_only::ATTRIBUTE, state::cluster::ClusterState,
+    },
     name::NodeKey,
-    observation::observed::Observed,
 };
 
 /// Refuses a creation or a change that could open the client port of a cluster without authentication.
-pub(super) fn check(
-    before: Option<&Desired>,
-    desired: &Desired,
-    observed: &Observed,
-    problems: &mut Problems,
-) {
+pub(super) fn check(before: Option<&Desired>, state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     if let Some(before) =
         before.filter(|before| before.is_password_only != desired.is_password_only)
     {
@@ -32,15 +29,16 @@ pub(super) fn check(
     }
     if let Some(Problem {
         cause: why, hint, ..
-    }) = refusal(before, desired, observed)
+    }) = refusal(before, state)
     {
         problems.error(ATTRIBUTE, format!("{ATTRIBUTE} requires authentication"), format!("Anyone who can reach the client port might be able to read and write all keys, because {why}. Nothing was \
                  changed.")).hint(hint);
     }
 }
 
-fn refusal(before: Option<&Desired>, desired: &Desired, observed: &Observed) -> Option<Problem> {
-    let (name, keys) = (&desired.name, || desired.nodes.keys());
+fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Problem> {
+    let desired = state.desired;
+    let (name, keys) = (&desired.name, || state.nodes());
     let enable_first = |why: String| {
         let hint = format!(
             "Apply the cluster without {ATTRIBUTE}, together with an etcd_rbac that enables authentication. Then set \
@@ -48,8 +46,7 @@ fn refusal(before: Option<&Desired>, desired: &Desired, observed: &Observed) -> 
         );
         Some(Problem::refusal(why, hint))
     };
-    let is_unfinished =
-        keys().any(|key| observed.manifest(key).is_some()) && !observed.bootstrapped();
+    let is_unfinished = keys().any(|key| state.manifest(key).is_some()) && !state.is_bootstrapped();
     // The backup of a creation is checked before any member starts.
     if (before.is_none() || is_unfinished) && desired.restore.is_none() {
         return enable_first("a new cluster has no users".to_owned());
@@ -57,16 +54,16 @@ fn refusal(before: Option<&Desired>, desired: &Desired, observed: &Observed) -> 
     let is_switched = before.is_some_and(|before| !before.is_password_only);
     // After a failed apply, the state does not show which members require certificates, or what was restored on them.
     let requires_certificates = |key| {
-        let text = observed.configuration(desired, key);
+        let text = state.configuration(key);
         text.is_some_and(|text| !is_password_only(text))
     };
     if !is_switched && !keys().any(requires_certificates) {
         return None;
     }
-    if is_open(desired, observed) {
+    if is_open(state) {
         return enable_first(format!("authentication is disabled in cluster {name}"));
     }
-    let mut members = keys().filter_map(|key| observed.member(key));
+    let mut members = keys().filter_map(|key| state.member(key));
     if !members.any(|etcd| etcd.is_authentication_on) {
         return enable_first(format!(
             "no member of cluster {name} confirms that authentication is enabled"
@@ -78,7 +75,7 @@ fn refusal(before: Option<&Desired>, desired: &Desired, observed: &Observed) -> 
     };
     let lost = keys()
         .filter(existed)
-        .find(|key| observed.host(key).is_none())?;
+        .find(|key| state.host(key).is_none())?;
     Some(Problem::refusal(
         format!(
             "{} is unreachable and cannot be checked",
@@ -90,14 +87,14 @@ fn refusal(before: Option<&Desired>, desired: &Desired, observed: &Observed) -> 
 
 /// Whether the cluster or one of its members is configured to admit clients without a certificate, and a member reports that authentication is
 /// disabled.
-pub(crate) fn is_open(desired: &Desired, observed: &Observed) -> bool {
-    let mut members = desired.nodes.keys().filter_map(|key| observed.member(key));
+pub(crate) fn is_open(state: &ClusterState<'_>) -> bool {
+    let mut members = state.nodes().filter_map(|key| state.member(key));
     // After a failed apply, members may have the mode although the state does not.
     let has_mode = |key: &NodeKey| {
-        let text = observed.configuration(desired, key);
+        let text = state.configuration(key);
         text.is_some_and(is_password_only)
     };
-    (desired.is_password_only || desired.nodes.keys().any(has_mode))
+    (state.desired.is_password_only || state.nodes().any(has_mode))
         && members.any(|etcd| etcd.is_authentication_off)
 }
 
@@ -114,16 +111,17 @@ pub fn check_snapshot(desired: &Desired, has_authentication: bool) -> Option<Pro
 }
 
 /// Warns at each refresh. An error would block the apply that repairs the cluster.
-pub(super) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(super) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     let name = &desired.name;
-    if is_open(desired, observed) {
+    if is_open(state) {
         problems.warning(ATTRIBUTE, format!("Cluster {name} is unprotected: authentication is disabled"), format!("Members do not ask for client certificates, so anyone who can reach port {} can read and write all keys, \
                  and change users and roles.", desired.client_port)).hint(format!("Apply the cluster's etcd_rbac now, which enables authentication again. \
                  If there is none, remove {ATTRIBUTE} and apply. Afterwards, change every password_version, and check the \
                  data and the member list."));
     }
-    for key in desired.nodes.keys().filter(|_| desired.is_password_only) {
-        let etcd = observed.host(key).and_then(|host| host.etcd.as_ref());
+    for key in state.nodes().filter(|_| desired.is_password_only) {
+        let etcd = state.response(key);
         if let Some(etcd) = etcd.filter(|etcd| !etcd.denied.is_empty()) {
             problems.warning(ATTRIBUTE, format!("Cluster {name}: {} denies the provider access", desired.label(key)), format!("The member does not run with the key in {} ({}).", desired.token_key_path(key), etcd.denied)).hint(format!("If the plan reports that file as drift, apply \
                      it. If this warning remains, run `systemctl restart {}` on the host, for one member at a time.", names::unit(name, key)));

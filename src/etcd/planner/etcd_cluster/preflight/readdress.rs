@@ -14,6 +14,7 @@ use crate::{
             nodes::{former_places, joining, staying},
         },
         state::{
+            cluster::ClusterState,
             peer_urls::has_lost_address,
             reachability::{cut_off, firewall_hint, former_peer_ports},
             resolution,
@@ -21,7 +22,6 @@ use crate::{
     },
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
-    observation::observed::Observed,
 };
 
 const ONE_AT_A_TIME: &str = "Members are reached at their old addresses until each one has been updated. Apply the new \
@@ -31,15 +31,13 @@ const ONE_AT_A_TIME: &str = "Members are reached at their old addresses until ea
 /// addresses, because neither change can finish without the other.
 pub(crate) fn refuse_other_members(
     before: &Desired,
-    desired: &Desired,
-    known: &Observed,
+    state: &ClusterState<'_>,
     problems: &mut Problems,
 ) {
+    let desired = state.desired;
     let (places, leaving) = (former_places(before, desired), before.leaving(desired));
-    let is_forced = places
-        .keys()
-        .any(|key| has_lost_address(desired, known, key));
-    let is_lost = |key: &NodeKey| is_forced && leaving.contains(key) && known.host(key).is_none();
+    let is_forced = places.keys().any(|key| has_lost_address(state, key));
+    let is_lost = |key: &NodeKey| is_forced && leaving.contains(key) && state.host(key).is_none();
     let is_combined = !places.is_empty()
         && !leaving
             .iter()
@@ -104,11 +102,12 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
 }
 
 /// Refuses to start a member at a new address while it may still run on another machine. It would vote twice.
-pub(crate) fn refuse_duplicates(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(crate) fn refuse_duplicates(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     for (key, former) in &desired.change.former_places {
         let port = former.listener.to_string();
-        let mut hosts = desired.nodes.keys().filter_map(|key| observed.host(key));
-        if has_lost_address(desired, observed, key)
+        let mut hosts = state.nodes().filter_map(|key| state.host(key));
+        if has_lost_address(state, key)
             && former_peer_ports(desired).contains(&port)
             && hosts.any(|host| host.accepted.contains(&port))
         {
@@ -119,31 +118,31 @@ pub(crate) fn refuse_duplicates(desired: &Desired, observed: &Observed, problems
 }
 
 /// Explains why members could not reach each other at their new addresses, if that is the case.
-fn connectivity_problem(desired: &Desired, observed: &Observed) -> Option<String> {
-    if desired.change.former_places.is_empty() {
+fn connectivity_problem(state: &ClusterState<'_>) -> Option<String> {
+    if state.desired.change.former_places.is_empty() {
         return None;
     }
-    if let Some(obstacle) = resolution::obstacle(desired, observed) {
+    if let Some(obstacle) = resolution::obstacle(state) {
         return Some(format!("{obstacle}."));
     }
-    let all: Vec<&NodeKey> = desired.nodes.keys().collect();
-    let sentences = cut_off(desired, observed, &all);
+    let all: Vec<&NodeKey> = state.nodes().collect();
+    let sentences = cut_off(state, &all);
     (!sentences.is_empty()).then(|| {
-        let hint = firewall_hint(desired, observed).replacen('o', "O", 1);
+        let hint = firewall_hint(state).replacen('o', "O", 1);
         format!("{}.\nHint: {hint}", sentences.join("; "))
     })
 }
 
 /// Only warns at plan time, because the same apply may still open the firewall.
-pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    if let Some(why) = connectivity_problem(desired, observed) {
+pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+    if let Some(why) = connectivity_problem(state) {
         problems.warning(&["peer_port"], "Members will not reach each other", why);
     }
 }
 
 /// Refuses to restart the first member at an address that the others cannot reach.
-pub(crate) fn refuse(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    if let Some(why) = connectivity_problem(desired, observed) {
+pub(crate) fn refuse(state: &ClusterState<'_>, problems: &mut Problems) {
+    if let Some(why) = connectivity_problem(state) {
         problems.error(
             &["peer_port"],
             "Members would not reach each other",

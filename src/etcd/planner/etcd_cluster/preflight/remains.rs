@@ -2,19 +2,19 @@
 
 use formats::quorum::Quorum;
 
-use crate::{etcd_cluster::change::Desired, name::NodeKey, observation::observed::Observed};
+use crate::{etcd_cluster::state::cluster::ClusterState, name::NodeKey};
 
 /// Whether the member on a node's host can never regain quorum: its cluster was bootstrapped, and
 /// too many of that cluster's hosts no longer have it.
-pub(crate) fn is_leftover_member(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
-    let manifest = observed.manifest(key);
+pub(crate) fn is_leftover_member(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let manifest = state.manifest(key);
     let Some(manifest) = manifest.filter(|manifest| manifest.bootstrapped) else {
         return false;
     };
     let is_without = |address: &String| {
-        let mut nodes = desired.nodes.iter();
+        let mut nodes = state.desired.nodes.iter();
         let node = nodes.find(|(_, node)| node.address.to_string() == *address);
-        let host = node.and_then(|(key, _)| observed.host(key));
+        let host = node.and_then(|(key, _)| state.host(key));
         let is_other = |id: &String| *id != manifest.id;
         host.is_some_and(|host| host.owner.as_ref().is_none_or(|owner| is_other(&owner.id)))
     };

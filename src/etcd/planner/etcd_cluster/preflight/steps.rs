@@ -1,6 +1,6 @@
 //! Checks of the steps that a change would take, so that the plan reports what the apply would run into.
 
-use crate::observation::facts::EtcdFact;
+use crate::{etcd_cluster::state::cluster::ClusterState, observation::facts::EtcdFact};
 use formats::quorum::Quorum;
 use model::{Problems, Severity};
 use semver::Version;
@@ -18,11 +18,10 @@ use crate::{
         },
         plan::Plan,
         state::{
-            membership::{Standing, standing},
+            membership::Standing,
             permission::{GRANT_CAVEAT, denied},
             status::{status, why_not_healthy},
-            versions::running,
-            voters::{Voters, tolerance},
+            voters::tolerance,
         },
         step::{Removal, Step},
         takeover::check_originals,
@@ -33,23 +32,23 @@ use crate::{
 };
 
 /// Runs all checks of the planned steps.
-pub(crate) fn check(view: &View<Desired>, problems: &mut Problems) {
+pub(crate) fn check(view: &View<Desired>, state: &ClusterState<'_>, problems: &mut Problems) {
     let desired = &view.desired;
     if desired.change.former_issuer.is_some() || desired.change.was_kept {
-        warn_no_tolerance(view, &Forecast::of(view).steps, problems);
+        warn_no_tolerance(view, state, &Forecast::of(view).steps, problems);
         return;
     }
     // The outlook reports a version that cannot be reached.
-    let Some(preview) = Preview::of(view) else {
+    let Some(preview) = Preview::of(view, state) else {
         return;
     };
     let plan = preview.plan();
-    warn_no_tolerance(view, &plan.steps, problems);
+    warn_no_tolerance(view, state, &plan.steps, problems);
     warn_force_new_cluster(desired, &plan, problems);
-    let mut refusals = Problems::default();
-    check_root_role(&preview, &plan, &mut refusals);
-    check_joins(&preview, &plan, &mut refusals);
-    check_originals(&preview.desired, &preview.observed, &mut refusals);
+    let (state, mut refusals) = (preview.state(), Problems::default());
+    check_root_role(&preview, &state, &plan, &mut refusals);
+    check_joins(&state, &plan, &mut refusals);
+    check_originals(&state, &mut refusals);
     // A destroy first plans an update to the unchanged configuration, and must remain possible.
     let is_unchanged = view
         .before
@@ -83,11 +82,16 @@ fn warn_force_new_cluster(desired: &Desired, plan: &Plan, problems: &mut Problem
 }
 
 /// Refuses a change that etcd's authentication would reject.
-fn check_root_role(preview: &Preview, plan: &Plan, problems: &mut Problems) {
-    let Some([why, hint]) = denied(&preview.desired, &preview.observed) else {
+fn check_root_role(
+    preview: &Preview,
+    state: &ClusterState<'_>,
+    plan: &Plan,
+    problems: &mut Problems,
+) {
+    let Some([why, hint]) = denied(state) else {
         return;
     };
-    if let Some(action) = needs_root_role(preview, plan) {
+    if let Some(action) = needs_root_role(preview, state, plan) {
         problems
             .error(
                 &[],
@@ -106,18 +110,10 @@ fn check_root_role(preview: &Preview, plan: &Plan, problems: &mut Problems) {
 
 /// The first action of a change that needs the role. The role cannot be granted without quorum, so a change that may
 /// restore quorum has none.
-fn needs_root_role(preview: &Preview, plan: &Plan) -> Option<String> {
-    let Preview {
-        desired,
-        observed,
-        path,
-    } = preview;
-    if observed.members().is_none() {
+fn needs_root_role(preview: &Preview, state: &ClusterState<'_>, plan: &Plan) -> Option<String> {
+    if state.members().is_none() {
         // Some releases report even their health only to that role, and then every disruptive step is blocked.
-        let mut hosts = desired
-            .nodes
-            .keys()
-            .filter_map(|key| observed.host(key)?.etcd.as_ref());
+        let mut hosts = state.nodes().filter_map(|key| state.response(key));
         let is_hidden = hosts.any(EtcdFact::hides_status);
         let starts = |step: &Step| matches!(step, Step::StartMembers { .. });
         let is_stuck = !plan.blocked.is_empty() && !plan.steps.iter().any(starts);
@@ -130,7 +126,7 @@ fn needs_root_role(preview: &Preview, plan: &Plan) -> Option<String> {
     }
     let needs_role = |step: &Step| match step {
         Step::PromoteLearner { node, .. } => {
-            !matches!(standing(desired, observed, node), Standing::Voter(_))
+            !matches!(state.standing(node), Standing::Voter(_))
         }
         Step::AddLearner { .. }
         | Step::RemoveMember { .. }
@@ -153,25 +149,20 @@ fn needs_root_role(preview: &Preview, plan: &Plan) -> Option<String> {
     };
     let step = permitted.plan().steps.into_iter().find(needs_role);
     step.map(|step| step.to_string()).or_else(|| {
-        let next = path.get(1)?;
+        let next = preview.path.get(1)?;
         Some(format!("take a snapshot before etcd {next}"))
     })
 }
 
 /// Refuses to add a member while etcd would answer "unhealthy cluster" (`mayAddMember` in `etcdserver/server.go`).
-fn check_joins(preview: &Preview, plan: &Plan, problems: &mut Problems) {
-    let Preview {
-        desired, observed, ..
-    } = preview;
-    if observed.members().is_none() {
+fn check_joins(state: &ClusterState<'_>, plan: &Plan, problems: &mut Problems) {
+    if state.members().is_none() {
         return;
     }
-    let healthy = desired.nodes.keys().filter(|key| observed.is_healthy(key));
-    let newest = healthy
-        .filter_map(|key| running(desired, observed, key))
-        .max();
+    let healthy = state.nodes().filter(|key| state.is_healthy(key));
+    let newest = healthy.filter_map(|key| state.version(key)).max();
     let strict = newest.filter(needs_all_voters);
-    let mut voters = Voters::observed(desired, observed);
+    let mut voters = state.voters().clone();
     // An apply removes all members that have lost their data before it adds one.
     for step in &plan.steps {
         if matches!(
@@ -202,14 +193,12 @@ fn check_joins(preview: &Preview, plan: &Plan, problems: &mut Problems) {
             || format!("etcd adds a member only while {needed} are healthy, which is a quorum of the larger cluster"),
             |version| format!("etcd {version} adds a member only while all are healthy"),
         );
-        let reasons = voters
-            .unhealthy()
-            .map(|key| why_not_healthy(desired, observed, key));
+        let reasons = voters.unhealthy().map(|key| why_not_healthy(state, key));
         let facts: Vec<String> = std::iter::once(rule).chain(reasons).collect();
         problems.error(&["nodes", node.as_str()], format!(
                 "Cluster {}: too many members are down to add {}",
-                desired.name,
-                desired.label(node)
+                state.desired.name,
+                state.desired.label(node)
             ), format!("{healthy} of {total} voting members are known to be healthy, and {}. Nothing was \
                  changed.", facts.join("; "))).hint("Bring the unhealthy members back first. If a host is permanently \
                  lost, remove its node or give it another host.");
@@ -223,17 +212,22 @@ fn needs_all_voters(version: &Version) -> bool {
 }
 
 /// Warns where a step leaves no fault tolerance although a healthy cluster of this size would have some.
-fn warn_no_tolerance(view: &View<Desired>, steps: &[Step], problems: &mut Problems) {
-    let (desired, observed) = (&view.desired, &view.observed);
+fn warn_no_tolerance(
+    view: &View<Desired>,
+    state: &ClusterState<'_>,
+    steps: &[Step],
+    problems: &mut Problems,
+) {
+    let desired = state.desired;
     let mut outages = steps.iter().filter_map(Step::outage);
-    let is_exposed = outages.any(|(node, left)| left == Some(0) && observed.is_healthy(node));
+    let is_exposed = outages.any(|(node, left)| left == Some(0) && state.is_healthy(node));
     if is_exposed && tolerance(desired) > Some(0) {
         let current = view.before.as_ref().unwrap_or(desired);
         problems.warning(&["nodes"], format!(
                 "Cluster {} is degraded and tolerates no further failure during this change",
                 desired.name
             ), format!("{}. The apply stops one healthy member at a time. If another member fails meanwhile, the cluster loses \
-                 quorum until one of them is back.", status(current, &view.known))).hint("Repair or replace the unhealthy members first, unless this \
+                 quorum until one of them is back.", status(&ClusterState::new(current, &view.known)))).hint("Repair or replace the unhealthy members first, unless this \
                  change is urgent.");
     }
 }
@@ -249,13 +243,17 @@ struct Preview {
 
 impl Preview {
     /// `None` if the desired version cannot be reached now.
-    fn of(view: &View<Desired>) -> Option<Self> {
-        let desired = target(view, &view.desired, &view.observed);
+    fn of(view: &View<Desired>, state: &ClusterState<'_>) -> Option<Self> {
+        let desired = target(view, state);
         Some(Self {
-            path: version_path(&desired, &view.observed).ok()?,
+            path: version_path(&state.towards(&desired)).ok()?,
             observed: as_planned(view),
             desired,
         })
+    }
+
+    fn state(&self) -> ClusterState<'_> {
+        ClusterState::new(&self.desired, &self.observed)
     }
 
     /// The plan for the first version of the path.

@@ -11,27 +11,26 @@ use crate::{
             certificate::subject,
             files::{InitialState, files},
         },
-        state::unobserved::unobserved_hosts,
+        state::{cluster::ClusterState, unobserved::unobserved_hosts},
     },
     name::NodeKey,
-    observation::{facts::Fact, observed::Observed},
 };
 
 /// One sentence for each unobserved host that has pending changes. Without them, an apply would
 /// appear to have completed work that it never attempted.
-pub(crate) fn not_applied(before: &Desired, desired: &Desired, observed: &Observed) -> Vec<String> {
+pub(crate) fn not_applied(before: &Desired, state: &ClusterState<'_>) -> Vec<String> {
+    let desired = state.desired;
     // A CA rotation proceeds without these hosts, and every later plan reports what they are
     // missing.
     if desired.change.former_issuer.is_some() {
         return Vec::new();
     }
     let is_pending = |key: &&NodeKey| {
-        observed.host(key).is_none()
+        state.host(key).is_none()
             && (!before.nodes.contains_key(*key) || affects_host(before, desired, key))
     };
-    desired
-        .nodes
-        .keys()
+    state
+        .nodes()
         .filter(is_pending)
         .map(|key| {
             format!(
@@ -44,17 +43,12 @@ pub(crate) fn not_applied(before: &Desired, desired: &Desired, observed: &Observ
 
 /// Refuses to plan if no host could be observed, because an empty plan would suggest that the
 /// cluster is healthy.
-pub(crate) fn check_any_host_observed(
-    desired: &Desired,
-    observed: &Observed,
-    problems: &mut Problems,
-) {
-    let hosts = &observed.hosts;
-    if hosts.is_empty() || hosts.values().any(|fact| matches!(fact, Fact::Known(_))) {
+pub(crate) fn check_any_host_observed(state: &ClusterState<'_>, problems: &mut Problems) {
+    if state.observed_nodes().next().is_none() || state.hosts().next().is_some() {
         return;
     }
-    problems.error(&["nodes"], format!("No host of cluster {} could be observed", desired.name), format!("{}. The provider cannot determine whether changes are needed. Nothing was \
-             changed.", sentences(&unobserved_hosts(desired, observed)).join(". "))).hint("Check that the hosts are running and reachable from this machine, \
+    problems.error(&["nodes"], format!("No host of cluster {} could be observed", state.desired.name), format!("{}. The provider cannot determine whether changes are needed. Nothing was \
+             changed.", sentences(&unobserved_hosts(state)).join(". "))).hint("Check that the hosts are running and reachable from this machine, \
              and plan again. If this configuration creates or starts them, apply those resources \
              first with -target. If the hosts are permanently lost, see \"All hosts are lost\" in the \
              guide \"Disaster recovery\". To delete the cluster instead, set \
@@ -82,7 +76,10 @@ fn affects_host(before: &Desired, configured: &Desired, key: &NodeKey) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_cluster::fixture::{desired, key, lose, observed};
+    use crate::{
+        etcd_cluster::fixture::{desired, key, lose, observed},
+        observation::observed::Observed,
+    };
 
     #[test]
     fn refuses_to_plan_when_no_host_was_observed() {
@@ -90,7 +87,7 @@ mod tests {
         let mut facts = observed(&desired);
         let check = |facts: &Observed| {
             let mut problems = Problems::default();
-            check_any_host_observed(&desired, facts, &mut problems);
+            check_any_host_observed(&ClusterState::new(&desired, facts), &mut problems);
             let mut problems = problems.0.into_iter();
             problems.next().map(|problem| problem.detail())
         };
@@ -115,21 +112,27 @@ mod tests {
         let node = configured.nodes.get_mut(&key("3")).expect("a node");
         node.server_sans = vec!["etcd.example".to_owned()];
         assert_eq!(
-            not_applied(&before, &configured, &facts),
+            not_applied(&before, &ClusterState::new(&configured, &facts)),
             Vec::<String>::new()
         );
         lose(&mut facts, "2");
         assert_eq!(
-            not_applied(&before, &configured, &facts),
+            not_applied(&before, &ClusterState::new(&configured, &facts)),
             Vec::<String>::new()
         );
         lose(&mut facts, "3");
         assert_eq!(
-            not_applied(&before, &configured, &facts),
+            not_applied(&before, &ClusterState::new(&configured, &facts)),
             ["node 3 (10.0.1.13) could not be observed, so its changes are still pending"]
         );
-        assert_eq!(not_applied(&before, &before, &facts), Vec::<String>::new());
+        assert_eq!(
+            not_applied(&before, &ClusterState::new(&before, &facts)),
+            Vec::<String>::new()
+        );
         configured.certificate_lifetime_s += 3600;
-        assert_eq!(not_applied(&before, &configured, &facts).len(), 2);
+        assert_eq!(
+            not_applied(&before, &ClusterState::new(&configured, &facts)).len(),
+            2
+        );
     }
 }

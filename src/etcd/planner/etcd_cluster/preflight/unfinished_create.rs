@@ -3,19 +3,19 @@
 use formats::role::is_scope;
 use model::Problems;
 
-use crate::{etcd_cluster::change::Desired, observation::observed::Observed};
+use crate::etcd_cluster::{change::Desired, state::cluster::ClusterState};
 
 /// Refuses to resume creation `id` with a different version or issuer, or with a new restore, once a member has started.
 /// Only an update may change a member that has data, because only updates validate the transition.
 pub(crate) fn check_unfinished_create(
-    desired: &Desired,
-    observed: &Observed,
+    state: &ClusterState<'_>,
     id: Option<&str>,
     problems: &mut Problems,
 ) {
-    let started = desired.nodes.keys().find_map(|key| {
-        let manifest = observed.manifest(key)?;
-        let has_data = observed.has_data(desired, key);
+    let desired = state.desired;
+    let started = state.nodes().find_map(|key| {
+        let manifest = state.manifest(key)?;
+        let has_data = state.has_data(key);
         let is_same_creation = Some(manifest.id.as_str()) == id;
         (is_same_creation && (has_data || manifest.bootstrapped)).then_some((key, manifest))
     });
@@ -27,7 +27,7 @@ pub(crate) fn check_unfinished_create(
         "An unfinished creation of cluster {} used other settings",
         desired.name
     );
-    let lacks_backup = manifest.origin.is_none() && observed.restore_marks(desired).is_empty();
+    let lacks_backup = manifest.origin.is_none() && state.restore_marks().is_empty();
     if desired.restore.is_some() && lacks_backup {
         problems.error(&["restore"], &summary, format!("The member on {label} was started without a backup, but the configuration has \
                  restore. Nothing was changed.")).hint("To finish creating the cluster, remove restore \
@@ -68,23 +68,21 @@ pub(crate) fn check_unfinished_create(
 
 /// Assigns the cluster its ID and a unique certificate scope. A resumed creation keeps its original
 /// scope, because its members would otherwise reject each other.
-pub(crate) fn identified(desired: &Desired, observed: &Observed, id: String) -> Desired {
-    let mut manifests = desired
-        .nodes
-        .keys()
-        .filter_map(|key| observed.manifest(key));
+pub(crate) fn identified(state: &ClusterState<'_>, id: String) -> Desired {
+    let mut manifests = state.nodes().filter_map(|key| state.manifest(key));
     let resumed = manifests.find(|manifest| manifest.id == id);
     let certificate_scope = if let Some(manifest) = resumed {
         manifest.certificate_scope
     } else {
         // Reuse the scope of the backed-up cluster, so that its clients are still accepted.
-        let restored = desired
+        let restored = state
+            .desired
             .restore
             .as_ref()
             .and_then(|restore| restore.scope.clone());
         restored.or_else(|| Some(id.clone()))
     };
-    desired.with(|next| {
+    state.desired.with(|next| {
         next.id = id;
         next.certificate_scope = certificate_scope.filter(|scope| is_scope(scope));
     })
@@ -93,9 +91,12 @@ pub(crate) fn identified(desired: &Desired, observed: &Observed, id: String) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_cluster::{
-        fixture::{bare, desired, host_mut, key, observed},
-        spec::restore::{Restore, Restored},
+    use crate::{
+        etcd_cluster::{
+            fixture::{bare, desired, host_mut, key, observed},
+            spec::restore::{Restore, Restored},
+        },
+        observation::observed::Observed,
     };
 
     fn places(change: impl Fn(&mut Desired, &mut Observed)) -> Vec<String> {
@@ -104,7 +105,11 @@ mod tests {
         let id = configured.id.clone();
         change(&mut configured, &mut facts);
         let mut problems = Problems::default();
-        check_unfinished_create(&configured, &facts, Some(&id), &mut problems);
+        check_unfinished_create(
+            &ClusterState::new(&configured, &facts),
+            Some(&id),
+            &mut problems,
+        );
         problems
             .0
             .iter()
@@ -117,14 +122,18 @@ mod tests {
         let configured = desired(3);
         let id = configured.id.clone();
         let scope = |facts: &Observed, id: &str| {
-            let identified_cluster = identified(&configured, facts, id.to_owned());
+            let identified_cluster =
+                identified(&ClusterState::new(&configured, facts), id.to_owned());
             assert_eq!(identified_cluster.id, id);
             identified_cluster.spec.certificate_scope
         };
         assert_eq!(scope(&Observed::default(), &id), Some(id.clone()));
         // A creation started by an older release has no scope.
         assert_eq!(scope(&observed(&configured), &id), None);
-        let scoped = identified(&configured, &Observed::default(), id.clone());
+        let scoped = identified(
+            &ClusterState::new(&configured, &Observed::default()),
+            id.clone(),
+        );
         let mut facts = observed(&scoped);
         *host_mut(&mut facts, "1") = bare(&scoped, &key("1"));
         assert_eq!(scope(&facts, &id), Some(id));

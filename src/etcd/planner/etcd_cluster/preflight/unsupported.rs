@@ -5,11 +5,8 @@ use model::{Path, Problems, Severity};
 use semver::Version;
 
 use crate::{
-    etcd_cluster::{change::Desired, names, spec::trust::Trust},
-    observation::{
-        facts::{FileFact, FileKind},
-        observed::Observed,
-    },
+    etcd_cluster::{change::Desired, names, spec::trust::Trust, state::cluster::ClusterState},
+    observation::facts::{FileFact, FileKind},
     options::found::GATEWAY,
     release::version,
 };
@@ -63,16 +60,16 @@ fn faults(desired: &Desired) -> Problems {
 
 /// Refuses an `auth-token` whose key files are missing or unreadable, because no member would
 /// start. `observed` must come from a probe that included these files.
-pub(crate) fn check_token_files(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(crate) fn check_token_files(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     for path in desired.options.token_files() {
         let can_read = |file: &FileFact| is_readable(file, &desired.user);
         let lacks = |key: &&_| {
-            let host = observed.host(key);
+            let host = state.host(key);
             host.is_some_and(|host| !host.files.get(&path).is_some_and(can_read))
         };
-        let without: Vec<String> = desired
-            .nodes
-            .keys()
+        let without: Vec<String> = state
+            .nodes()
             .filter(lacks)
             .map(|key| desired.label(key))
             .collect();

@@ -3,18 +3,18 @@
 use model::Problems;
 
 use crate::{
-    etcd_cluster::{change::Desired, names},
-    observation::{facts::Fact, observed::Observed},
+    etcd_cluster::{names, state::cluster::ClusterState},
     system_user,
 };
 
 /// Refuses root, and a user that another managed service on the host runs as. `etcd` is exempt,
 /// because clusters created by older releases share it.
-pub(crate) fn check_user(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(crate) fn check_user(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     let user = &desired.user;
     let own = names::owner(&desired.name);
     for (key, node) in &desired.nodes {
-        let host = observed.hosts.get(key).and_then(Fact::known);
+        let host = state.host(key);
         let Some(account) = host.and_then(|host| host.accounts.get(user)) else {
             continue;
         };

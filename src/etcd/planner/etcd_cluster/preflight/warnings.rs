@@ -5,12 +5,12 @@ use model::Problems;
 
 use crate::{
     etcd_cluster::{
-        change::Desired,
         names,
         preflight::{loopback, password_only},
         state::{
+            cluster::ClusterState,
             interrupted_join::as_added,
-            membership::{label, unknown_members},
+            membership::label,
             old_cluster, permission,
             quota::{is_nearly_full, mebibytes},
             resolution,
@@ -20,24 +20,25 @@ use crate::{
     },
     host::{disk_space, drop_in},
     name::NodeKey,
-    observation::{facts::UnitFact, observed::Observed},
+    observation::facts::UnitFact,
     pki::renewal::check_interval_minutes,
 };
 
 /// Collects all of these warnings.
-pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(crate) fn warnings(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     let what = format!("Cluster {}", desired.name);
-    password_only::warn(desired, observed, problems);
-    lost_quorum(desired, observed, &what, problems);
-    alarms(desired, observed, &what, problems);
-    permission::warn(desired, observed, problems);
-    loopback::warn(desired, observed, problems);
-    resolution::warn(desired, observed, problems);
-    unrenewable(desired, observed, &what, problems);
-    hung(desired, observed, &what, problems);
-    unmanaged_members(desired, observed, &what, problems);
+    password_only::warn(state, problems);
+    lost_quorum(state, &what, problems);
+    alarms(state, &what, problems);
+    permission::warn(state, problems);
+    loopback::warn(state, problems);
+    resolution::warn(state, problems);
+    unrenewable(state, &what, problems);
+    hung(state, &what, problems);
+    unmanaged_members(state, &what, problems);
     for (key, node) in &desired.nodes {
-        let Some(host) = observed.host(key) else {
+        let Some(host) = state.host(key) else {
             continue;
         };
         disk_space::warn_if_full(&what, &node.host, host, problems);
@@ -98,9 +99,9 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
 }
 
 /// Warns about entries of the member list that belong to no node.
-fn unmanaged_members(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
-    for member in unknown_members(desired, observed) {
-        if let Some(added) = as_added(desired, observed, member) {
+fn unmanaged_members(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
+    for member in state.unknown_members() {
+        if let Some(added) = as_added(state, member) {
             let summary = format!("{what}: an unfinished apply added {}", label(member));
             let detail = "The next apply keeps the member if it is in nodes, and otherwise removes it from \
                  the member list.";
@@ -108,7 +109,7 @@ fn unmanaged_members(desired: &Desired, observed: &Observed, what: &str, problem
                 "If it is removed, clean up {} by running this there:\n  \
                  {}",
                 added.host,
-                names::leave_command(&names::owner(&desired.name), &desired.id)
+                names::leave_command(&names::owner(&state.desired.name), &state.desired.id)
             );
             problems.warning(&[], summary, detail).hint(hint);
             continue;
@@ -139,16 +140,16 @@ fn unmanaged_members(desired: &Desired, observed: &Observed, what: &str, problem
 
 /// Warns about members that run but do not respond. An apply only waits for them, because a restart could hurt one
 /// that is merely overloaded. Without a quorum, a starting member does not respond either.
-fn hung(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
-    if observed.members().is_none() {
+fn hung(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
+    if state.members().is_none() {
         return;
     }
-    for (key, node) in &desired.nodes {
-        let etcd = observed.host(key).and_then(|host| host.etcd.as_ref());
-        if !etcd.is_some_and(|etcd| etcd.timed_out) || observed.origin(key).is_some() {
+    for (key, node) in &state.desired.nodes {
+        let etcd = state.response(key);
+        if !etcd.is_some_and(|etcd| etcd.timed_out) || state.origin(key).is_some() {
             continue;
         }
-        let unit = names::unit(&desired.name, key);
+        let unit = names::unit(&state.desired.name, key);
         problems.warning(&[], format!("{what}: requests to the member on {} time out", node.host), "The member is still starting, is hung, or its host is overloaded. It does not count as healthy, and \
                  an apply waits for it.").hint(format!("Check the load and `journalctl -u {unit}` on {}. If the member is \
                  hung, run `systemctl restart {unit}` there.", node.host));
@@ -156,30 +157,28 @@ fn hung(desired: &Desired, observed: &Observed, what: &str, problems: &mut Probl
 }
 
 /// Warns that the cluster is down. A cluster whose creation is unfinished has had no quorum to lose.
-fn lost_quorum(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
-    if !observed.bootstrapped() || unavailable(desired, observed) != Some(Unavailable::QuorumLost) {
+fn lost_quorum(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
+    if !state.is_bootstrapped() || unavailable(state) != Some(Unavailable::QuorumLost) {
         return;
     }
     // Members that run but cannot be queried, for example for lack of a client certificate, prove nothing.
-    let keys = || desired.nodes.keys();
+    let keys = || state.nodes();
     let may_run = |key: &&NodeKey| {
-        let unit = observed
-            .host(key)
-            .and_then(|host| host.units.get(&names::unit(&desired.name, key)));
-        observed.origin(key).is_some() || unit.is_none_or(UnitFact::is_up)
+        let unit = state.unit(key);
+        state.origin(key).is_some() || unit.is_none_or(UnitFact::is_up)
     };
-    if keys().all(|key| observed.member(key).is_none())
-        && Quorum::of(desired.nodes.len()).is_met_by(keys().filter(may_run).count())
+    if keys().all(|key| state.member(key).is_none())
+        && Quorum::of(state.desired.nodes.len()).is_met_by(keys().filter(may_run).count())
     {
         return;
     }
     let reasons: Vec<String> = keys()
-        .map(|key| why_not_healthy(desired, observed, key))
-        .chain(old_cluster::unhealthy(desired, observed))
+        .map(|key| why_not_healthy(state, key))
+        .chain(old_cluster::unhealthy(state))
         .collect();
     let reasons = reasons.join("; ");
-    let unreachable = keys().filter(|key| observed.host(key).is_none()).count();
-    if Quorum::of(desired.nodes.len()).is_met_by(unreachable) {
+    let unreachable = keys().filter(|key| state.host(key).is_none()).count();
+    if Quorum::of(state.desired.nodes.len()).is_met_by(unreachable) {
         problems
             .warning(
                 &[],
@@ -208,16 +207,16 @@ fn lost_quorum(desired: &Desired, observed: &Observed, what: &str, problems: &mu
 
 /// Warns about hosts that cannot reach the CA. This is not drift: an apply cannot open a port, and
 /// it can still issue certificates for these hosts through the provider.
-fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
-    let without_ca = without_ca(desired, observed);
+fn unrenewable(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
+    let without_ca = without_ca(state);
     let Some((first, why)) = without_ca.first() else {
         return;
     };
     let nodes: Vec<String> = without_ca
         .iter()
-        .map(|(key, _)| desired.label(key))
+        .map(|(key, _)| state.desired.label(key))
         .collect();
-    let advice = ca_firewall_advice(desired, observed, first);
+    let advice = ca_firewall_advice(state, first);
     let advice = advice.map_or_else(String::new, |advice| format!(" {advice}"));
     problems
         .warning(
@@ -225,7 +224,7 @@ fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mu
             format!(
                 "{what}: {} cannot reach the CA {}",
                 nodes.join(", "),
-                desired.issuer.name
+                state.desired.issuer.name
             ),
             format!("Certificates on these hosts cannot be renewed automatically: {why}."),
         )
@@ -237,9 +236,9 @@ fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mu
 
 /// Warns about active alarms. etcd keeps an alarm until it is disarmed, even after its cause is
 /// fixed.
-fn alarms(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
-    for (id, kind) in raised(desired, observed) {
-        let who = alarm_source(desired, observed, id);
+fn alarms(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
+    for (id, kind) in raised(state) {
+        let who = alarm_source(state, id);
         let detail = match kind.as_str() {
             "NOSPACE" => {
                 "The database has reached its quota, and the cluster rejects all writes except deletions.\nHint: Apply. The apply \
@@ -273,7 +272,7 @@ mod tests {
             desired, etcd_mut, host_mut, lose, observed, silence, stop, unit_mut, warned,
             without_quorum,
         },
-        observation::facts::MemberFact,
+        observation::{facts::MemberFact, observed::Observed},
     };
 
     fn check(change: impl Fn(&mut Observed), expected: &Expect) {

@@ -15,11 +15,13 @@ use crate::{
             disks::Disks,
             trust::{self, Trust},
         },
-        state::membership::{Standing, is_of_node, old_members, standing},
+        state::{
+            cluster::ClusterState,
+            membership::{Standing, is_of_node},
+        },
     },
     host::rendered_file::{RenderedFile, sha256},
     name::NodeKey,
-    observation::observed::Observed,
     options::{found::GATEWAY, quote},
     pki::renewal::{Renewal, TIMER_HELPER},
 };
@@ -81,16 +83,12 @@ fn files_among(
 }
 
 /// The files of a joining learner. etcd starts without data only if `initial-cluster` matches the member list exactly.
-pub fn files_to_join(
-    desired: &Desired,
-    observed: &Observed,
-    key: &NodeKey,
-    node: &Node,
-) -> Vec<RenderedFile> {
+pub fn files_to_join(state: &ClusterState<'_>, key: &NodeKey, node: &Node) -> Vec<RenderedFile> {
+    let desired = state.desired;
     let entries = desired.nodes.iter().filter_map(|(key, node)| {
         let name = names::member(&desired.name, key);
         // During a rolling address change, some members still have their previous URLs.
-        let urls = match standing(desired, observed, key) {
+        let urls = match state.standing(key) {
             Standing::Absent => return None,
             Standing::Unknown => vec![desired.peer_url(node)],
             Standing::Learner(member) | Standing::Voter(member) => member.peer_urls.clone(),
@@ -99,7 +97,7 @@ pub fn files_to_join(
         Some(urls.collect::<Vec<_>>().join(","))
     });
     // A former member may have the name of its successor, and etcd compares the URLs alone.
-    let listed = observed
+    let listed = state
         .members()
         .into_iter()
         .flatten()
@@ -115,12 +113,10 @@ pub fn files_to_join(
         });
         urls.map(|url| format!("former-{:x}={url}", member.id))
     });
-    let old = old_members(desired, observed)
-        .into_iter()
-        .flat_map(|member| {
-            let urls = member.peer_urls.iter();
-            urls.map(|url| format!("old-{:x}={url}", member.id))
-        });
+    let old = state.old_members().into_iter().flat_map(|member| {
+        let urls = member.peer_urls.iter();
+        urls.map(|url| format!("old-{:x}={url}", member.id))
+    });
     let initial = entries
         .chain(former)
         .chain(old)

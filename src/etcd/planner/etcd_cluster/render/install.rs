@@ -15,8 +15,10 @@ use crate::{
             running::as_it_runs,
         },
         spec::trust,
-        state::old_cluster::spares_home,
-        state::{origin::Origin, peer_urls::is_expected_back},
+        state::{
+            cluster::ClusterState, old_cluster::spares_home, origin::Origin,
+            peer_urls::is_expected_back,
+        },
     },
     host::{
         item::Item,
@@ -241,28 +243,29 @@ pub fn data(desired: &Desired, key: &NodeKey) -> Vec<Item> {
 }
 
 /// The directories that a member's data will move to, owned by its current user.
-pub fn next_disks(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<Item> {
-    if !observed.is_on_other_disks(desired, key) {
+pub fn next_disks(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
+    if !state.is_on_other_disks(key) {
         return Vec::new();
     }
-    let user = as_it_runs(desired, observed, key).user.clone();
-    data(&desired.with(|next| next.user = user), key)
+    let user = as_it_runs(state, key).user.clone();
+    data(&state.desired.with(|next| next.user = user), key)
 }
 
 /// The items that a member needs only to start: a learner's permission to start with an empty data directory, or the
 /// missing unit of a member that starts with its previous configuration.
-pub fn to_start(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<Item> {
-    if is_expected_back(desired, observed, key) {
-        return missing_unit(desired, observed, key);
+pub fn to_start(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
+    let desired = state.desired;
+    if is_expected_back(state, key) {
+        return missing_unit(state, key);
     }
     let node = &desired.nodes[key];
     let url = desired.peer_url(node);
-    let mut members = observed.members().into_iter().flatten();
+    let mut members = state.members().into_iter().flatten();
     let joins = members.any(|member| member.is_learner && member.peer_urls.contains(&url));
-    if !(observed.bootstrapped() && joins) {
+    if !(state.is_bootstrapped() && joins) {
         return Vec::new();
     }
-    let files = files_to_join(desired, observed, key, node).into_iter();
+    let files = files_to_join(state, key, node).into_iter();
     let permission = RenderedFile::public(
         names::joining(&desired.name, key),
         "This member joins its cluster with an empty data directory.\n".to_owned(),
@@ -271,14 +274,23 @@ pub fn to_start(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<It
     configuration.chain([permission]).map(Item::File).collect()
 }
 
-fn missing_unit(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<Item> {
-    let path = format!("/etc/systemd/system/{}", names::unit(&desired.name, key));
-    let host = observed.host(key);
+fn missing_unit(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
+    let path = format!(
+        "/etc/systemd/system/{}",
+        names::unit(&state.desired.name, key)
+    );
+    let host = state.host(key);
     if host.is_some_and(|host| host.files.contains_key(&path)) {
         return Vec::new();
     }
-    let running = as_it_runs(desired, observed, key);
-    let files = files(&running, key, &desired.nodes[key], InitialState::Existing).into_iter();
+    let running = as_it_runs(state, key);
+    let files = files(
+        &running,
+        key,
+        &state.desired.nodes[key],
+        InitialState::Existing,
+    )
+    .into_iter();
     let unit = files.filter(|file| file.path == path).map(Item::File);
     unit.chain([Item::Reload]).collect()
 }
@@ -298,10 +310,16 @@ mod tests {
     fn only_a_learner_may_start_without_data() {
         let desired = desired(3);
         let mut facts = observed(&desired);
-        assert_eq!(to_start(&desired, &facts, &key("2")), []);
+        assert_eq!(
+            to_start(&ClusterState::new(&desired, &facts), &key("2")),
+            []
+        );
         relist(&mut facts, |members| members[1].is_learner = true);
-        assert_eq!(to_start(&desired, &facts, &key("1")), []);
-        let items = to_start(&desired, &facts, &key("2"));
+        assert_eq!(
+            to_start(&ClusterState::new(&desired, &facts), &key("1")),
+            []
+        );
+        let items = to_start(&ClusterState::new(&desired, &facts), &key("2"));
         let paths: Vec<&str> = items
             .iter()
             .map(|item| match item {

@@ -12,18 +12,18 @@ use crate::{
             install::written,
             running::as_it_runs,
         },
-        state::peer_urls::has_lost_address,
+        state::{cluster::ClusterState, peer_urls::has_lost_address},
     },
     host::{
         item::Item,
         rendered_file::{RenderedFile, unit_path},
     },
     name::NodeKey,
-    observation::observed::Observed,
 };
 
 /// The member's files for its new address, with the proxy. Writing its ordinary files removes the proxy again.
-pub fn written_with_proxy(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<Item> {
+pub fn written_with_proxy(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Item> {
+    let desired = state.desired;
     let (member, proxy) = (
         names::unit(&desired.name, key),
         names::proxy_unit(&desired.name, key),
@@ -32,7 +32,7 @@ pub fn written_with_proxy(desired: &Desired, observed: &Observed, key: &NodeKey)
     for (other, former) in &desired.change.former_places {
         let from = former.peer_url.trim_start_matches("https://");
         let new = host_port(&desired.nodes[other].advertise, desired.peer_port);
-        let to = if has_lost_address(desired, observed, other) {
+        let to = if has_lost_address(state, other) {
             &new
         } else {
             from
@@ -56,35 +56,32 @@ pub fn written_with_proxy(desired: &Desired, observed: &Observed, key: &NodeKey)
         names::TIMER_HELPER,
         address(desired, key)
     );
-    let items = written(
-        &as_it_runs(desired, observed, key),
-        key,
-        InitialState::Existing,
-    )
-    .into_iter()
-    .map(|item| match item {
-        Item::Absent(path) if path == unit_path(&proxy) => {
-            Item::File(RenderedFile::unit(&proxy, unit.clone()))
-        }
-        Item::File(file) if file.path == unit_path(&member) => {
-            let content = file
-                .content
-                .replace(NO_PROXY, &environment(desired, key))
-                .replace("Wants=", &format!("Wants={proxy} "));
-            Item::File(RenderedFile { content, ..file })
-        }
-        other => other,
-    });
+    let items = written(&as_it_runs(state, key), key, InitialState::Existing)
+        .into_iter()
+        .map(|item| match item {
+            Item::Absent(path) if path == unit_path(&proxy) => {
+                Item::File(RenderedFile::unit(&proxy, unit.clone()))
+            }
+            Item::File(file) if file.path == unit_path(&member) => {
+                let content = file
+                    .content
+                    .replace(NO_PROXY, &environment(desired, key))
+                    .replace("Wants=", &format!("Wants={proxy} "));
+                Item::File(RenderedFile { content, ..file })
+            }
+            other => other,
+        });
     [Item::TimerHelper].into_iter().chain(items).collect()
 }
 
 /// Whether the member's unit has the proxy for the configured addresses.
-pub(crate) fn has_proxy(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
-    let file = observed
-        .host(key)
-        .and_then(|host| host.files.get(&unit_path(&names::unit(&desired.name, key))));
+pub(crate) fn has_proxy(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let file = state.host(key).and_then(|host| {
+        host.files
+            .get(&unit_path(&names::unit(&state.desired.name, key)))
+    });
     file.and_then(|file| file.content.as_ref())
-        .is_some_and(|unit| unit.contains(&environment(desired, key)))
+        .is_some_and(|unit| unit.contains(&environment(state.desired, key)))
 }
 
 /// The cluster has claimed the peer port, and its member does not use it on the loopback interface.

@@ -3,10 +3,15 @@
 use std::borrow::Cow;
 
 use crate::{
-    etcd_cluster::{change::Desired, names, render::files::fingerprint, state::manifest::disks_on},
+    etcd_cluster::{
+        change::Desired,
+        names,
+        render::files::fingerprint,
+        state::{cluster::ClusterState, manifest::disks_on},
+    },
     host::drop_in,
     name::NodeKey,
-    observation::{facts::HostFacts, observed::Observed},
+    observation::facts::HostFacts,
 };
 
 /// The user that a member runs or crash-loops as, if it differs from the configured user and still owns the data.
@@ -34,31 +39,23 @@ pub(crate) fn former_user<'a>(
 }
 
 /// Whether a member cannot start because its unit's user does not match the current or next owner of its data.
-pub(crate) fn has_ownership_mismatch(
-    desired: &Desired,
-    observed: &Observed,
-    key: &NodeKey,
-) -> bool {
-    let name = names::unit(&desired.name, key);
-    let unit = observed.host(key).and_then(|host| host.units.get(&name));
-    let expected = as_it_runs(desired, observed, key);
+pub(crate) fn has_ownership_mismatch(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let name = names::unit(&state.desired.name, key);
+    let unit = state.host(key).and_then(|host| host.units.get(&name));
+    let expected = as_it_runs(state, key);
     let is_another = unit.is_some_and(|unit| !unit.user.is_empty() && unit.user != expected.user);
-    is_another && !observed.is_healthy(key)
+    is_another && !state.is_healthy(key)
 }
 
 /// The configuration that currently applies to a node's host. A member keeps its previous user, names and directories
 /// until it is restarted. Otherwise all members would lose access to their data and keys at once.
-pub fn as_it_runs<'a>(
-    desired: &'a Desired,
-    observed: &Observed,
-    key: &NodeKey,
-) -> Cow<'a, Desired> {
-    let former = observed
+pub fn as_it_runs<'a>(state: &ClusterState<'a>, key: &NodeKey) -> Cow<'a, Desired> {
+    let former = state
         .host(key)
-        .and_then(|host| former_user(desired, key, host));
+        .and_then(|host| former_user(state.desired, key, host));
     let has_arrived =
-        desired.change.former_places.contains_key(key) && has_arrived(desired, observed, key);
-    let located = observed.located(desired, key);
+        state.desired.change.former_places.contains_key(key) && has_arrived(state, key);
+    let located = state.located(key);
     if former.is_none() && !has_arrived {
         return located;
     }
@@ -73,27 +70,28 @@ pub fn as_it_runs<'a>(
 }
 
 /// Whether a member has been restarted with its configured addresses.
-pub(crate) fn has_arrived(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
-    let expected = fingerprint(desired, key, &desired.nodes[key]);
-    let manifest = observed.manifest(key);
+pub(crate) fn has_arrived(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let expected = fingerprint(state.desired, key, &state.desired.nodes[key]);
+    let manifest = state.manifest(key);
     manifest.is_some_and(|manifest| manifest.started_with == expected)
 }
 
 /// The members that may be why there is no quorum: their peers expect them at a new address, but they have not been
 /// restarted with it.
-pub fn halfway_moved<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
-    if observed.members().is_some() {
+pub fn halfway_moved<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
+    let desired = state.desired;
+    if state.members().is_some() {
         return Vec::new();
     }
     let is_halfway = |key: &&NodeKey| {
         let url = desired.peer_url(&desired.nodes[*key]);
         let former = desired.change.former_places.get(*key);
         former.is_some_and(|former| former.peer_url != url)
-            && observed.is_recorded_peer_url(key, &url)
-            && observed.has_data(desired, key)
-            && !has_arrived(desired, observed, key)
+            && state.is_recorded_peer_url(key, &url)
+            && state.has_data(key)
+            && !has_arrived(state, key)
     };
-    desired.nodes.keys().filter(is_halfway).collect()
+    state.nodes().filter(is_halfway).collect()
 }
 
 #[cfg(test)]

@@ -6,9 +6,9 @@ use std::cmp::Reverse;
 use formats::member::is_password_only;
 
 use crate::{
-    etcd_cluster::{change::Desired, names, render::running::has_arrived},
+    etcd_cluster::{names, render::running::has_arrived, state::cluster::ClusterState},
     name::NodeKey,
-    observation::{facts::FileFact, observed::Observed},
+    observation::facts::FileFact,
 };
 
 /// What to do with the token key on a node's host.
@@ -25,17 +25,17 @@ pub enum TokenKeyAction {
 }
 
 /// Decides what preparing a node's host does with the token key.
-pub fn token_key_action(desired: &Desired, observed: &Observed, key: &NodeKey) -> TokenKeyAction {
-    if desired.is_password_only {
-        let source = source(desired, observed).map(|(source, _)| source.clone());
+pub fn token_key_action(state: &ClusterState<'_>, key: &NodeKey) -> TokenKeyAction {
+    if state.desired.is_password_only {
+        let source = source(state).map(|(source, _)| source.clone());
         return source.map_or(TokenKeyAction::Generate, TokenKeyAction::CopyFrom);
     }
     // Timers also connect to other members, and the helper refuses to disable authentication while it has the key.
     let is_closed = |key: &NodeKey| {
-        let text = observed.configuration(desired, key);
-        has_arrived(desired, observed, key) && text.is_some_and(|text| !is_password_only(text))
+        let text = state.configuration(key);
+        has_arrived(state, key) && text.is_some_and(|text| !is_password_only(text))
     };
-    if file(desired, observed, key).is_some() && desired.nodes.keys().all(is_closed) {
+    if file(state, key).is_some() && state.nodes().all(is_closed) {
         TokenKeyAction::Remove
     } else {
         TokenKeyAction::Keep
@@ -43,30 +43,23 @@ pub fn token_key_action(desired: &Desired, observed: &Observed, key: &NodeKey) -
 }
 
 /// The key file that the provider wrote on a node's host.
-pub(crate) fn file<'a>(
-    desired: &Desired,
-    observed: &'a Observed,
-    key: &NodeKey,
-) -> Option<&'a FileFact> {
-    let path = desired.token_key_path(key);
-    let file = observed.host(key)?.files.get(&path);
-    file.filter(|file| file.owner == names::owner(&desired.name))
+pub(crate) fn file<'a>(state: &'a ClusterState<'_>, key: &NodeKey) -> Option<&'a FileFact> {
+    let path = state.desired.token_key_path(key);
+    let file = state.host(key)?.files.get(&path);
+    file.filter(|file| file.owner == names::owner(&state.desired.name))
 }
 
 /// A node that has the cluster's key, and the key's hash. Hosts can disagree after an interrupted apply, and then the key
 /// that the most members run with is kept.
-pub(crate) fn source<'a>(
-    desired: &'a Desired,
-    observed: &'a Observed,
-) -> Option<(&'a NodeKey, &'a str)> {
+pub(crate) fn source<'a>(state: &'a ClusterState<'_>) -> Option<(&'a NodeKey, &'a str)> {
     let intact = |key: &'a NodeKey| {
-        let file = file(desired, observed, key).filter(|file| !file.is_edited())?;
+        let file = file(state, key).filter(|file| !file.is_edited())?;
         Some((key, file.sha256.as_str()))
     };
-    let holders: Vec<(&NodeKey, &str)> = desired.nodes.keys().filter_map(intact).collect();
+    let holders: Vec<(&NodeKey, &str)> = state.nodes().filter_map(intact).collect();
     let runs_with_it = |key: &NodeKey| {
-        let text = observed.configuration(desired, key);
-        observed.member(key).is_some() && text.is_some_and(is_password_only)
+        let text = state.configuration(key);
+        state.member(key).is_some() && text.is_some_and(is_password_only)
     };
     holders.iter().copied().min_by_key(|(_, hash)| {
         let same = || holders.iter().filter(|(_, other)| other == hash);

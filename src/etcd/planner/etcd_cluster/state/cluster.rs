@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    rc::Rc,
+    sync::Arc,
 };
 
 use formats::quorum::Quorum;
@@ -34,11 +34,11 @@ struct Member {
 
 /// A cluster as it was observed, or as a sequence of steps is expected to leave it. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct ClusterState<'a> {
+pub struct ClusterState<'a> {
     pub(crate) desired: &'a Desired,
-    /// The facts, for details of a host that only one phase needs.
-    pub(crate) observed: Rc<Observed>,
-    members: Rc<BTreeMap<&'a NodeKey, Member>>,
+    /// Other modules read it through the methods in `facts`.
+    pub(super) observed: Arc<Observed>,
+    members: Arc<BTreeMap<NodeKey, Member>>,
     has_member_list: bool,
     is_bootstrapped: bool,
     quorum: Quorum,
@@ -49,7 +49,26 @@ pub(crate) struct ClusterState<'a> {
 }
 
 impl<'a> ClusterState<'a> {
-    pub(crate) fn new(desired: &'a Desired, observed: &Observed) -> Self {
+    /// Derives the state from an observation.
+    pub fn new(desired: &'a Desired, observed: &Observed) -> Self {
+        Self::derive(desired, Arc::new(observed.clone()))
+    }
+
+    /// The same facts, for another configuration.
+    pub(crate) fn towards<'b>(&self, desired: &'b Desired) -> ClusterState<'b>
+    where
+        'a: 'b,
+    {
+        if std::ptr::eq(desired, self.desired) {
+            return self.clone();
+        }
+        ClusterState::derive(desired, Arc::clone(&self.observed))
+    }
+
+    fn derive(desired: &'a Desired, facts: Arc<Observed>) -> Self {
+        let observed = &*facts;
+        // A refresh also observes the hosts of nodes that are being removed.
+        let keys: BTreeSet<&NodeKey> = desired.nodes.keys().chain(observed.hosts.keys()).collect();
         let member = |key| Member {
             entry: match standing(desired, observed, key) {
                 Standing::Voter(entry) | Standing::Learner(entry) => Some(entry.clone()),
@@ -63,8 +82,12 @@ impl<'a> ClusterState<'a> {
         let voters = list.map(|list| list.iter().filter(|entry| !entry.is_learner).count());
         Self {
             desired,
-            observed: Rc::new(observed.clone()),
-            members: Rc::new(desired.nodes.keys().map(|key| (key, member(key))).collect()),
+            observed: Arc::clone(&facts),
+            members: Arc::new(
+                keys.into_iter()
+                    .map(|key| (key.clone(), member(key)))
+                    .collect(),
+            ),
             has_member_list: list.is_some(),
             is_bootstrapped: observed.bootstrapped(),
             quorum: Quorum::of(voters.unwrap_or(desired.nodes.len()).max(1)),
@@ -88,13 +111,13 @@ impl<'a> ClusterState<'a> {
                 member_id,
                 why: Removal::Corrupt,
                 ..
-            } => self.with_facts(&self.observed.without_members(|id| id == *member_id)),
+            } => self.with_facts(self.observed.without_members(|id| id == *member_id)),
             Step::DisarmCorrupt { .. } => {
                 let mut observed = Observed::clone(&self.observed);
                 for etcd in observed.answers_mut() {
                     etcd.alarms.retain(|(_, kind)| kind != "CORRUPT");
                 }
-                self.with_facts(&observed)
+                self.with_facts(observed)
             }
             // How much it frees is unknown. Assuming that it is enough makes the plan announce the defragmentations.
             Step::Compact { .. } => {
@@ -102,7 +125,7 @@ impl<'a> ClusterState<'a> {
                 for etcd in observed.answers_mut() {
                     (etcd.has_history, etcd.database_used_bytes) = (false, 1);
                 }
-                self.with_facts(&observed)
+                self.with_facts(observed)
             }
             _ => self.clone(),
         };
@@ -115,11 +138,11 @@ impl<'a> ClusterState<'a> {
         next
     }
 
-    fn with_facts(&self, observed: &Observed) -> Self {
+    fn with_facts(&self, observed: Observed) -> Self {
         Self {
             voters: self.voters.clone(),
             recovering: self.recovering.clone(),
-            ..Self::new(self.desired, observed)
+            ..Self::derive(self.desired, Arc::new(observed))
         }
     }
 
@@ -142,6 +165,12 @@ impl<'a> ClusterState<'a> {
         }
     }
 
+    /// Nodes that are known not to be in the member list.
+    pub fn absent(&self) -> Vec<&'a NodeKey> {
+        let is_absent = |key: &&NodeKey| self.standing(key) == Standing::Absent;
+        self.nodes().filter(is_absent).collect()
+    }
+
     /// Whether the member of a node was observed to vote and to see a quorum.
     pub(crate) fn is_healthy(&self, key: &NodeKey) -> bool {
         self.members
@@ -154,13 +183,15 @@ impl<'a> ClusterState<'a> {
         self.members.get(key).is_some_and(|member| member.has_data)
     }
 
+    /// The etcd version that the member of a node runs, or that its unit starts.
+    pub(crate) fn version(&self, key: &NodeKey) -> Option<Version> {
+        self.members.get(key)?.version.clone()
+    }
+
     /// Whether the member of a node runs another etcd version than the desired one.
     pub(crate) fn runs_other_version(&self, key: &NodeKey) -> bool {
-        let version = self
-            .members
-            .get(key)
-            .and_then(|member| member.version.as_ref());
-        version.is_some_and(|version| *version != self.desired.version)
+        self.version(key)
+            .is_some_and(|version| version != self.desired.version)
     }
 
     /// The step that enables or cancels a downgrade, if one is due.

@@ -6,16 +6,10 @@
 
 use crate::{
     etcd_cluster::{
-        state::{
-            cluster::ClusterState,
-            membership::{Standing, unknown_members},
-            permission::denied,
-            status::raised,
-        },
+        state::{cluster::ClusterState, membership::Standing, permission::denied, status::raised},
         step::{Removal, Step},
     },
     name::NodeKey,
-    observation::observed::Observed,
 };
 
 const ALARM: &str = "CORRUPT";
@@ -30,17 +24,14 @@ pub(crate) struct Verdict<'a> {
 
 /// Compares the members. Returns `None` if there is no alarm, no quorum agrees, or a member's data cannot be checked.
 pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
-    if !raised(state.desired, &state.observed)
-        .iter()
-        .any(|(_, kind)| kind == ALARM)
-        || !unknown_members(state.desired, &state.observed).is_empty()
-        || denied(state.desired, &state.observed).is_some()
+    if !raised(state).iter().any(|(_, kind)| kind == ALARM)
+        || !state.unknown_members().is_empty()
+        || denied(state).is_some()
     {
         return None;
     }
     let hash = |key: &NodeKey| {
         let etcd = state
-            .observed
             .member(key)
             .filter(|etcd| !etcd.data_hash.is_empty())?;
         let votes =
@@ -53,7 +44,7 @@ pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
     })?;
     let mut corrupt = Vec::new();
     for key in state.nodes().filter(|key| hash(key) != hash(sound)) {
-        let is_wiped = state.observed.host(key).is_some() && !state.has_data(key);
+        let is_wiped = state.host(key).is_some() && !state.has_data(key);
         match state.standing(key) {
             Standing::Absent => {}
             Standing::Voter(member) if hash(key).is_some() || is_wiped => {
@@ -66,7 +57,7 @@ pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
     }
     // A former member was not compared.
     let is_listed = |key: &&NodeKey| state.standing(key) != Standing::Absent;
-    (state.nodes().filter(is_listed).count() == state.observed.members()?.len())
+    (state.nodes().filter(is_listed).count() == state.members()?.len())
         .then_some(Verdict { sound, corrupt })
 }
 
@@ -81,11 +72,11 @@ impl Verdict<'_> {
     }
 
     /// The steps that make the cluster accept writes again.
-    pub(crate) fn steps(&self, observed: &Observed) -> Vec<Step> {
+    pub(crate) fn steps(&self, state: &ClusterState<'_>) -> Vec<Step> {
         let mut steps = Vec::new();
         for &(key, member_id) in &self.corrupt {
             let (node, to) = (key.clone(), self.sound.clone());
-            steps.extend(observed.leads(key).then(|| Step::MoveLeader {
+            steps.extend(state.leads(key).then(|| Step::MoveLeader {
                 node: node.clone(),
                 to,
             }));

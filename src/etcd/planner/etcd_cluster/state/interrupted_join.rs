@@ -7,7 +7,7 @@
 use crate::{
     etcd_cluster::{
         change::{Desired, former::Former},
-        state::{manifest::Manifest, membership::unknown_members},
+        state::{cluster::ClusterState, manifest::Manifest},
         step::Step,
     },
     name::NodeKey,
@@ -70,33 +70,26 @@ pub fn notes_before<'a>(
 }
 
 /// Converts an entry of the member list to a former member, if an apply added it.
-pub(crate) fn as_added(
-    desired: &Desired,
-    observed: &Observed,
-    member: &MemberFact,
-) -> Option<Former> {
+pub(crate) fn as_added(state: &ClusterState<'_>, member: &MemberFact) -> Option<Former> {
     let peer_url = member.peer_urls.first()?;
-    let mut manifests = observed
-        .hosts
-        .keys()
-        .filter_map(|key| observed.manifest(key));
+    let mut manifests = state.observed_nodes().filter_map(|key| state.manifest(key));
     let key = manifests.find_map(|mut manifest| manifest.added.remove(peer_url))?;
     let (host, _) = peer_url.strip_prefix("https://")?.rsplit_once(':')?;
-    let mut hosts = observed.hosts.values().filter_map(|fact| fact.known());
+    let mut hosts = state.hosts();
     Some(Former {
         key,
         host: host.to_owned(),
         peer_url: peer_url.clone(),
-        client_url: format!("https://{host}:{}", desired.client_port),
+        client_url: format!("https://{host}:{}", state.desired.client_port),
         is_live: hosts.any(|host| host.healthy_remote_voters.contains(&member.id)),
         is_unfinished: true,
     })
 }
 
 /// The members that an apply added and that `desired` does not contain.
-pub fn added(desired: &Desired, observed: &Observed) -> Vec<Former> {
-    let unknown = unknown_members(desired, observed).into_iter();
+pub fn added(state: &ClusterState<'_>) -> Vec<Former> {
+    let unknown = state.unknown_members().into_iter();
     unknown
-        .filter_map(|member| as_added(desired, observed, member))
+        .filter_map(|member| as_added(state, member))
         .collect()
 }

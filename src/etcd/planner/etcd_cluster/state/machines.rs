@@ -11,7 +11,7 @@ use crate::{
         blocker::{Blocker, Location},
         change::Desired,
         names,
-        state::membership::unknown_members,
+        state::{cluster::ClusterState, membership::unknown_members},
     },
     lifecycle::identity::NodeIdentity,
     name::NodeKey,
@@ -20,24 +20,22 @@ use crate::{
 
 /// Reports an error for each node whose host is the wrong machine. `before` has the last known machine IDs. A node
 /// without one may be on any machine.
-pub(crate) fn check_machines(
-    desired: &Desired,
-    observed: &Observed,
-    before: &Observed,
-    problems: &mut Problems,
-) {
-    for (key, why) in reasons(desired, observed, before) {
+pub(crate) fn check_machines(state: &ClusterState<'_>, before: &Observed, problems: &mut Problems) {
+    let desired = state.desired;
+    for (key, why) in reasons(state, before) {
         if let Why::Clone(other) = &why {
-            clone(desired, observed, (other, key), problems);
+            clone(state, (other, key), problems);
             continue;
         }
-        if matches!(NodeIdentity::of(key, observed), NodeIdentity::Cloned(_))
-            && desired.change.new_nodes.contains(key)
+        if matches!(
+            NodeIdentity::of(key, &state.observed),
+            NodeIdentity::Cloned(_)
+        ) && desired.change.new_nodes.contains(key)
         {
             // `refuse_clones` reports it.
             continue;
         }
-        if is_leftover(desired, observed, before, key) {
+        if is_leftover(state, before, key) {
             let host = &desired.nodes[key].host;
             let summary = format!("Host {host} still has files of another node");
             let detail = format!(
@@ -64,19 +62,12 @@ pub(crate) fn check_machines(
 }
 
 /// Like [`check_machines`], but returns blockers.
-pub(crate) fn wrong_machine(
-    desired: &Desired,
-    observed: &Observed,
-    before: &Observed,
-) -> Vec<Blocker> {
+pub(crate) fn wrong_machine(state: &ClusterState<'_>, before: &Observed) -> Vec<Blocker> {
     let blocker = |(key, why): (&NodeKey, Why<'_>)| Blocker::WrongMachine {
-        node: Location::of(desired, key),
+        node: Location::of(state.desired, key),
         why: why.to_string(),
     };
-    reasons(desired, observed, before)
-        .into_iter()
-        .map(blocker)
-        .collect()
+    reasons(state, before).into_iter().map(blocker).collect()
 }
 
 /// Why a host is the wrong machine for its node.
@@ -98,32 +89,27 @@ impl fmt::Display for Why<'_> {
     }
 }
 
-fn reasons<'a>(
-    desired: &'a Desired,
-    observed: &'a Observed,
-    before: &Observed,
-) -> Vec<(&'a NodeKey, Why<'a>)> {
-    let mut machines: BTreeMap<&str, &NodeKey> = desired
-        .nodes
-        .keys()
-        .filter(|key| NodeIdentity::of(key, observed) == NodeIdentity::Same)
-        .filter_map(|key| Some((observed.host(key)?.machine_id.as_str(), key)))
+fn reasons<'a>(state: &'a ClusterState<'_>, before: &Observed) -> Vec<(&'a NodeKey, Why<'a>)> {
+    let mut machines: BTreeMap<&str, &NodeKey> = state
+        .nodes()
+        .filter(|key| NodeIdentity::of(key, &state.observed) == NodeIdentity::Same)
+        .filter_map(|key| Some((state.host(key)?.machine_id.as_str(), key)))
         .filter(|(id, _)| !id.is_empty())
         .collect();
     let mut found = Vec::new();
-    for (key, node) in &desired.nodes {
-        let Some(host) = observed.host(key) else {
+    for (key, node) in &state.desired.nodes {
+        let Some(host) = state.host(key) else {
             continue;
         };
         // A host with this node's manifest is its machine. A lost address affects only this member, and a machine ID is
         // just a file that can be copied or regenerated.
-        let why = match NodeIdentity::of(key, observed) {
+        let why = match NodeIdentity::of(key, &state.observed) {
             NodeIdentity::Same => None,
             NodeIdentity::Cloned(other) | NodeIdentity::Foreign(other) => {
                 Some(Why::Other(format!("it has the member of node \"{other}\"")))
             }
-            _ => duplicate_machine(observed, key, host, &mut machines)
-                .or_else(|| moved(desired, key, host, before).map(Why::Other))
+            _ => duplicate_machine(&state.observed, key, host, &mut machines)
+                .or_else(|| moved(state.desired, key, host, before).map(Why::Other))
                 .or_else(|| missing_address(node, host).map(Why::Other)),
         };
         found.extend(why.map(|why| (key, why)));
@@ -132,17 +118,19 @@ fn reasons<'a>(
 }
 
 /// Whether the host has files of a node that was reverted, or removed while the host was unreachable.
-fn is_leftover(desired: &Desired, observed: &Observed, before: &Observed, key: &NodeKey) -> bool {
+fn is_leftover(state: &ClusterState<'_>, before: &Observed, key: &NodeKey) -> bool {
     let is_elsewhere = |node| {
         before
             .machine(node)
-            .is_some_and(|id| Some(id) != observed.machine(key))
+            .is_some_and(|id| Some(id) != state.observed.machine(key))
     };
-    matches!(NodeIdentity::of(key, observed), NodeIdentity::Foreign(_))
-        && before.members().is_some()
+    matches!(
+        NodeIdentity::of(key, &state.observed),
+        NodeIdentity::Foreign(_)
+    ) && before.members().is_some()
         && before.hosts.keys().all(is_elsewhere)
-        && unknown_members(desired, before).is_empty()
-        && no_member_at(desired, before, key)
+        && unknown_members(state.desired, before).is_empty()
+        && no_member_at(state.desired, before, key)
 }
 
 fn no_member_at(desired: &Desired, before: &Observed, key: &NodeKey) -> bool {
@@ -177,18 +165,17 @@ fn duplicate_machine<'a>(
 
 /// Reports, on the second node, that two hosts are clones of one disk.
 pub(crate) fn clone(
-    desired: &Desired,
-    observed: &Observed,
+    state: &ClusterState<'_>,
     (one, other): (&NodeKey, &NodeKey),
     problems: &mut Problems,
 ) {
-    let host = |key: &NodeKey| desired.nodes[key].host.clone();
+    let host = |key: &NodeKey| state.desired.nodes[key].host.clone();
     problems.error(&["nodes", other.as_str(), "host"], format!(
             "Hosts {} and {} have the same machine id",
             host(one),
             host(other)
         ), format!("The hosts are clones of one disk: /etc/machine-id is {} on both. systemd, DHCP and this provider \
-             identify machines by this ID. Nothing was changed.", observed.machine(other).unwrap_or_default())).hint(format!("Run `rm -f /etc/machine-id \
+             identify machines by this ID. Nothing was changed.", state.observed.machine(other).unwrap_or_default())).hint(format!("Run `rm -f /etc/machine-id \
              /var/lib/dbus/machine-id && systemd-machine-id-setup && reboot` as root on {}. Only one clone may keep \
              the ID.", host(other)));
 }

@@ -38,12 +38,6 @@ pub(crate) fn standing<'a>(
     }
 }
 
-/// Nodes that are known not to be in the member list.
-pub fn absent<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
-    let is_absent = |key: &&NodeKey| standing(desired, observed, key) == Standing::Absent;
-    desired.nodes.keys().filter(is_absent).collect()
-}
-
 /// Whether an entry has the peer URL of any node.
 pub(crate) fn is_of_node(desired: &Desired, member: &MemberFact) -> bool {
     let mut keys = desired.nodes.keys();

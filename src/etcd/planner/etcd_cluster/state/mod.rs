@@ -4,6 +4,7 @@ pub(crate) mod cluster;
 pub(crate) mod configuration_file;
 pub(crate) mod corruption;
 pub(crate) mod election;
+mod facts;
 pub(crate) mod healthy_peer;
 pub(crate) mod interrupted_join;
 pub(crate) mod machines;

@@ -91,17 +91,6 @@ impl Observed {
         self.manifest(key)?.origin
     }
 
-    /// Whether the cluster is only adopted: another tool runs its members, and no apply has started to stop one.
-    pub(crate) fn is_adopted(&self) -> bool {
-        let mut manifests = self
-            .hosts
-            .keys()
-            .filter_map(|key| self.manifest(key))
-            .peekable();
-        manifests.peek().is_some()
-            && manifests.all(|manifest| manifest.origin.is_some_and(|origin| origin.is_untouched))
-    }
-
     /// Whether any host has recorded that the cluster reached its first quorum.
     pub fn bootstrapped(&self) -> bool {
         self.hosts.keys().any(|key| {
@@ -145,29 +134,6 @@ impl Observed {
     pub(crate) fn serving_old_members(&self) -> impl Iterator<Item = &EtcdFact> {
         let responses = self.old_responses().map(|(_, _, etcd)| etcd);
         responses.filter(|etcd| self.is_serving_voter(etcd))
-    }
-
-    /// The response of one of those.
-    pub(crate) fn serving_old_member(&self, id: u64) -> Option<&EtcdFact> {
-        self.serving_old_members().find(|etcd| etcd.member_id == id)
-    }
-
-    /// Whether a node's member reports a different cluster ID than the quorum does, because its data predates a
-    /// restore.
-    pub(crate) fn is_outdated(&self, key: &NodeKey) -> bool {
-        let mut others = self.hosts.keys().filter_map(|other| self.member(other));
-        let now = others.find(|etcd| etcd.linearizable);
-        let own = self.member(key).filter(|etcd| !etcd.linearizable);
-        own.zip(now)
-            .is_some_and(|(own, now)| own.cluster_id != now.cluster_id && own.cluster_id != 0)
-    }
-
-    /// Whether a node's member cannot run with its data, as after its disk was reverted to a snapshot.
-    pub(crate) fn has_stale_data(&self, key: &NodeKey) -> bool {
-        !self.is_healthy(key)
-            && self
-                .host(key)
-                .is_some_and(|host| host.units.values().any(|unit| unit.has_stale_data))
     }
 
     /// Whether a node's member is known to be healthy.

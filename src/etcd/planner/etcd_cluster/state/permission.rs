@@ -10,8 +10,7 @@ use model::Problems;
 
 use crate::{
     config::shell,
-    etcd_cluster::{change::Desired, spec::trust::Trust},
-    observation::{facts::Fact, observed::Observed},
+    etcd_cluster::{spec::trust::Trust, state::cluster::ClusterState},
 };
 
 /// The consequence of the commands that [`denied`] gives, and the alternative.
@@ -20,11 +19,12 @@ pub(crate) const GRANT_CAVEAT: &str = "The grant makes every client whose certif
     effect unless take_over is set.";
 
 /// Why the provider cannot change members, and the commands that grant access. `None` if it has access, or gets it with the certificates that an apply issues first.
-pub(crate) fn denied(desired: &Desired, observed: &Observed) -> Option<[String; 2]> {
+pub(crate) fn denied(state: &ClusterState<'_>) -> Option<[String; 2]> {
+    let desired = state.desired;
     if desired.is_root() {
         return None;
     }
-    let members = observed.hosts.values().filter_map(Fact::known);
+    let members = state.hosts();
     let members = members.filter_map(|host| host.etcd.as_ref());
     let denied = members
         .filter(|etcd| !etcd.denied.is_empty())
@@ -86,8 +86,9 @@ pub(crate) fn explain(users: &[&str], denied: &str) -> [String; 2] {
 }
 
 /// Warns in advance that a failed member could not be replaced.
-pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    if let Some([why, commands]) = denied(desired, observed) {
+pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
+    if let Some([why, commands]) = denied(state) {
         let later = if desired.trust == Trust::Kept {
             let own = common_name(&desired.name, Role::Client);
             format!(
@@ -110,9 +111,12 @@ mod tests {
     use expect_test::expect;
 
     use super::*;
-    use crate::etcd_cluster::{
-        fixture::{desired, etcd_mut, lose_data, observed, planned, relist, silence, warned},
-        state::status::status,
+    use crate::{
+        etcd_cluster::{
+            fixture::{desired, etcd_mut, lose_data, observed, planned, relist, silence, warned},
+            state::status::status,
+        },
+        observation::observed::Observed,
     };
 
     fn deny(observed: &mut Observed, why: &str) {
@@ -149,7 +153,7 @@ mod tests {
         }
         let kept = desired(3).with(|next| next.trust = Trust::Kept);
         let mut problems = Problems::default();
-        warn(&kept, &facts, &mut problems);
+        warn(&ClusterState::new(&kept, &facts), &mut problems);
         let detail = &problems.0[0].detail();
         for part in [
             "etcd has no user 'etcd server' or member-1, which",
@@ -207,7 +211,7 @@ mod tests {
         silence(&mut facts, "1");
         etcd_mut(&mut facts, "1").denied = "etcdserver: user name not found".to_owned();
         expect![].assert_eq(&planned(&desired, &facts));
-        expect!["0 of 1 members healthy; node 1 (10.0.1.11) denies access to its status (etcdserver: user name not found)"].assert_eq(&status(&desired, &facts));
+        expect!["0 of 1 members healthy; node 1 (10.0.1.11) denies access to its status (etcdserver: user name not found)"].assert_eq(&status(&ClusterState::new(&desired, &facts)));
         let mut configured = desired.clone();
         configured.options.set("snapshot-count", "20000");
         expect![[r#"

@@ -5,9 +5,9 @@
 use model::Problems;
 
 use crate::{
-    etcd_cluster::{change::Desired, names},
+    etcd_cluster::{change::Desired, names, state::cluster::ClusterState},
     name::NodeKey,
-    observation::{facts::PortConflict, observed::Observed},
+    observation::facts::PortConflict,
 };
 
 /// Describes a conflict, without the node prefix.
@@ -22,30 +22,30 @@ pub(crate) fn describe(desired: &Desired, key: &NodeKey, conflict: &PortConflict
 }
 
 /// The drift sentences for all conflicts.
-pub(crate) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
+pub(crate) fn drift(state: &ClusterState<'_>) -> Vec<String> {
     let of_node = |key| {
-        let conflicts = observed.port_conflicts(key).iter();
+        let conflicts = state.port_conflicts(key).iter();
         conflicts.map(move |conflict| {
             format!(
                 "{}: {}",
-                desired.label(key),
-                describe(desired, key, conflict)
+                state.desired.label(key),
+                describe(state.desired, key, conflict)
             )
         })
     };
-    desired.nodes.keys().flat_map(of_node).collect()
+    state.nodes().flat_map(of_node).collect()
 }
 
 /// Whether another service listens on the port of a member now.
-pub(crate) fn is_port_taken(desired: &Desired, observed: &Observed) -> bool {
-    let mut keys = desired.nodes.keys();
-    keys.any(|key| observed.port_holder(key).is_some())
+pub(crate) fn is_port_taken(state: &ClusterState<'_>) -> bool {
+    let mut keys = state.nodes();
+    keys.any(|key| state.port_holder(key).is_some())
 }
 
 /// Why no step may run: a member that is stopped or restarted could lose its ports to the other service.
-pub(crate) fn blocker(desired: &Desired, observed: &Observed) -> Option<String> {
-    let conflicts = drift(desired, observed);
-    let writes = if is_port_taken(desired, observed) {
+pub(crate) fn blocker(state: &ClusterState<'_>) -> Option<String> {
+    let conflicts = drift(state);
+    let writes = if is_port_taken(state) {
         " Writes that it has accepted are not in the cluster: save those that you need."
     } else {
         ""
@@ -61,22 +61,21 @@ pub(crate) fn blocker(desired: &Desired, observed: &Observed) -> Option<String> 
 
 /// Refuses a host on which an enabled etcd would compete with a new member. `except` is the unit that the member replaces.
 pub(crate) fn refuse_enabled(
-    desired: &Desired,
-    observed: &Observed,
+    state: &ClusterState<'_>,
     key: &NodeKey,
     except: Option<&str>,
     problems: &mut Problems,
 ) {
-    let conflicts = observed
+    let conflicts = state
         .host(key)
         .into_iter()
         .flat_map(|host| &host.port_conflicts);
     // The check of the ports reports services that listen.
     for conflict in conflicts.filter(|conflict| conflict.held_address.is_none()) {
-        let (service, host) = (&conflict.service, &desired.nodes[key].host);
+        let (service, host) = (&conflict.service, &state.desired.nodes[key].host);
         if except != Some(service.as_str()) {
             problems.error(&["nodes", key.as_str()], format!("Another etcd on {host} is configured for the same ports"), format!("{}. At the next boot it could start first and serve clients another database. Nothing was \
-                     changed.", describe(desired, key, conflict))).hint(format!("Run `systemctl disable --now {service}` on {host}, or choose other ports."));
+                     changed.", describe(state.desired, key, conflict))).hint(format!("Run `systemctl disable --now {service}` on {host}, or choose other ports."));
         }
     }
 }
@@ -129,7 +128,7 @@ mod tests {
         *host_mut(&mut facts, "1") = bare(&desired, &key("1"));
         host_mut(&mut facts, "1").port_conflicts = conflict(None);
         let mut problems = Problems::default();
-        admit(&desired, &facts, None, &mut problems);
+        admit(&ClusterState::new(&desired, &facts), None, &mut problems);
         assert!(problems.has_errors());
     }
 }

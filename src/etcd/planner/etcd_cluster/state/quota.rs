@@ -2,29 +2,24 @@
 
 use model::Problems;
 
-use crate::{etcd_cluster::change::Desired, observation::observed::Observed};
+use crate::etcd_cluster::{change::Desired, state::cluster::ClusterState};
 
 /// The warning threshold. At the quota, etcd raises a persistent alarm and refuses writes.
 const FULL_PERCENT: u64 = 80;
 
 /// Rejects a quota that a database already exceeds: the member would start, but refuse all writes.
-pub(crate) fn check_quota(
-    before: &Desired,
-    after: &Desired,
-    observed: &Observed,
-    problems: &mut Problems,
-) {
-    let quota = after.quota_bytes();
+pub(crate) fn check_quota(before: &Desired, state: &ClusterState<'_>, problems: &mut Problems) {
+    let quota = state.desired.quota_bytes();
     if quota >= before.quota_bytes() {
         return;
     }
-    let sizes = after.nodes.keys().filter_map(|key| {
-        let size = observed.member(key)?.database_size_bytes;
+    let sizes = state.nodes().filter_map(|key| {
+        let size = state.member(key)?.database_size_bytes;
         (size >= quota).then_some((key, size))
     });
     if let Some((key, size)) = sizes.max_by_key(|(_, size)| *size) {
         problems.error(&["quota_backend_bytes"], "Database exceeds the new quota", format!("The database of {} is {}, and the quota would be {}, so etcd would refuse all writes. Nothing was \
-                 changed.", after.label(key), mebibytes(size), mebibytes(quota))).hint("Compact and defragment the database first, or set a larger quota.");
+                 changed.", state.desired.label(key), mebibytes(size), mebibytes(quota))).hint("Compact and defragment the database first, or set a larger quota.");
     }
 }
 
@@ -51,7 +46,7 @@ mod tests {
             let mut after = before.clone();
             after.options.set("quota-backend-bytes", quota.to_string());
             let mut problems = Problems::default();
-            check_quota(&before, &after, &facts, &mut problems);
+            check_quota(&before, &ClusterState::new(&after, &facts), &mut problems);
             problems
                 .0
                 .into_iter()

@@ -6,10 +6,9 @@ use model::Problems;
 
 use crate::{
     config::{address::host_port, node::Node},
-    etcd_cluster::change::Desired,
+    etcd_cluster::{change::Desired, state::cluster::ClusterState},
     host::firewall,
     name::NodeKey,
-    observation::observed::Observed,
 };
 
 /// The peer addresses that the host of `key` probes. The node's own
@@ -46,31 +45,33 @@ fn own_port(desired: &Desired, node: &Node) -> String {
 const REJECTED: &str = "the port is open, but a firewall rejects the connection";
 
 /// Whether a firewall rejects the connections of one node to the peer port of another.
-fn is_rejected(desired: &Desired, observed: &Observed, from: &NodeKey, to: &NodeKey) -> bool {
+fn is_rejected(state: &ClusterState<'_>, from: &NodeKey, to: &NodeKey) -> bool {
+    let desired = state.desired;
     let node = &desired.nodes[to];
-    let listens = observed
+    let listens = state
         .host(to)
         .is_some_and(|host| host.accepted.contains(&own_port(desired, node)));
     listens
-        && observed
+        && state
             .host(from)
             .is_some_and(|host| host.refused.contains(&peer_port(desired, node)))
 }
 
 /// Why no further member may move to another port or address: peers cannot reach one that has moved.
-pub(crate) fn rejected_move(desired: &Desired, observed: &Observed) -> Option<String> {
-    let keys = || desired.nodes.keys();
-    let moved = keys()
-        .filter(|key| desired.change.former_places.contains_key(*key) && observed.is_healthy(key));
+pub(crate) fn rejected_move(state: &ClusterState<'_>) -> Option<String> {
+    let keys = || state.nodes();
+    let moved = keys().filter(|key| {
+        state.desired.change.former_places.contains_key(*key) && state.is_healthy(key)
+    });
     let rejected: Vec<&NodeKey> = moved
-        .filter(|to| keys().any(|from| is_rejected(desired, observed, from, to)))
+        .filter(|to| keys().any(|from| is_rejected(state, from, to)))
         .collect();
-    let sentences = cut_off(desired, observed, &rejected);
+    let sentences = cut_off(state, &rejected);
     (!sentences.is_empty()).then(|| {
         format!(
             "{}; {}",
             sentences.join("; "),
-            firewall_hint(desired, observed).trim_end_matches('.')
+            firewall_hint(state).trim_end_matches('.')
         )
     })
 }
@@ -80,8 +81,8 @@ fn peer_port(desired: &Desired, node: &Node) -> String {
 }
 
 /// Describes the blocked peer connections to and from `nodes`. Unobserved hosts are skipped, because they may be down.
-pub fn cut_off(desired: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Vec<String> {
-    let blocked_connections = blocked_connections(desired, observed);
+pub fn cut_off(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> Vec<String> {
+    let blocked_connections = blocked_connections(state);
     let of_nodes = blocked_connections
         .into_iter()
         .filter_map(|(key, (port, callers))| {
@@ -92,7 +93,7 @@ pub fn cut_off(desired: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Ve
             let (_, why) = callers.first()?;
             let hosts = callers
                 .iter()
-                .map(|(caller, _)| &*desired.nodes[*caller].host);
+                .map(|(caller, _)| &*state.desired.nodes[*caller].host);
             let hosts: Vec<&str> = hosts.collect();
             Some(format!(
                 "{port} cannot be reached from {} ({why})",
@@ -105,22 +106,23 @@ pub fn cut_off(desired: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Ve
 /// For each node, its peer address and the nodes that cannot reach it, with the reason.
 type BlockedConnections<'a> = BTreeMap<&'a NodeKey, (String, Vec<(&'a NodeKey, &'a str)>)>;
 
-fn blocked_connections<'a>(desired: &'a Desired, observed: &'a Observed) -> BlockedConnections<'a> {
+fn blocked_connections<'a>(state: &'a ClusterState<'_>) -> BlockedConnections<'a> {
     let observed_nodes = || {
-        desired
+        state
+            .desired
             .nodes
             .iter()
-            .filter(|(key, _)| observed.host(key).is_some())
+            .filter(|(key, _)| state.host(key).is_some())
     };
     let mut blocked_connections = BlockedConnections::new();
     for (key, node) in observed_nodes() {
-        let port = peer_port(desired, node);
+        let port = peer_port(state.desired, node);
         let callers = observed_nodes().filter(|(caller, _)| *caller != key);
         let callers = callers.filter_map(|(caller, _)| {
-            if is_rejected(desired, observed, caller, key) {
+            if is_rejected(state, caller, key) {
                 return Some((caller, REJECTED));
             }
-            let why = observed.host(caller)?.cut_off.get(&port)?;
+            let why = state.host(caller)?.cut_off.get(&port)?;
             Some((caller, why.as_str()))
         });
         let callers: Vec<_> = callers.collect();
@@ -132,10 +134,11 @@ fn blocked_connections<'a>(desired: &'a Desired, observed: &'a Observed) -> Bloc
 }
 
 /// The hint for blocked peer connections, with the command for the firewall of each host that cannot be reached.
-pub fn firewall_hint(desired: &Desired, observed: &Observed) -> String {
-    let blocked = blocked_connections(desired, observed).into_keys();
+pub fn firewall_hint(state: &ClusterState<'_>) -> String {
+    let desired = state.desired;
+    let blocked = blocked_connections(state).into_keys();
     let hosts = blocked.map(|key| {
-        let detected = observed.host(key).and_then(|host| host.firewall.as_ref());
+        let detected = state.host(key).and_then(|host| host.firewall.as_ref());
         (&*desired.nodes[key].host, detected)
     });
     format!(
@@ -146,9 +149,9 @@ pub fn firewall_hint(desired: &Desired, observed: &Observed) -> String {
 }
 
 /// Warns before a cluster is created. This is not an error, because the same apply may open the port.
-pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    let all: Vec<&NodeKey> = desired.nodes.keys().collect();
-    let sentences = cut_off(desired, observed, &all);
+pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+    let all: Vec<&NodeKey> = state.nodes().collect();
+    let sentences = cut_off(state, &all);
     if !sentences.is_empty() {
         problems
             .warning(
@@ -159,7 +162,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
                     sentences.join("; ")
                 ),
             )
-            .hint(firewall_hint(desired, observed).replacen('o', "O", 1));
+            .hint(firewall_hint(state).replacen('o', "O", 1));
     }
 }
 
@@ -194,20 +197,26 @@ mod tests {
         close("3", "10.0.1.12:2380");
         host_mut(&mut facts, "3").firewall = Some(Firewall::Ufw);
         let mut problems = Problems::default();
-        admit(&desired, &facts, None, &mut problems);
+        admit(&ClusterState::new(&desired, &facts), None, &mut problems);
         let reported = problems.0.pop().expect("a warning");
         assert!(problems.0.is_empty() && !reported.is_error());
         expect![[r#"
             10.0.1.12:2380 cannot be reached from 10.0.1.13 (no answer); 10.0.1.13:2380 cannot be reached from 10.0.1.11, 10.0.1.12 (no answer). No member will be started until this is fixed.
             Hint: Open TCP port 2380 between all hosts of the cluster. No host firewall was detected on 10.0.1.12, so check the security group or network firewall. On 10.0.1.13, ufw is active: run `ufw allow 2380/tcp` as root."#]].assert_eq(&reported.detail());
-        let about = |node: &str| cut_off(&desired, &facts, &[&key(node)]);
+        let about = |node: &str| cut_off(&ClusterState::new(&desired, &facts), &[&key(node)]);
         assert_eq!(
             about("1"),
             ["10.0.1.13:2380 cannot be reached from 10.0.1.11 (no answer)"]
         );
         assert_eq!(about("3").len(), 2);
         lose(&mut facts, "3");
-        assert_eq!(cut_off(&desired, &facts, &[&key("1"), &key("2")]), [""; 0]);
+        assert_eq!(
+            cut_off(
+                &ClusterState::new(&desired, &facts),
+                &[&key("1"), &key("2")]
+            ),
+            [""; 0]
+        );
     }
 
     #[test]
@@ -234,8 +243,11 @@ mod tests {
         let mut facts = observed(&before);
         let port = "10.0.1.12:2480".to_owned();
         host_mut(&mut facts, "1").refused.push(port.clone());
-        assert_eq!(cut_off(&desired, &facts, &[&key("2")]), [""; 0]);
-        assert_eq!(rejected_move(&desired, &facts), None);
+        assert_eq!(
+            cut_off(&ClusterState::new(&desired, &facts), &[&key("2")]),
+            [""; 0]
+        );
+        assert_eq!(rejected_move(&ClusterState::new(&desired, &facts)), None);
         host_mut(&mut facts, "2").accepted.push(port);
         expect![[r#"
             blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the port is open, but a firewall rejects the connection); open TCP port 2480 between all hosts of the cluster. No host firewall was detected on 10.0.1.12, so check the security group or network firewall

@@ -6,7 +6,10 @@ use std::net::IpAddr;
 
 use model::{Problem, Problems};
 
-use crate::{etcd_cluster::change::Desired, name::NodeKey, observation::observed::Observed};
+use crate::{
+    etcd_cluster::{change::Desired, state::cluster::ClusterState},
+    name::NodeKey,
+};
 
 const HINT: &str = "add the name to DNS, or to /etc/hosts on those hosts";
 
@@ -19,24 +22,23 @@ impl Desired {
             .filter(|name| name.parse::<IpAddr>().is_err())
             .collect()
     }
+}
 
+impl ClusterState<'_> {
     /// One sentence for each name that does not resolve. With `about`, only that node's name and the lookups on its
     /// host count. Names of unreachable hosts are skipped, because they may have been deleted with the host.
-    pub(crate) fn unresolved_names(
-        &self,
-        observed: &Observed,
-        about: Option<&NodeKey>,
-    ) -> Vec<String> {
+    pub(crate) fn unresolved_names(&self, about: Option<&NodeKey>) -> Vec<String> {
         let observed_nodes = || {
-            self.nodes
+            self.desired
+                .nodes
                 .iter()
-                .filter(|(key, _)| observed.host(key).is_some())
+                .filter(|(key, _)| self.host(key).is_some())
         };
         let sentences = observed_nodes().filter_map(|(key, node)| {
             let failing = observed_nodes().filter(|(other, _)| {
                 *other != key
                     && about.is_none_or(|about| about == key || about == *other)
-                    && observed
+                    && self
                         .host(other)
                         .is_some_and(|host| host.unresolved.contains(&node.advertise))
             });
@@ -45,7 +47,7 @@ impl Desired {
                 format!(
                     "{}, the advertised name of {}, does not resolve on {}",
                     node.advertise,
-                    self.label(key),
+                    self.desired.label(key),
                     hosts.join(", ")
                 )
             })
@@ -54,24 +56,24 @@ impl Desired {
     }
 
     /// Why the member of a node could not join or catch up.
-    pub fn unresolved_refusal(&self, observed: &Observed, key: &NodeKey) -> Option<Problem> {
-        let sentences = self.unresolved_names(observed, Some(key));
+    pub fn unresolved_refusal(&self, key: &NodeKey) -> Option<Problem> {
+        let sentences = self.unresolved_names(Some(key));
         (!sentences.is_empty()).then(|| Problem::refusal(sentences.join("; "), format!("{HINT}.")))
     }
 }
 
 /// Why no member can join, in one sentence with the hint.
-pub(crate) fn obstacle(desired: &Desired, observed: &Observed) -> Option<String> {
-    let sentences = desired.unresolved_names(observed, None);
+pub(crate) fn obstacle(state: &ClusterState<'_>) -> Option<String> {
+    let sentences = state.unresolved_names(None);
     (!sentences.is_empty()).then(|| format!("{}; {HINT}", sentences.join("; ")))
 }
 
 /// This is a warning and not drift, because no apply can repair it.
-pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    if let Some(obstacle) = obstacle(desired, observed) {
+pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+    if let Some(obstacle) = obstacle(state) {
         problems.warning(
             &["nodes"],
-            format!("Cluster {}: members cannot resolve each other's names", desired.name),
+            format!("Cluster {}: members cannot resolve each other's names", state.desired.name),
             format!("{obstacle}. Until then members cannot open new connections to that peer, and no member can join."),
         );
     }
@@ -101,13 +103,17 @@ mod tests {
         assert!(warned(&desired, &facts).contains(cause));
         assert_eq!(Cluster::new(&desired, &facts, &[]).health, Health::Warning);
         assert_eq!(planned(&desired, &facts), "");
-        assert!(desired.unresolved_refusal(&facts, &key("2")).is_none());
+        assert!(
+            ClusterState::new(&desired, &facts)
+                .unresolved_refusal(&key("2"))
+                .is_none()
+        );
         lose_data(&desired, &mut facts, "3");
         assert_eq!(
             planned(&desired, &facts),
             format!("blocked: node 3 (10.0.1.13) cannot join: {cause}; {HINT}\n")
         );
         lose(&mut facts, "3");
-        assert_eq!(obstacle(&desired, &facts), None);
+        assert_eq!(obstacle(&ClusterState::new(&desired, &facts)), None);
     }
 }

@@ -1,13 +1,15 @@
 //! The root certificate on a host. Its file is named after the CA, and two CAs can have the same name.
 
+use formats::member::parse;
 use model::Problems;
 
 use crate::{
     config::node::Node,
-    etcd_cluster::{change::Desired, names},
+    etcd_cluster::{change::Desired, names, state::cluster::ClusterState},
     host::firewall,
     name::NodeKey,
-    observation::{facts::HostFacts, observed::Observed},
+    observation::facts::HostFacts,
+    pki::issuer::ROOT_FILE_END,
 };
 
 /// The number of fingerprint digits shown in messages.
@@ -62,26 +64,19 @@ pub(crate) fn check_root(
 }
 
 /// Nodes whose hosts cannot reach the CA to renew certificates, with the reason.
-pub(crate) fn without_ca<'a>(
-    desired: &'a Desired,
-    observed: &'a Observed,
-) -> Vec<(&'a NodeKey, &'a str)> {
-    let why = |key| Some((key, observed.host(key)?.ca_error.as_str()));
-    let tried = desired.nodes.keys().filter_map(why);
+pub(crate) fn without_ca<'a>(state: &'a ClusterState<'_>) -> Vec<(&'a NodeKey, &'a str)> {
+    let why = |key| Some((key, state.host(key)?.ca_error.as_str()));
+    let tried = state.nodes().filter_map(why);
     tried.filter(|(_, why)| !why.is_empty()).collect()
 }
 
 /// How to open the CA's port to the host of `key`; `None` if no firewall was detected on the CA's hosts.
-pub(crate) fn ca_firewall_advice(
-    desired: &Desired,
-    observed: &Observed,
-    key: &NodeKey,
-) -> Option<String> {
-    let firewalls = &observed.host(key)?.ca_firewalls;
+pub(crate) fn ca_firewall_advice(state: &ClusterState<'_>, key: &NodeKey) -> Option<String> {
+    let firewalls = &state.host(key)?.ca_firewalls;
     let hosts = firewalls
         .iter()
         .map(|(host, found)| (host.as_str(), Some(found)));
-    (!firewalls.is_empty()).then(|| firewall::advice(hosts, desired.issuer.port))
+    (!firewalls.is_empty()).then(|| firewall::advice(hosts, state.desired.issuer.port))
 }
 
 /// The summary and detail to report if the CA has, or would be recreated with, a root that the members do not trust.
@@ -112,6 +107,24 @@ pub(crate) fn reissued(before: &Desired, configured: &Desired) -> Option<(String
         short(trusted)
     );
     Some((summary, detail))
+}
+
+/// The path of the roots that an apply has configured a member to trust for its peers.
+pub(crate) fn peer_roots(state: &ClusterState<'_>, key: &NodeKey) -> Option<String> {
+    let file = state.desired.configuration_path(key);
+    let file = state.host(key)?.files.get(&file)?;
+    let options = parse(file.content.as_deref().filter(|_| !file.is_edited())?);
+    let path = options.get("peer-transport-security.trusted-ca-file")?;
+    Some(path.trim_matches('"').to_owned())
+}
+
+/// Whether a member trusts only another CA, because a completed rotation has skipped it.
+pub(crate) fn has_missed_rotation(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let desired = state.desired;
+    let is_rotating = desired.change.former_issuer.is_some() || desired.change.exceptions.is_some();
+    !is_rotating
+        && peer_roots(state, key)
+            .is_some_and(|path| path.ends_with(ROOT_FILE_END) && path != desired.issuer.root_path())
 }
 
 #[cfg(test)]

@@ -7,22 +7,20 @@ use formats::quorum::Quorum;
 use crate::{
     etcd_cluster::{
         blocker::Unsafe,
-        change::Desired,
         state::{
             cluster::ClusterState,
-            membership::{Standing, label, listed_former, unknown_members},
+            membership::{Standing, label},
             old_cluster,
             status::{status, why_not_healthy},
-            voters::healthy_ids,
         },
     },
     name::NodeKey,
-    observation::{facts::EtcdFact, observed::Observed},
+    observation::facts::EtcdFact,
 };
 
 /// Whether no member is known to serve.
-pub(crate) fn is_unavailable(desired: &Desired, observed: &Observed) -> bool {
-    !desired.nodes.keys().any(|key| observed.is_healthy(key))
+pub(crate) fn is_unavailable(state: &ClusterState<'_>) -> bool {
+    !state.nodes().any(|key| state.is_healthy(key))
 }
 
 /// Whether the member of `node` may be disrupted: now, or once the members that earlier steps wait for are healthy. Such
@@ -46,10 +44,7 @@ fn may_disrupt_later(state: &ClusterState<'_>, node: &NodeKey) -> bool {
 
 /// Like [`may_disrupt`], but based on the observation alone.
 pub(crate) fn may_disrupt_now(state: &ClusterState<'_>, node: &NodeKey) -> Result<(), Unsafe> {
-    let own = state
-        .observed
-        .host(node)
-        .and_then(|host| host.etcd.as_ref());
+    let own = state.response(node);
     if let Some(etcd) = own.filter(|etcd| etcd.hides_status()) {
         // Its return could not be observed.
         let why = etcd.denied.clone();
@@ -72,7 +67,7 @@ fn check_quorum_without(
     let (healthy, rest): (Vec<&NodeKey>, Vec<&NodeKey>) =
         others.partition(|key| is_healthy_voter(state, key) || recovering.contains(key));
     // Count by member ID: one member may answer for two nodes, including the one being disrupted.
-    let known = |key: &NodeKey| state.observed.member(key).map(|etcd| etcd.member_id);
+    let known = |key: &NodeKey| state.member(key).map(|etcd| etcd.member_id);
     let own = known(node);
     let (counted, recovering_only): (Vec<_>, Vec<_>) = healthy
         .iter()
@@ -80,7 +75,7 @@ fn check_quorum_without(
         .partition(Option::is_some);
     // Former members vote until they are removed. They count only when repairing a member that is already down.
     let former = healthy_former(state).filter(|_| !state.is_healthy(node));
-    let old = state.observed.serving_old_members();
+    let old = state.serving_old_members();
     let counted: BTreeSet<_> = counted
         .into_iter()
         .chain(old.map(|etcd| Some(etcd.member_id)))
@@ -97,7 +92,7 @@ fn check_quorum_without(
     if let Some(exceptions) = &state.desired.change.exceptions {
         // This causes an outage, but no node could join before the restart. The member's return must restore quorum.
         let is_expected = |key: &&NodeKey| exceptions.without.contains(*key);
-        let mut unknown = unknown_members(state.desired, &state.observed).into_iter();
+        let mut unknown = state.unknown_members().into_iter();
         let is_enough = counted.len() + recovering_only.len() + 1 >= state.quorum().size();
         if is_enough && rest.iter().all(is_expected) && unknown.all(|member| member.is_learner) {
             return Ok(());
@@ -117,14 +112,14 @@ fn check_quorum_without(
                     state.desired.label(key)
                 )
             } else {
-                why_not_healthy(state.desired, &state.observed, key)
+                why_not_healthy(state, key)
             }
         })
         .collect();
-    let unknown_members = unknown_members(state.desired, &state.observed);
+    let unknown_members = state.unknown_members();
     let voting = unknown_members.iter().filter(|member| !member.is_learner);
     reasons.extend(voting.map(|member| format!("{} is not a node of this cluster", label(member))));
-    reasons.extend(old_cluster::unhealthy(state.desired, &state.observed));
+    reasons.extend(old_cluster::unhealthy(state));
     Err(Unsafe::NoQuorum {
         node: state.desired.label(node),
         healthy: counted.len() + recovering_only.len(),
@@ -139,8 +134,8 @@ fn is_healthy_voter(state: &ClusterState<'_>, key: &NodeKey) -> bool {
 }
 
 fn healthy_former<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = u64> + 'a {
-    let healthy = healthy_ids(state.desired, &state.observed);
-    let members = listed_former(state.desired, &state.observed).into_iter();
+    let healthy = state.healthy_ids();
+    let members = state.listed_former().into_iter();
     members
         .filter(move |(_, member)| !member.is_learner && healthy.contains(&member.id))
         .map(|(_, member)| member.id)
@@ -148,8 +143,8 @@ fn healthy_former<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = u64> 
 
 fn healthy<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = &'a EtcdFact> {
     let keys = state.nodes().filter(|key| state.is_healthy(key));
-    let own = keys.filter_map(|key| state.observed.member(key));
-    own.chain(state.observed.serving_old_members())
+    let own = keys.filter_map(|key| state.member(key));
+    own.chain(state.serving_old_members())
 }
 
 /// The member list and the alarms are cluster-wide, so one complete response is enough.
@@ -172,7 +167,7 @@ pub(crate) fn check_single_leader(state: &ClusterState<'_>) -> Result<(), Unsafe
     if views.len() > 1 {
         return Err(Unsafe::Split);
     }
-    let mut answers = state.nodes().filter_map(|key| state.observed.member(key));
+    let mut answers = state.nodes().filter_map(|key| state.member(key));
     if answers.any(|etcd| etcd.alarms.iter().any(|(_, kind)| kind == "CORRUPT")) {
         return Err(Unsafe::Corrupt);
     }
@@ -184,9 +179,9 @@ pub(crate) fn check_single_leader(state: &ClusterState<'_>) -> Result<(), Unsafe
 /// # Errors
 /// [`Unsafe`] with the reason.
 pub(crate) fn may_leave(state: &ClusterState<'_>, key: &NodeKey, id: u64) -> Result<(), Unsafe> {
-    let mut healthy = healthy_ids(state.desired, &state.observed);
+    let mut healthy = state.healthy_ids();
     healthy.remove(&id);
-    if let Some(listed) = state.observed.members() {
+    if let Some(listed) = state.members() {
         healthy.retain(|id| {
             listed
                 .iter()
@@ -199,7 +194,7 @@ pub(crate) fn may_leave(state: &ClusterState<'_>, key: &NodeKey, id: u64) -> Res
             node: format!("node {key}"),
             healthy: healthy.len(),
             needed: Quorum::of(left).size(),
-            reasons: status(state.desired, &state.observed),
+            reasons: status(state),
         });
     }
     check_member_list_known(state)?;

@@ -5,35 +5,31 @@ use formats::quorum::Quorum;
 use crate::{
     etcd_cluster::{
         blocker::Location,
-        change::Desired,
         names,
         state::{
-            configuration_file::written,
-            membership::{absent, is_of_node, label, old_members},
+            cluster::ClusterState,
+            membership::{is_of_node, label},
         },
     },
     name::NodeKey,
-    observation::{
-        facts::{EtcdFact, FileFact},
-        observed::Observed,
-    },
+    observation::facts::{EtcdFact, FileFact},
 };
 
 /// Describes a split brain: nodes whose data belongs to different clusters, each of which may have acknowledged writes.
 /// The plan, `status`, `drift` and `doctor` all use this.
-pub(crate) fn split_brain(desired: &Desired, observed: &Observed) -> Option<String> {
-    both_serve(desired, observed)
-        .or_else(|| outnumbered(desired, observed))
-        .or_else(|| excluded_majority(desired, observed))
-        .or_else(|| forced_and_stopped(desired, observed))
+pub(crate) fn split_brain(state: &ClusterState<'_>) -> Option<String> {
+    both_serve(state)
+        .or_else(|| outnumbered(state))
+        .or_else(|| excluded_majority(state))
+        .or_else(|| forced_and_stopped(state))
 }
 
 /// Detects members that belong to different quorums, for example after one was restored on its own. Both sides
 /// acknowledge writes, and planning from either member list would move the other side's data aside.
-fn both_serve(desired: &Desired, observed: &Observed) -> Option<String> {
-    let healthy = desired.nodes.keys().filter(|key| observed.is_healthy(key));
+fn both_serve(state: &ClusterState<'_>) -> Option<String> {
+    let healthy = state.nodes().filter(|key| state.is_healthy(key));
     let healthy: Vec<(&NodeKey, &EtcdFact)> = healthy
-        .filter_map(|key| Some((key, observed.member(key)?)))
+        .filter_map(|key| Some((key, state.member(key)?)))
         .collect();
     // Both must differ: leaders differ during an election, and member lists differ while a member joins.
     let excludes = |one: &EtcdFact, other: &EtcdFact| {
@@ -52,68 +48,69 @@ fn both_serve(desired: &Desired, observed: &Observed) -> Option<String> {
         .iter()
         .filter(|(_, other)| excludes(smallest, other));
     let others: Vec<String> = others
-        .map(|(key, _)| Location::of(desired, key).to_string())
+        .map(|(key, _)| Location::of(state.desired, key).to_string())
         .collect();
     let others = format!("{}, and both accept writes", others.join(", "));
-    Some(separate(desired, observed, key, &others))
+    Some(separate(state, key, &others))
 }
 
-fn separate(desired: &Desired, observed: &Observed, key: &NodeKey, others: &str) -> String {
+fn separate(state: &ClusterState<'_>, key: &NodeKey, others: &str) -> String {
     format!(
         "{} serves as a separate cluster from {others}. Decide which side's data to keep, move the other side's data aside, and apply to rejoin its members. To discard the data of node {key}, run {}",
-        Location::of(desired, key),
-        discard(desired, observed, key)
+        Location::of(state.desired, key),
+        discard(state, key)
     )
 }
 
 /// Detects a split brain while the larger side has no quorum, for example during a reboot. That side may have newer
 /// writes.
-fn outnumbered(desired: &Desired, observed: &Observed) -> Option<String> {
-    let keys = || desired.nodes.keys();
-    let serving = keys().find(|key| observed.is_healthy(key))?;
-    let other = keys().find(|key| observed.is_outdated(key))?;
+fn outnumbered(state: &ClusterState<'_>) -> Option<String> {
+    let keys = || state.nodes();
+    let serving = keys().find(|key| state.is_healthy(key))?;
+    let other = keys().find(|key| state.is_outdated(key))?;
     let others = format!(
         "{}, which is waiting for quorum and may have newer writes",
-        Location::of(desired, other)
+        Location::of(state.desired, other)
     );
-    (observed.members()?.len() < Quorum::of(desired.nodes.len()).size())
-        .then(|| separate(desired, observed, serving, &others))
+    (state.members()?.len() < Quorum::of(state.desired.nodes.len()).size())
+        .then(|| separate(state, serving, &others))
 }
 
 /// A minority serves, and nodes outside its member list have data. That is the state after a manual `force-new-cluster` or
 /// snapshot restore on one member, and the other side may have newer writes even if none of its members responds.
 ///
 /// `force-new-cluster` keeps the cluster ID, and revisions of two histories cannot be compared, so only the member list reveals it.
-fn excluded_majority(desired: &Desired, observed: &Observed) -> Option<String> {
-    let serving = desired.nodes.keys().find(|key| observed.is_healthy(key))?;
-    let voters = observed
+fn excluded_majority(state: &ClusterState<'_>) -> Option<String> {
+    let desired = state.desired;
+    let serving = state.nodes().find(|key| state.is_healthy(key))?;
+    let voters = state
         .members()?
         .iter()
         .filter(|member| !member.is_learner)
         .count();
     let is_established = |key: &&NodeKey| !desired.change.new_nodes.contains(*key);
-    let quorum = Quorum::of(desired.nodes.keys().filter(is_established).count().max(1));
+    let quorum = Quorum::of(state.nodes().filter(is_established).count().max(1));
     // A forced cluster would list no old member.
-    if quorum.is_met_by(voters) || !old_members(desired, observed).is_empty() {
+    if quorum.is_met_by(voters) || !state.old_members().is_empty() {
         return None;
     }
     // With a `restore` block, the operator has already given up the data of the hosts that took no part in it.
     let restore = |key: &NodeKey| {
-        let mark = observed.manifest(key)?.restored?;
+        let mark = state.manifest(key)?.restored?;
         Some((mark.trigger?, mark.backup))
     };
     let chosen = restore(serving);
-    let mut outside = absent(desired, observed);
+    let mut outside = state.absent();
     outside.retain(|key| is_established(key) && (chosen.is_none() || restore(key) == chosen));
     let unobserved = outside
         .iter()
-        .filter(|key| observed.host(key).is_none())
+        .filter(|key| state.host(key).is_none())
         .count();
-    outside.retain(|key| observed.has_data(desired, key));
+    outside.retain(|key| state.has_data(key));
     // An apply removed these members, and was interrupted before it cleaned up their hosts.
     let was_removed = |key: &&NodeKey| {
         let url = desired.peer_url(&desired.nodes[*key]);
-        observed
+        state
             .manifest(serving)
             .is_some_and(|manifest| manifest.removed.contains(&url))
     };
@@ -147,28 +144,29 @@ fn excluded_majority(desired: &Desired, observed: &Observed) -> Option<String> {
         Location::of(desired, serving),
         quorum.voters(),
         others.join(", "),
-        discard(desired, observed, first),
-        discard(desired, observed, serving)
+        discard(state, first),
+        discard(state, serving)
     ))
 }
 
 /// A member is down, and an operator has set `force-new-cluster` in its configuration file. If it has run with that option,
 /// its data lists no other member, and starting it creates a second cluster even without the option.
-fn forced_and_stopped(desired: &Desired, observed: &Observed) -> Option<String> {
+fn forced_and_stopped(state: &ClusterState<'_>) -> Option<String> {
+    let desired = state.desired;
     let is_forced = |key: &&NodeKey| {
         let path = desired.configuration_path(key);
-        let file = observed.host(key).and_then(|host| host.files.get(&path));
-        let option = written(desired, observed, key, "force-new-cluster");
+        let file = state.host(key).and_then(|host| host.files.get(&path));
+        let option = state.written(key, "force-new-cluster");
         file.is_some_and(FileFact::is_edited)
             && option.is_some_and(|value| value.trim_start().starts_with("true"))
-            && observed.member(key).is_none()
-            && observed.has_data(desired, key)
+            && state.member(key).is_none()
+            && state.has_data(key)
     };
-    let forced = desired.nodes.keys().find(is_forced)?;
-    let mut others = desired.nodes.keys().filter(|key| *key != forced);
+    let forced = state.nodes().find(is_forced)?;
+    let mut others = state.nodes().filter(|key| *key != forced);
     let may_have_data = |key: &NodeKey| {
-        observed.has_data(desired, key)
-            || (observed.host(key).is_none() && !desired.change.new_nodes.contains(key))
+        state.has_data(key)
+            || (state.host(key).is_none() && !desired.change.new_nodes.contains(key))
     };
     others.any(may_have_data).then(|| {
         format!(
@@ -177,32 +175,26 @@ fn forced_and_stopped(desired: &Desired, observed: &Observed) -> Option<String> 
              started with that option, remove the line and apply",
             Location::of(desired, forced),
             desired.configuration_path(forced),
-            discard(desired, observed, forced)
+            discard(state, forced)
         )
     })
 }
 
 /// The command that gives up the data of a node.
-fn discard(desired: &Desired, observed: &Observed, key: &NodeKey) -> String {
-    let moves = observed
-        .located(desired, key)
-        .paths(key)
-        .move_aside_command();
-    let unit = names::unit(&desired.name, key);
+fn discard(state: &ClusterState<'_>, key: &NodeKey) -> String {
+    let moves = state.located(key).paths(key).move_aside_command();
+    let unit = names::unit(&state.desired.name, key);
     format!(
         "`systemctl stop {unit} && {moves}` on {}",
-        Location::of(desired, key)
+        Location::of(state.desired, key)
     )
 }
 
 /// The only member waits for a second voter that never started. etcd refuses such an addition in larger clusters.
-pub(crate) fn waits_for_unstarted_voter(desired: &Desired, observed: &Observed) -> Option<String> {
-    let key = desired
-        .nodes
-        .keys()
-        .next()
-        .filter(|_| desired.nodes.len() == 1)?;
-    let etcd = observed.member(key).filter(|etcd| !etcd.linearizable)?;
+pub(crate) fn waits_for_unstarted_voter(state: &ClusterState<'_>) -> Option<String> {
+    let desired = state.desired;
+    let key = state.nodes().next().filter(|_| desired.nodes.len() == 1)?;
+    let etcd = state.member(key).filter(|etcd| !etcd.linearizable)?;
     let mut unstarted = etcd.members.iter().filter(|member| member.name.is_empty());
     let voter = unstarted.find(|member| !member.is_learner && !is_of_node(desired, member))?;
     Some(format!(

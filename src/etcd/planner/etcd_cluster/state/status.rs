@@ -6,41 +6,39 @@ use formats::{health::MemberHealth, quorum::Quorum};
 
 use crate::{
     etcd_cluster::{
-        change::Desired,
         names,
-        state::{membership, old_cluster, port_conflict, split_brain::split_brain},
+        state::{
+            cluster::ClusterState, membership, old_cluster, port_conflict, split_brain::split_brain,
+        },
     },
     host::drop_in,
     name::NodeKey,
-    observation::{
-        facts::{EtcdFact, Fact},
-        observed::Observed,
-    },
+    observation::facts::{EtcdFact, Fact},
 };
 
 /// `ready`, or how many members are healthy and what is wrong.
-pub(crate) fn status(desired: &Desired, observed: &Observed) -> String {
-    let (healthy, others): (Vec<&NodeKey>, Vec<&NodeKey>) = desired
-        .nodes
-        .keys()
-        .partition(|key| observed.is_healthy(key));
+pub(crate) fn status(state: &ClusterState<'_>) -> String {
+    let desired = state.desired;
+    let (healthy, others): (Vec<&NodeKey>, Vec<&NodeKey>) =
+        state.nodes().partition(|key| state.is_healthy(key));
     let reasons: Vec<String> = others
         .iter()
-        .map(|key| match observed.hosts.get(*key) {
+        .map(|key| match state.fact(*key) {
             // The reason varies between refreshes, so it is reported in a warning instead.
             Some(Fact::Unknown(_)) => format!("{} is unreachable", desired.label(key)),
-            _ => why_not_healthy(desired, observed, key),
+            _ => why_not_healthy(state, key),
         })
-        .chain(split_brain(desired, observed))
-        .chain(old_cluster::unhealthy(desired, observed))
-        .chain(alarms(desired, observed))
-        .chain(desired.nodes.keys().filter_map(|key| {
-            let unit = observed.origin(key)?.unit;
-            let is_due = desired.converges() || !observed.is_adopted();
+        .chain(split_brain(state))
+        .chain(old_cluster::unhealthy(state))
+        .chain(alarms(state))
+        .chain(state.nodes().filter_map(|key| {
+            let unit = state.origin(key)?.unit;
+            let is_due = desired.converges() || !state.is_adopted();
             is_due.then(|| format!("{unit} still runs {}", desired.label(key)))
         }))
         .chain(
-            membership::unknown_members(desired, observed)
+            state
+                .unknown_members()
                 .into_iter()
                 .map(|member| format!("{} is not in nodes", membership::label(member))),
         )
@@ -67,20 +65,19 @@ pub(crate) enum Unavailable {
 }
 
 /// `None` if any member is healthy, which proves a quorum.
-pub(crate) fn unavailable(desired: &Desired, observed: &Observed) -> Option<Unavailable> {
-    let keys = || desired.nodes.keys();
-    if keys().any(|key| observed.is_healthy(key)) || observed.serving_old_members().next().is_some()
-    {
+pub(crate) fn unavailable(state: &ClusterState<'_>) -> Option<Unavailable> {
+    let keys = || state.nodes();
+    if keys().any(|key| state.is_healthy(key)) || state.serving_old_members().next().is_some() {
         return None;
     }
 
-    let mut members = keys().filter_map(|key| observed.host(key)?.etcd.as_ref());
+    let mut members = keys().filter_map(|key| state.response(key));
     if members.any(EtcdFact::hides_status) {
         return Some(Unavailable::Denied);
     }
-    let unreachable = keys().filter(|key| observed.host(key).is_none()).count();
-    let may_have_quorum = Quorum::of(desired.nodes.len()).is_met_by(unreachable)
-        && keys().all(|key| observed.member(key).is_none());
+    let unreachable = keys().filter(|key| state.host(key).is_none()).count();
+    let may_have_quorum = Quorum::of(state.desired.nodes.len()).is_met_by(unreachable)
+        && keys().all(|key| state.member(key).is_none());
     Some(if may_have_quorum {
         Unavailable::HostsUnreachable(unreachable)
     } else {
@@ -89,39 +86,36 @@ pub(crate) fn unavailable(desired: &Desired, observed: &Observed) -> Option<Unav
 }
 
 /// Describes the active alarms.
-fn alarms(desired: &Desired, observed: &Observed) -> Vec<String> {
-    raised(desired, observed)
+fn alarms(state: &ClusterState<'_>) -> Vec<String> {
+    raised(state)
         .into_iter()
         .map(|(id, kind)| {
-            let who = alarm_source(desired, observed, id);
+            let who = alarm_source(state, id);
             format!("{who} raised the alarm {kind}")
         })
         .collect()
 }
 
 /// The active alarms by member ID, deduplicated because every member reports all of them.
-pub(crate) fn raised(desired: &Desired, observed: &Observed) -> BTreeSet<(u64, String)> {
-    let known = desired.nodes.keys().filter_map(|key| observed.member(key));
+pub(crate) fn raised(state: &ClusterState<'_>) -> BTreeSet<(u64, String)> {
+    let known = state.nodes().filter_map(|key| state.member(key));
     known.flat_map(|etcd| etcd.alarms.clone()).collect()
 }
 
 /// Names the member that raised an alarm.
-pub(crate) fn alarm_source(desired: &Desired, observed: &Observed, id: u64) -> String {
-    let is_it = |key: &&NodeKey| {
-        observed
-            .member(key)
-            .is_some_and(|etcd| etcd.member_id == id)
-    };
-    let node = desired.nodes.keys().find(is_it);
-    node.map_or_else(|| format!("member {id:x}"), |key| desired.label(key))
+pub(crate) fn alarm_source(state: &ClusterState<'_>, id: u64) -> String {
+    let is_it = |key: &&NodeKey| state.member(key).is_some_and(|etcd| etcd.member_id == id);
+    let node = state.nodes().find(is_it);
+    node.map_or_else(|| format!("member {id:x}"), |key| state.desired.label(key))
 }
 
-pub(crate) fn why_not_healthy(desired: &Desired, observed: &Observed, key: &NodeKey) -> String {
+pub(crate) fn why_not_healthy(state: &ClusterState<'_>, key: &NodeKey) -> String {
+    let desired = state.desired;
     let label = desired.label(key);
-    if let Some(holder) = observed.port_holder(key) {
+    if let Some(holder) = state.port_holder(key) {
         return format!("{label}: {}", port_conflict::describe(desired, key, holder));
     }
-    match observed.hosts.get(key) {
+    match state.fact(key) {
         None => format!("{label} was not observed"),
         Some(Fact::Unknown(why)) => format!("{label} is unreachable: {why}"),
         Some(Fact::Known(host)) => match host.etcd.as_ref().map(|etcd| (etcd.health(), etcd)) {
@@ -152,12 +146,12 @@ mod tests {
     fn is_ready_only_when_every_member_is_healthy() {
         let desired = desired(3);
         let mut facts = observed(&desired);
-        assert_eq!(status(&desired, &facts), "ready");
+        assert_eq!(status(&ClusterState::new(&desired, &facts)), "ready");
         lose(&mut facts, "1");
         silence(&mut facts, "2");
         etcd_mut(&mut facts, "3").linearizable = false;
         assert_eq!(
-            status(&desired, &facts),
+            status(&ClusterState::new(&desired, &facts)),
             "0 of 3 members healthy; node 1 (10.0.1.11) is unreachable; \
              node 2 (10.0.1.12) is not responding; node 3 (10.0.1.13) has no quorum"
         );
@@ -166,7 +160,7 @@ mod tests {
         etcd_mut(&mut facts, "2").is_learner = true;
         facts.hosts.remove(&key("3"));
         assert_eq!(
-            status(&desired, &facts),
+            status(&ClusterState::new(&desired, &facts)),
             "0 of 3 members healthy; node 1 (10.0.1.11) has no leader; node 2 (10.0.1.12) is a learner; \
              node 3 (10.0.1.13) was not observed"
         );
@@ -178,10 +172,10 @@ mod tests {
         let mut facts = observed(&desired);
         let drop_in = "/etc/systemd/system/etcd-k8s-1.service.d/a.conf";
         unit_mut(&mut facts, "1").drop_ins = vec![drop_in.to_owned()];
-        assert_eq!(status(&desired, &facts), "ready");
+        assert_eq!(status(&ClusterState::new(&desired, &facts)), "ready");
         silence(&mut facts, "1");
         assert_eq!(
-            status(&desired, &facts),
+            status(&ClusterState::new(&desired, &facts)),
             format!(
                 "0 of 1 members healthy; node 1 (10.0.1.11) is not responding ({drop_in} changes its unit)"
             )
@@ -197,7 +191,7 @@ mod tests {
             alarms.push((id(&key("2")), "NOSPACE".to_owned()));
         }
         assert_eq!(
-            status(&desired, &facts),
+            status(&ClusterState::new(&desired, &facts)),
             "3 of 3 members healthy; node 2 (10.0.1.12) raised the alarm NOSPACE"
         );
         let mut facts = observed(&desired);
@@ -208,7 +202,7 @@ mod tests {
             members.push(unmanaged);
         });
         assert_eq!(
-            status(&desired, &facts),
+            status(&ClusterState::new(&desired, &facts)),
             "3 of 3 members healthy; member abc (https://10.0.1.99:2380) is not in nodes"
         );
     }

@@ -3,32 +3,28 @@
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
-        change::Desired,
+        state::cluster::ClusterState,
     },
     name::NodeKey,
-    observation::{facts::Fact, observed::Observed},
+    observation::facts::Fact,
 };
 
 /// One blocker for each unobserved host.
-pub(crate) fn unobserved_hosts(desired: &Desired, observed: &Observed) -> Vec<Blocker> {
-    let why = |key| why_unobserved(desired, observed, key);
-    desired.nodes.keys().filter_map(why).collect()
+pub(crate) fn unobserved_hosts(state: &ClusterState<'_>) -> Vec<Blocker> {
+    let why = |key| why_unobserved(state, key);
+    state.nodes().filter_map(why).collect()
 }
 
 /// Why a host was not observed; `None` if it was.
-pub(crate) fn why_unobserved(
-    desired: &Desired,
-    observed: &Observed,
-    key: &NodeKey,
-) -> Option<Blocker> {
-    match observed.hosts.get(key) {
+pub(crate) fn why_unobserved(state: &ClusterState<'_>, key: &NodeKey) -> Option<Blocker> {
+    match state.fact(key) {
         Some(Fact::Known(_)) => None,
         Some(Fact::Unknown(why)) => Some(Blocker::Unreachable {
-            node: Location::of(desired, key),
+            node: Location::of(state.desired, key),
             why: why.clone(),
         }),
         None => Some(Blocker::NotObserved {
-            node: Location::of(desired, key),
+            node: Location::of(state.desired, key),
         }),
     }
 }

@@ -29,11 +29,6 @@ pub(crate) fn running(desired: &Desired, observed: &Observed, key: &NodeKey) -> 
     version::plain(reported.or_else(started)?)
 }
 
-/// Whether a member runs a version other than the configured one.
-pub(crate) fn runs_another(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
-    running(desired, observed, key).is_some_and(|running| running != desired.version)
-}
-
 /// Whether a downgrade must be cancelled before the member of a node starts.
 ///
 /// While a downgrade is enabled and has taken effect, a new member of either version refuses to join (`allowedVersionRange`), and 3.5

@@ -11,7 +11,7 @@ use crate::{
         step::Step,
     },
     name::NodeKey,
-    observation::{facts::Fact, observed::Observed},
+    observation::observed::Observed,
 };
 
 /// The voters at one point of a plan, each with whether it is known to be healthy.
@@ -135,11 +135,6 @@ impl Voters {
         let own = usize::from(self.serves(node));
         Quorum::of(self.total()).spare(self.healthy() - own)
     }
-}
-
-/// Whether the host of a node was unreachable.
-pub(crate) fn is_unreachable(observed: &Observed, key: &NodeKey) -> bool {
-    matches!(observed.hosts.get(key), Some(Fact::Unknown(_)))
 }
 
 /// Whether a CA rotation proceeds without the member of a node.

@@ -13,7 +13,8 @@ use crate::{
             trust::{self, Trust},
         },
         state::{
-            membership::{Standing, label, standing, unknown_members},
+            cluster::ClusterState,
+            membership::{Standing, label},
             origin::Origin,
             port_conflict,
             quota::mebibytes,
@@ -30,10 +31,7 @@ use crate::{
         },
     },
     name::NodeKey,
-    observation::{
-        facts::{EtcdFact, HostFacts},
-        observed::Observed,
-    },
+    observation::facts::{EtcdFact, HostFacts},
     release::version,
 };
 
@@ -64,17 +62,14 @@ pub(crate) fn announce(desired: &Desired) -> Vec<String> {
 }
 
 /// Refuses unsupported members and partial clusters, and reports what will change for each member.
-pub(crate) fn check(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(crate) fn check(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     if desired.trust != Trust::Kept {
         return;
     }
     // A host that has a manifest was checked before it was prepared.
-    for key in desired
-        .nodes
-        .keys()
-        .filter(|key| observed.manifest(key).is_none())
-    {
-        let Some(host) = observed.host(key) else {
+    for key in state.nodes().filter(|key| state.manifest(key).is_none()) {
+        let Some(host) = state.host(key) else {
             continue;
         };
         let refusal = match Origin::find(desired, key, host) {
@@ -91,41 +86,33 @@ pub(crate) fn check(desired: &Desired, observed: &Observed, problems: &mut Probl
         }
     }
     if !problems.has_errors() {
-        check_all_members_listed(desired, observed, problems);
+        check_all_members_listed(state, problems);
     }
     if !problems.has_errors() && desired.converges() {
-        check_side_effects(desired, observed, problems);
+        check_side_effects(state, problems);
     }
     if !problems.has_errors() {
-        report(desired, observed, problems);
+        report(state, problems);
     }
 }
 
 /// Refuses changes that must wait until all members have converged, and rechecks the members before
 /// they converge.
-pub(crate) fn check_change(
-    before: &Desired,
-    desired: &Desired,
-    observed: &Observed,
-    problems: &mut Problems,
-) {
-    server_names::warn(before, desired, observed, problems);
-    if before
-        .nodes
-        .keys()
-        .all(|key| observed.origin(key).is_none())
-    {
+pub(crate) fn check_change(before: &Desired, state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
+    server_names::warn(before, state, problems);
+    if before.nodes.keys().all(|key| state.origin(key).is_none()) {
         return;
     }
     let changes = [
         ("take_over", before.trust != desired.trust),
-        ("nodes", !before.nodes.keys().eq(desired.nodes.keys())),
+        ("nodes", !before.nodes.keys().eq(state.nodes())),
         ("client_port", before.client_port != desired.client_port),
         ("peer_port", before.peer_port != desired.peer_port),
         // While the cluster is only adopted, `version` may follow an upgrade by the previous tool.
         (
             "version",
-            before.version.minor != desired.version.minor && !observed.is_adopted(),
+            before.version.minor != desired.version.minor && !state.is_adopted(),
         ),
         ("renew_trigger", desired.change.is_renewed),
         ("restart_trigger", desired.change.is_restart_requested),
@@ -143,12 +130,12 @@ pub(crate) fn check_change(
              converge = \"now\" on its own, then make this change.",
             );
     }
-    if problems.has_errors() || !desired.converges() || !observed.is_adopted() {
+    if problems.has_errors() || !desired.converges() || !state.is_adopted() {
         return;
     }
     // The previous tool may have changed the members since the adoption.
-    for key in desired.nodes.keys() {
-        let Some((host, origin)) = observed.host(key).zip(observed.origin(key)) else {
+    for key in state.nodes() {
+        let Some((host, origin)) = state.host(key).zip(state.origin(key)) else {
             continue;
         };
         // A host that did not respond during the plan has no process list.
@@ -161,8 +148,7 @@ pub(crate) fn check_change(
              }| (why, hint),
         );
         // The helper queries the member with the copies. The apply renews them, and stops no member before it has an answer.
-        let awaits_copies =
-            observed.member(key).is_none() && !stale_copies(desired, observed, key).is_empty();
+        let awaits_copies = state.member(key).is_none() && !stale_copies(state, key).is_empty();
         let refusal = refusal.or_else(|| unit_conflict(desired, key, host, &origin));
         let refusal =
             refusal.or_else(|| obstacle(desired, host, &origin).filter(|_| !awaits_copies));
@@ -170,22 +156,22 @@ pub(crate) fn check_change(
             report_refusal(desired, key, &why, &hint, problems);
         }
     }
-    check_all_members_listed(desired, observed, problems);
-    check_side_effects(desired, observed, problems);
+    check_all_members_listed(state, problems);
+    check_side_effects(state, problems);
 }
 
 /// Refuses to converge members if neighbouring services or clients would be harmed.
-fn check_side_effects(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+fn check_side_effects(state: &ClusterState<'_>, problems: &mut Problems) {
     let mut lost = Losses::new();
-    for member in unconverged::members(desired, observed) {
+    for member in unconverged::members(state) {
         let (key, unit) = (member.key, &member.origin.unit);
-        port_conflict::refuse_enabled(desired, observed, key, Some(unit), problems);
+        port_conflict::refuse_enabled(state, key, Some(unit), problems);
         if let Some(process) = member.process {
-            dependents::refuse(desired, key, process, problems);
+            dependents::refuse(state.desired, key, process, problems);
         }
         lost.extend(member.losses);
     }
-    losses::refuse(desired, &lost, problems);
+    losses::refuse(state.desired, &lost, problems);
 }
 
 /// Detects a certificate or key of the previous tool at a path that this provider writes.
@@ -274,19 +260,14 @@ fn unit_conflict(
 }
 
 /// Why an adopted member cannot converge. An apply checks this again, because its plan may not have reached the member.
-pub(crate) fn why_unsuitable(
-    desired: &Desired,
-    observed: &Observed,
-    key: &NodeKey,
-) -> Option<String> {
-    let is_known = observed.is_adopted()
-        && observed.bootstrapped()
-        && stale_copies(desired, observed, key).is_empty();
-    let (host, origin) = observed
+pub(crate) fn why_unsuitable(state: &ClusterState<'_>, key: &NodeKey) -> Option<String> {
+    let is_known =
+        state.is_adopted() && state.is_bootstrapped() && stale_copies(state, key).is_empty();
+    let (host, origin) = state
         .host(key)
-        .zip(observed.origin(key))
+        .zip(state.origin(key))
         .filter(|_| is_known)?;
-    obstacle(desired, host, &origin).map(|(why, _)| why)
+    obstacle(state.desired, host, &origin).map(|(why, _)| why)
 }
 
 /// The reason why a member cannot be taken over in its current state, and a hint.
@@ -358,16 +339,13 @@ fn version_mismatch(desired: &Desired, etcd: &EtcdFact) -> Option<(String, Strin
 }
 
 /// Refuses a partial takeover, which would leave some members under the previous tool.
-fn check_all_members_listed(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    let others: Vec<String> = unknown_members(desired, observed)
-        .into_iter()
-        .map(label)
-        .collect();
+fn check_all_members_listed(state: &ClusterState<'_>, problems: &mut Problems) {
+    let others: Vec<String> = state.unknown_members().into_iter().map(label).collect();
     if !others.is_empty() {
         problems.error(&["nodes"], "The cluster has members that are not in nodes", format!("A takeover must include every member, but there is no node for {}. Nothing was \
                  changed.", others.join(", "))).hint("Add a node for each member, or remove those that you do not need \
                  with `etcdctl member remove`.");
-    } else if desired.nodes.len() == 2 {
+    } else if state.desired.nodes.len() == 2 {
         problems
             .error(
                 &["nodes"],
@@ -379,8 +357,8 @@ fn check_all_members_listed(desired: &Desired, observed: &Observed, problems: &m
                  Alternatively, add a third member with the previous tool."
             ));
     }
-    for (key, node) in &desired.nodes {
-        let (why, hint) = match standing(desired, observed, key) {
+    for (key, node) in &state.desired.nodes {
+        let (why, hint) = match state.standing(key) {
             Standing::Voter(_) | Standing::Unknown => continue,
             Standing::Learner(_) => (
                 "is a learner",
@@ -409,12 +387,13 @@ const EXPIRY_WARNING_DAYS: i64 = 30;
 
 /// Warns about kept certificates that expire soon. Only the previous tool can renew their
 /// originals.
-pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     if desired.trust != Trust::Kept {
         return;
     }
     let of_node = |key| {
-        let host = observed.host(key)?;
+        let host = state.host(key)?;
         let ends = Role::ALL.into_iter().filter_map(|role| {
             let path = format!("{}.crt", trust::stem(&desired.name, key, role));
             let fact = host.certificates.get(&path).filter(|fact| fact.present)?;
@@ -422,7 +401,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         });
         Some((ends.min()?, key))
     };
-    let first = desired.nodes.keys().filter_map(of_node).min();
+    let first = state.nodes().filter_map(of_node).min();
     if let Some((days, key)) = first.filter(|(days, _)| *days <= EXPIRY_WARNING_DAYS) {
         problems
             .warning(

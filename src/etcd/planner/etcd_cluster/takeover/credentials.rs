@@ -7,15 +7,13 @@ use crate::{
         change::Desired,
         refusal::BY_SNAPSHOT,
         state::{
+            cluster::ClusterState,
             origin::{Origin, Pair},
             permission,
         },
         takeover::options::{Values, is_enabled, options_of},
     },
-    observation::{
-        facts::{EtcdFact, HostFacts, TlsFault},
-        observed::Observed,
-    },
+    observation::facts::{EtcdFact, HostFacts, TlsFault},
 };
 
 const ATTRIBUTE: &str = "take_over_credentials";
@@ -166,16 +164,15 @@ pub(super) fn hint(origin: &Origin) -> String {
 /// Checks a change of `take_over_credentials`. The members in `observed` were queried with the new ones.
 pub(crate) fn check_new_credentials(
     before: &Desired,
-    desired: &Desired,
-    observed: &Observed,
+    state: &ClusterState<'_>,
     problems: &mut Problems,
 ) {
-    let named = desired.adoption.credentials.as_ref();
+    let named = state.desired.adoption.credentials.as_ref();
     let Some([certificate, _]) = named.filter(|_| named != before.adoption.credentials.as_ref())
     else {
         return;
     };
-    if !observed.is_adopted() {
+    if !state.is_adopted() {
         problems.warning(
             &[ATTRIBUTE],
             format!("{ATTRIBUTE} has no effect after converging"),
@@ -183,15 +180,15 @@ pub(crate) fn check_new_credentials(
         );
         return;
     }
-    for key in desired.nodes.keys() {
-        let etcd = observed.host(key).and_then(|host| host.etcd.as_ref());
+    for key in state.nodes() {
+        let etcd = state.response(key);
         if let Some(etcd) = etcd.filter(|etcd| !Credentials::were_accepted(etcd)) {
             problems
                 .error(
                     &[ATTRIBUTE],
                     format!(
                         "{} cannot be queried with {certificate}",
-                        desired.label(key)
+                        state.desired.label(key)
                     ),
                     format!("The query failed: {}. Nothing was changed.", etcd.error),
                 )

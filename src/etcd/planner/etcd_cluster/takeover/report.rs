@@ -11,27 +11,28 @@ use crate::{
         names,
         render::files::effective,
         spec::trust::Trust,
-        state::origin::Origin,
+        state::{cluster::ClusterState, origin::Origin},
         takeover::{dependents, losses::Losses, options::options_of, unconverged},
     },
     name::NodeKey,
-    observation::{facts::Process, observed::Observed},
+    observation::facts::Process,
     options::found::{canonical, is_switched_off, with_defaults},
 };
 
 /// Reports the differences as warnings, so that the plan stays empty.
-pub(crate) fn report(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    if desired.trust == Trust::Kept {
-        members(desired, observed, problems);
-        jobs(desired, observed, problems);
+pub(crate) fn report(state: &ClusterState<'_>, problems: &mut Problems) {
+    if state.desired.trust == Trust::Kept {
+        members(state, problems);
+        jobs(state, problems);
     }
 }
 
-fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+fn members(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     let (name, issuer) = (&desired.name, &desired.issuer.name);
     let (mut lines, mut options) = (Vec::new(), BTreeSet::new());
     let (mut lost, mut merged) = (Losses::new(), None);
-    for found in unconverged::members(desired, observed) {
+    for found in unconverged::members(state) {
         let (key, process) = (found.key, found.process);
         lines.push(member(desired, key, &found.origin, process));
         lost.extend(found.losses);
@@ -53,7 +54,7 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
                 .into_iter()
                 .flat_map(|process| differences(desired, key, process)),
         );
-        let other = observed
+        let other = state
             .member(key)
             .filter(|etcd| etcd.version != desired.version.to_string());
         options.extend(
@@ -65,7 +66,7 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
          including those of its other clusters and their clients."
     );
     if lines.is_empty() {
-        if observed.bootstrapped() {
+        if state.is_bootstrapped() {
             let detail = format!(
                 "The certificates of the previous tool do not contain the cluster name. As a \
                  result, {accepted}"
@@ -97,7 +98,7 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
         desired.user
     ));
     lines.extend(merged);
-    let summary = if desired.converges() || (observed.bootstrapped() && !observed.is_adopted()) {
+    let summary = if desired.converges() || (state.is_bootstrapped() && !state.is_adopted()) {
         format!("Cluster {name} takes over members from another tool")
     } else {
         lines.insert(
@@ -140,11 +141,11 @@ fn member(desired: &Desired, key: &NodeKey, origin: &Origin, process: Option<&Pr
     format!("{}: {}.", desired.label(key), parts.join(", "))
 }
 
-fn jobs(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+fn jobs(state: &ClusterState<'_>, problems: &mut Problems) {
     let mut lines = Vec::new();
-    for key in desired.nodes.keys() {
-        let jobs = observed.host(key).into_iter().flat_map(|host| &host.jobs);
-        let jobs = jobs.filter(|job| !desired.adoption.retires(key, job));
+    for key in state.nodes() {
+        let jobs = state.host(key).into_iter().flat_map(|host| &host.jobs);
+        let jobs = jobs.filter(|job| !state.desired.adoption.retires(key, job));
         lines.extend(jobs.map(|job| format!("  \"{key}: {job}\",")));
     }
     if !lines.is_empty() {
@@ -158,7 +159,10 @@ fn jobs(desired: &Desired, observed: &Observed, problems: &mut Problems) {
         problems
             .warning(
                 &["take_over"],
-                format!("Other tools run jobs on the hosts of {}", desired.name),
+                format!(
+                    "Other tools run jobs on the hosts of {}",
+                    state.desired.name
+                ),
                 detail,
             )
             .hint(hint);

@@ -2,18 +2,16 @@
 
 use model::Problems;
 
-use crate::{
-    etcd_cluster::{change::Desired, spec::trust::Trust},
-    observation::observed::Observed,
-};
+use crate::etcd_cluster::{spec::trust::Trust, state::cluster::ClusterState};
 
 /// Warns if the plan disables a backup job, and no schedule backs the cluster up. The jobs that remain prove nothing, because a
 /// host does not record which cluster a job serves.
-pub(crate) fn warn_of_last_backup(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    warn_of_ca_backup(desired, observed, problems);
+pub(crate) fn warn_of_last_backup(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
+    warn_of_ca_backup(state, problems);
     let (mut retired, mut remaining) = (Vec::new(), Vec::new());
-    for key in desired.nodes.keys() {
-        let Some(host) = observed.host(key) else {
+    for key in state.nodes() {
+        let Some(host) = state.host(key) else {
             continue;
         };
         if host.has_backup_schedule {
@@ -59,12 +57,12 @@ pub(crate) fn warn_of_last_backup(desired: &Desired, observed: &Observed, proble
         );
 }
 
-fn warn_of_ca_backup(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+fn warn_of_ca_backup(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     let hosts = || {
-        desired
-            .nodes
-            .keys()
-            .filter_map(|key| Some((key, observed.host(key)?)))
+        state
+            .nodes()
+            .filter_map(|key| Some((key, state.host(key)?)))
     };
     let jobs =
         hosts().flat_map(|(key, host)| host.ca_backup_jobs.iter().map(move |job| (key, job)));
@@ -102,7 +100,7 @@ mod tests {
                     .collect::<Vec<_>>();
             });
             let mut problems = Problems::default();
-            warn_of_last_backup(&desired, &facts, &mut problems);
+            warn_of_last_backup(&ClusterState::new(&desired, &facts), &mut problems);
             problems
                 .0
                 .pop()
@@ -127,7 +125,7 @@ mod tests {
             let (host, mut problems) = (host_mut(&mut facts, "1"), Problems::default());
             host.ca_backup_jobs = vec!["ca-backup.timer".to_owned()];
             (host.has_backup_schedule, host.has_ca_schedule) = (true, has_ca_schedule);
-            warn_of_last_backup(&adopted, &facts, &mut problems);
+            warn_of_last_backup(&ClusterState::new(&adopted, &facts), &mut problems);
             assert_eq!(problems.0.is_empty(), has_ca_schedule);
         }
     }

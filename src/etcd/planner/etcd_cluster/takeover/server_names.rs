@@ -3,28 +3,22 @@
 use formats::role::Role;
 use model::Problems;
 
-use crate::{
-    etcd_cluster::{
-        change::Desired,
-        render::certificate::subject,
-        spec::trust::{self, Trust},
-    },
-    observation::observed::Observed,
+use crate::etcd_cluster::{
+    change::Desired,
+    render::certificate::subject,
+    spec::trust::{self, Trust},
+    state::cluster::ClusterState,
 };
 
 /// Warns in the plan that removes `take_over`.
-pub(super) fn warn(
-    before: &Desired,
-    desired: &Desired,
-    observed: &Observed,
-    problems: &mut Problems,
-) {
+pub(super) fn warn(before: &Desired, state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     if before.trust != Trust::Kept || desired.trust == Trust::Kept {
         return;
     }
     let of_node = |key| {
         let path = format!("{}.crt", trust::stem(&desired.name, key, Role::Server));
-        let current = observed.host(key)?.certificates.get(&path)?;
+        let current = state.host(key)?.certificates.get(&path)?;
         let new = subject(desired, key, Role::Server, &[]);
         let names = current.dns_names.iter().chain(&current.ip_addresses);
         let lost =
@@ -32,7 +26,7 @@ pub(super) fn warn(
         let lost: Vec<&str> = lost.map(String::as_str).collect();
         (!lost.is_empty()).then(|| format!("{}: {}", desired.label(key), lost.join(", ")))
     };
-    let lines: Vec<String> = desired.nodes.keys().filter_map(of_node).collect();
+    let lines: Vec<String> = state.nodes().filter_map(of_node).collect();
     if !lines.is_empty() {
         problems
             .warning(
@@ -59,7 +53,10 @@ mod tests {
     use crate::{
         etcd_cluster::fixture::{desired, key},
         fixture::bare,
-        observation::facts::{CertificateFact, Fact},
+        observation::{
+            facts::{CertificateFact, Fact},
+            observed::Observed,
+        },
     };
 
     #[test]
@@ -76,9 +73,17 @@ mod tests {
         host.certificates.insert(format!("{stem}.crt"), current);
         let observed = Observed::of([(key("1"), Fact::Known(host))].into());
         let mut problems = Problems::default();
-        warn(&before, &before, &observed, &mut problems);
+        warn(
+            &before,
+            &ClusterState::new(&before, &observed),
+            &mut problems,
+        );
         assert!(problems.0.is_empty());
-        warn(&before, &after, &observed, &mut problems);
+        warn(
+            &before,
+            &ClusterState::new(&after, &observed),
+            &mut problems,
+        );
         let detail = &problems.0[0].detail();
         assert!(
             detail.contains("(10.0.1.11): lost, 10.9.9.9\nHint"),

@@ -2,12 +2,11 @@
 
 use crate::{
     etcd_cluster::{
-        change::Desired,
-        state::origin::Origin,
+        state::{cluster::ClusterState, origin::Origin},
         takeover::losses::{self, Losses},
     },
     name::NodeKey,
-    observation::{facts::Process, observed::Observed},
+    observation::facts::Process,
 };
 
 /// A member that has not converged yet.
@@ -21,16 +20,16 @@ pub(super) struct Member<'a> {
 }
 
 /// Lists the unconverged members on the hosts that were observed.
-pub(super) fn members<'a>(desired: &'a Desired, observed: &'a Observed) -> Vec<Member<'a>> {
+pub(super) fn members<'a>(state: &'a ClusterState<'_>) -> Vec<Member<'a>> {
     let member = |key: &'a NodeKey| {
-        let host = observed.host(key)?;
-        let origin = match observed.manifest(key) {
+        let host = state.host(key)?;
+        let origin = match state.manifest(key) {
             Some(manifest) => manifest.origin?,
-            None => Origin::find(desired, key, host).ok()?,
+            None => Origin::find(state.desired, key, host).ok()?,
         };
         let mut processes = host.processes.iter();
         let process = processes.find(|process| process.unit == origin.unit);
-        let losses = process.map(|process| losses::find(desired, key, host, process));
+        let losses = process.map(|process| losses::find(state.desired, key, host, process));
         Some(Member {
             key,
             origin,
@@ -38,5 +37,5 @@ pub(super) fn members<'a>(desired: &'a Desired, observed: &'a Observed) -> Vec<M
             losses: losses.unwrap_or_default(),
         })
     };
-    desired.nodes.keys().filter_map(member).collect()
+    state.nodes().filter_map(member).collect()
 }

@@ -9,30 +9,33 @@ use crate::{
         change::Desired,
         render::running::has_arrived,
         spec::trust::{self, Trust},
-        state::origin::{Origin, Pair},
+        state::{
+            cluster::ClusterState,
+            origin::{Origin, Pair},
+        },
         step::Step,
     },
     name::NodeKey,
-    observation::{facts::HostFacts, observed::Observed},
+    observation::facts::HostFacts,
 };
 
 /// The maintenance steps. None of them stops a member.
-pub(crate) fn upkeep(desired: &Desired, observed: &Observed) -> Vec<Step> {
+pub(crate) fn upkeep(state: &ClusterState<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
-    if !uses_copies(desired) || !observed.bootstrapped() {
+    if !uses_copies(state.desired) || !state.is_bootstrapped() {
         return steps;
     }
-    for key in desired.nodes.keys() {
-        if let Some(Origin { unit, .. }) = Origin::of_copies(desired, observed, key)
-            && !stale_copies(desired, observed, key).is_empty()
+    for key in state.nodes() {
+        if let Some(Origin { unit, .. }) = Origin::of_copies(state, key)
+            && !stale_copies(state, key).is_empty()
         {
             steps.push(Step::KeepCertificates {
                 node: key.clone(),
                 unit,
             });
         }
-        let jobs = observed.host(key).into_iter().flat_map(|host| &host.jobs);
-        let jobs = jobs.filter(|job| desired.adoption.retires(key, job));
+        let jobs = state.host(key).into_iter().flat_map(|host| &host.jobs);
+        let jobs = jobs.filter(|job| state.desired.adoption.retires(key, job));
         steps.extend(jobs.map(|job| Step::RetireJob {
             node: key.clone(),
             job: job.clone(),
@@ -49,14 +52,14 @@ fn uses_copies(desired: &Desired) -> bool {
 impl Origin {
     /// The source of a node's certificate copies: the previous tool's running member, or else its
     /// last recorded setup.
-    pub fn of_copies(desired: &Desired, observed: &Observed, key: &NodeKey) -> Option<Self> {
-        let running = || Self::find(desired, key, observed.host(key)?).ok();
-        let Some(manifest) = observed.manifest(key) else {
-            return observed.is_adopted().then(running)?;
+    pub fn of_copies(state: &ClusterState<'_>, key: &NodeKey) -> Option<Self> {
+        let running = || Self::find(state.desired, key, state.host(key)?).ok();
+        let Some(manifest) = state.manifest(key) else {
+            return state.is_adopted().then(running)?;
         };
         match manifest.origin {
             Some(noted) if noted.is_untouched => {
-                let named = desired.adoption.credentials.clone().map(Pair::from);
+                let named = state.desired.adoption.credentials.clone().map(Pair::from);
                 Some(Self {
                     client: named.or_else(|| noted.client.clone()),
                     ..running().unwrap_or(noted)
@@ -68,21 +71,21 @@ impl Origin {
 }
 
 /// The reasons why a node's certificates must be copied again, as drift sentences.
-pub(crate) fn stale_copies(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<String> {
+pub(crate) fn stale_copies(state: &ClusterState<'_>, key: &NodeKey) -> Vec<String> {
     let mut found = Vec::new();
-    let Some(host) = observed.host(key).filter(|_| uses_copies(desired)) else {
+    let Some(host) = state.host(key).filter(|_| uses_copies(state.desired)) else {
         return found;
     };
-    let Some(origin) = Origin::of_copies(desired, observed, key) else {
+    let Some(origin) = Origin::of_copies(state, key) else {
         return found;
     };
-    if origin.is_untouched && observed.origin(key).as_ref() != Some(&origin) {
+    if origin.is_untouched && state.origin(key).as_ref() != Some(&origin) {
         found.push(format!(
             "{} was reconfigured after it was adopted",
             origin.unit
         ));
     }
-    let roots = trust::roots_path(&desired.name);
+    let roots = trust::roots_path(&state.desired.name);
     if host
         .certificates
         .get(&roots)
@@ -90,18 +93,19 @@ pub(crate) fn stale_copies(desired: &Desired, observed: &Observed, key: &NodeKey
     {
         found.push(format!("{roots} is missing"));
     }
-    found.extend(stale_pairs(desired, observed, key, &origin));
+    found.extend(stale_pairs(state, key, &origin));
     found
 }
 
 /// Refuses to restore a lost copy if an original is missing, because `KeepCertificates` copies all of them.
-pub(crate) fn check_originals(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+pub(crate) fn check_originals(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
     if desired.trust != Trust::Kept {
         return;
     }
-    for key in desired.nodes.keys() {
-        let origin = Origin::of_copies(desired, observed, key);
-        let Some((host, origin)) = observed.host(key).zip(origin) else {
+    for key in state.nodes() {
+        let origin = Origin::of_copies(state, key);
+        let Some((host, origin)) = state.host(key).zip(origin) else {
             continue;
         };
         let copies = copies(desired, key, &origin);
@@ -117,11 +121,7 @@ pub(crate) fn check_originals(desired: &Desired, observed: &Observed, problems: 
         let Some((lost, original)) = lost.zip(original) else {
             continue;
         };
-        let alternative = if desired
-            .nodes
-            .keys()
-            .any(|key| observed.origin(key).is_some())
-        {
+        let alternative = if state.nodes().any(|key| state.origin(key).is_some()) {
             ""
         } else {
             " Alternatively, remove take_over, which gives all members certificates from issuer."
@@ -143,27 +143,17 @@ pub(crate) fn check_originals(desired: &Desired, observed: &Observed, problems: 
 }
 
 /// Whether `KeepCertificates` must copy certificates and keys. The roots alone can be restored without those originals.
-pub fn needs_copies(
-    desired: &Desired,
-    observed: &Observed,
-    key: &NodeKey,
-    origin: &Origin,
-) -> bool {
-    origin.is_untouched || !stale_pairs(desired, observed, key, origin).is_empty()
+pub fn needs_copies(state: &ClusterState<'_>, key: &NodeKey, origin: &Origin) -> bool {
+    origin.is_untouched || !stale_pairs(state, key, origin).is_empty()
 }
 
 /// The drift sentences for the copies of certificates and keys.
-fn stale_pairs(
-    desired: &Desired,
-    observed: &Observed,
-    key: &NodeKey,
-    origin: &Origin,
-) -> Vec<String> {
+fn stale_pairs(state: &ClusterState<'_>, key: &NodeKey, origin: &Origin) -> Vec<String> {
     let mut found = Vec::new();
-    let Some(host) = observed.host(key) else {
+    let Some(host) = state.host(key) else {
         return found;
     };
-    let copies = copies(desired, key, origin);
+    let copies = copies(state.desired, key, origin);
     let has_key = |pair: &Pair| {
         let fact = host.certificates.get(&pair.certificate);
         fact.is_some_and(|fact| !fact.key_user.is_empty())
@@ -172,10 +162,10 @@ fn stale_pairs(
         let fact = host.certificates.get(&pair.certificate)?;
         Some(&fact.fingerprint).filter(|fingerprint| !fingerprint.is_empty())
     };
-    if desired.trust == Trust::Both {
+    if state.desired.trust == Trust::Both {
         // A member needs its copies until its restart, which may have to wait for its own vote. If an original
         // certificate or key is missing, only that restart can repair it.
-        let is_needed = observed.has_data(desired, key) && !has_arrived(desired, observed, key);
+        let is_needed = state.has_data(key) && !has_arrived(state, key);
         if is_needed
             && copies
                 .iter()
@@ -203,12 +193,12 @@ fn stale_pairs(
 
 /// The previous tool's certificates and keys that a plan depends on: those that it may still renew, and those from
 /// which a lost copy could be recreated.
-pub fn original_certificates(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<Pair> {
-    let Some((host, manifest)) = observed.host(key).zip(observed.manifest(key)) else {
+pub fn original_certificates(state: &ClusterState<'_>, key: &NodeKey) -> Vec<Pair> {
+    let Some((host, manifest)) = state.host(key).zip(state.manifest(key)) else {
         return Vec::new();
     };
     let has_lost_copy = |origin: &Origin| {
-        let copies = copies(desired, key, origin);
+        let copies = copies(state.desired, key, origin);
         copies.iter().any(|(stem, _)| missing(host, stem).is_some())
     };
     let running = manifest.origin.filter(|origin| origin.is_untouched);
@@ -222,13 +212,16 @@ pub fn original_certificates(desired: &Desired, observed: &Observed, key: &NodeK
 }
 
 /// The paths of a member's server certificate: the copy, and the original while the previous tool runs the member.
-pub fn server_certificates(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<String> {
-    let running = || Origin::find(desired, key, observed.host(key)?).ok();
-    let origin = Origin::of_copies(desired, observed, key).or_else(running);
+pub fn server_certificates(state: &ClusterState<'_>, key: &NodeKey) -> Vec<String> {
+    let running = || Origin::find(state.desired, key, state.host(key)?).ok();
+    let origin = Origin::of_copies(state, key).or_else(running);
     let original = origin
         .filter(|origin| origin.is_untouched)
         .map(|origin| origin.server.certificate);
-    let copy = format!("{}.crt", trust::stem(&desired.name, key, Role::Server));
+    let copy = format!(
+        "{}.crt",
+        trust::stem(&state.desired.name, key, Role::Server)
+    );
     original.into_iter().chain([copy]).collect()
 }
 

@@ -9,8 +9,8 @@ use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, Observe
 use planner::{
     config::address,
     etcd_cluster::{
-        Desired, GatewayFiles, InitialState, Observed, Reach, Role, Trust, added, admitted,
-        defragmentation_units, election_wait, files, kept_stem, names, old_data_paths,
+        ClusterState, Desired, GatewayFiles, InitialState, Observed, Reach, Role, Trust, added,
+        admitted, defragmentation_units, election_wait, files, kept_stem, names, old_data_paths,
         other_trusted_roots, peer_ports, revocation_timer, without_data,
     },
     host::disk_space,
@@ -88,7 +88,7 @@ async fn with_probes(
 ) -> (Facts, Vec<HostError>) {
     let (facts, troubles) = of_nodes(hosts, desired, limit, probes).await;
     let observed = Observed::of(facts);
-    let added = added(desired, &observed);
+    let added = added(&ClusterState::new(desired, &observed));
     if added.is_empty() {
         return (observed.hosts, troubles);
     }
@@ -143,7 +143,7 @@ async fn of_nodes(
     }
     add_old_members(hosts, desired, &mut observed, limit).await;
     // Last, so that no member list is newer than this observation.
-    for key in without_data(desired, &observed) {
+    for key in without_data(&ClusterState::new(desired, &observed)) {
         if let Some(mut fact) = again(&observed, key).await {
             if let (Fact::Known(now), Some(before)) = (&mut fact, observed.host(key)) {
                 now.old_members.clone_from(&before.old_members);

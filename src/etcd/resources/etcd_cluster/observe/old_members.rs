@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use host::proto::{EtcdQuery, ObserveRequest};
 use planner::{
-    etcd_cluster::{Desired, Observed, Role, may_have_old_members},
+    etcd_cluster::{ClusterState, Desired, Observed, Role, may_have_old_members},
     name::NodeKey,
     observation::facts::{EtcdFact, Fact},
 };
@@ -34,7 +34,7 @@ pub(crate) async fn add_old_members(
     observed: &mut Observed,
     limit: Duration,
 ) {
-    if !may_have_old_members(desired, observed) {
+    if !may_have_old_members(&ClusterState::new(desired, observed)) {
         return;
     }
     let keys = desired.nodes.keys();

@@ -22,7 +22,7 @@ impl ClusterWork<'_> {
         cluster::spare_old_directory(desired, &held(&self.last), key, &mut items);
         let revoked = &self.revoked | &held(&self.last).revoked();
         items.extend(cluster::revocation_list(desired, revoked));
-        items.extend(cluster::next_disks(self.desired, &held(&self.last), key));
+        items.extend(cluster::next_disks(&self.state(), key));
         let mut request = self.request(items);
         request.claims_ports = true;
         request.ports = desired.ports().into_iter().map(u32::from).collect();
@@ -59,7 +59,7 @@ impl ClusterWork<'_> {
 
     /// The configuration that a node's host should have at this point of the change.
     pub(super) fn current_configuration(&self, key: &NodeKey) -> std::borrow::Cow<'_, Desired> {
-        cluster::as_it_runs(self.desired, &held(&self.last), key)
+        cluster::as_it_runs(&self.state(), key)
     }
 
     /// Stops a member and transfers its data, keys and unit to the configured user. If interrupted, the next apply

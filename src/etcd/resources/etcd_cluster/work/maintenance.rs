@@ -1,7 +1,7 @@
 //! Maintenance of running members' data.
 
 use host::proto::{CompactRequest, EtcdQuery, MaintainRequest, maintain_request::Work};
-use planner::{etcd_cluster::absent, name::NodeKey};
+use planner::name::NodeKey;
 use runtime::{diagnostics::HostError, executor::Ensure};
 
 use super::{ClusterWork, held};
@@ -66,7 +66,7 @@ impl ClusterWork<'_> {
         }
         let version = format!("{line}.0");
         let done = self.maintain(key, Work::Downgrade, &version).await?;
-        let joiners = absent(self.desired, &held(&self.last));
+        let joiners = self.state().absent();
         self.check_storage_version(line, &joiners).await?;
         Ok(done)
     }

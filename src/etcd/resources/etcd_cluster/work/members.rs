@@ -9,7 +9,8 @@ use host::proto::{
     maintain_request::Work,
 };
 use planner::{
-    etcd_cluster::{self as cluster, Note, Observed, names},
+    etcd_cluster as cluster,
+    etcd_cluster::{ClusterState, Note, Observed, names},
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
     observation::facts::Fact,
@@ -66,7 +67,7 @@ impl ClusterWork<'_> {
             self.maintain(&self.healthy_peer(key)?, Work::CancelDowngrade, "")
                 .await?;
         }
-        let items = cluster::to_start(self.desired, &held(&self.last), key);
+        let items = cluster::to_start(&self.state(), key);
         self.write_with_note(key, Note::Started, self.request(items))
             .await?;
         let unit = names::unit(&self.desired.name, key);
@@ -105,7 +106,9 @@ impl ClusterWork<'_> {
         for key in down {
             // Only the restored quorum can report that the member was removed. The next plan rejoins it.
             if self.desired.trust != cluster::Trust::Kept
-                && cluster::absent(self.desired, &observed).contains(&key)
+                && ClusterState::new(self.desired, &observed)
+                    .absent()
+                    .contains(&key)
             {
                 *held(&self.waiting) = None;
                 return Ok(Ensure::NotNeeded);
@@ -183,12 +186,15 @@ impl ClusterWork<'_> {
             );
         }
         // A DNS record that the same apply creates may still appear.
-        if is_over && let Some(refusal) = self.desired.unresolved_refusal(&observed, key) {
+        if is_over
+            && let Some(refusal) =
+                ClusterState::new(self.desired, &observed).unresolved_refusal(key)
+        {
             *held(&self.waiting) = None;
             return refusal.into();
         }
         // A member that started listening between two probes looks like a firewall, so probe again.
-        if !cluster::cut_off(self.desired, &observed, &[key]).is_empty()
+        if !cluster::cut_off(&ClusterState::new(self.desired, &observed), &[key]).is_empty()
             && let Some(error) = self.blocked_port(&[key], &lacks).await
         {
             *held(&self.waiting) = None;
@@ -208,7 +214,7 @@ impl ClusterWork<'_> {
             hint.push_str(" An apply does not repair a member that is being removed. If the quorum needs it, revert nodes \
              and apply first.");
         }
-        for key in cluster::halfway_moved(self.desired, &held(&self.last)) {
+        for key in cluster::halfway_moved(&self.state()) {
             hint = format!(
                 "{hint} The member of {} still runs at its previous address, and an apply restarts no member \
                  without quorum. First bring back any other member that is down. If there is still no quorum, run \
@@ -247,12 +253,12 @@ impl ClusterWork<'_> {
 
     /// The error for `symptom`, if peer connections to or from these nodes are blocked.
     async fn blocked_port(&self, keys: &[&NodeKey], symptom: &str) -> Option<HostError> {
-        let observed = self.diagnose().await;
-        let cut_off = cluster::cut_off(self.desired, &observed, keys);
+        let state = ClusterState::new(self.desired, &self.diagnose().await);
+        let cut_off = cluster::cut_off(&state, keys);
         (!cut_off.is_empty()).then(|| {
             HostError::refused(
                 format!("{}; {symptom}", cut_off.join("; ")),
-                cluster::firewall_hint_for_peers(self.desired, &observed),
+                cluster::firewall_hint_for_peers(&state),
             )
         })
     }

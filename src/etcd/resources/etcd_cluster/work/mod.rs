@@ -28,14 +28,7 @@ use std::{
 use async_trait::async_trait;
 use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::Work as Care};
 use model::Model as _;
-use planner::{
-    etcd_cluster::{
-        Blocker, Config, Desired, InitialState, Note, Notes, Observed, Removal, Run, Step,
-        may_hold_data, names, remaining_after,
-    },
-    host::item::Item,
-    name::NodeKey,
-};
+use planner::{etcd_cluster::{Blocker, Config, Desired, InitialState, Note, Notes, Observed, Removal, Run, Step, may_hold_data, names, remaining_after, ClusterState}, host::item::Item, name::NodeKey};
 use runtime::{
     diagnostics::HostError,
     executor::{Ensure, Next, Retry, Work},
@@ -115,6 +108,11 @@ struct ClusterWork<'a> {
 }
 
 impl<'a> ClusterWork<'a> {
+    /// The state at the latest observation.
+    fn state(&self) -> ClusterState<'a> {
+        ClusterState::new(self.desired, &held(&self.last))
+    }
+
     fn new(job: &'a Job<'_, Desired>, desired: &'a Desired, run: Run, observed: &Observed) -> Self {
         let work = Self {
             config: Config::of(job.config),

@@ -21,7 +21,7 @@ impl ClusterWork<'_> {
                 control(self.hosts, key, &owner, &unit, Verb::Stop, true).await?;
                 held(&self.stopped_together).insert(key.clone());
             }
-            let items = written_with_proxy(self.desired, &held(&self.last), key);
+            let items = written_with_proxy(&self.state(), key);
             self.write_with_note(key, Note::NeedsRestart, self.request(items))
                 .await?;
             control(self.hosts, key, &owner, &unit, Verb::Start, false).await

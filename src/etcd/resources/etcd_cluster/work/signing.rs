@@ -40,7 +40,8 @@ pub(super) async fn verify_served(
     });
     for (key, shown) in try_join_all(shown).await? {
         let shown = shown.into_iter().collect();
-        if let Some(port) = cluster::stale_port(desired, observed, key, &shown) {
+        let state = cluster::ClusterState::new(desired, observed);
+        if let Some(port) = cluster::stale_port(&state, key, &shown) {
             let unit = names::unit(&desired.name, key);
             return Err(HostError::refused(
                 format!(

@@ -8,7 +8,8 @@ use host::proto::{
     control_unit_request::Verb,
 };
 use planner::{
-    etcd_cluster::{self as cluster, Credentials, InitialState, Note, Origin, Pair, names},
+    etcd_cluster as cluster,
+    etcd_cluster::{ClusterState, Credentials, InitialState, Note, Origin, Pair, names},
     host::item::Item,
     name::NodeKey,
     observation::facts::HostFacts,
@@ -27,7 +28,7 @@ impl ClusterWork<'_> {
     /// block its migration fails here.
     pub(super) async fn keep_certificates(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let host = held(&self.last).host(key).cloned().unwrap_or_default();
-        let known = Origin::of_copies(self.desired, &held(&self.last), key);
+        let known = Origin::of_copies(&self.state(), key);
         let mut origin = known.map_or_else(|| Origin::find(self.desired, key, &host), Ok)?;
         let noted = held(&self.last).origin(key).map(|noted| noted.client);
         if origin.is_untouched && noted.as_ref() != Some(&origin.client) {
@@ -36,7 +37,7 @@ impl ClusterWork<'_> {
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         self.ensure(key, cluster::before_takeover(self.desired))
             .await?;
-        let needs_copies = cluster::needs_copies(self.desired, &held(&self.last), key, &origin);
+        let needs_copies = cluster::needs_copies(&self.state(), key, &origin);
         if needs_copies {
             self.request_takeover(key, &origin, false).await?;
         }
@@ -70,7 +71,9 @@ impl ClusterWork<'_> {
             .keys()
             .filter(|key| observed.host(key).is_some());
         let queries = keys.map(|key| {
-            let paths = cluster::server_certificates(self.desired, &observed, key).into_iter();
+            let paths =
+                cluster::server_certificates(&ClusterState::new(self.desired, &observed), key)
+                    .into_iter();
             let certificates = paths.map(|path| CertificateQuery {
                 path,
                 ..CertificateQuery::default()

@@ -8,13 +8,13 @@ use planner::{
 };
 use runtime::diagnostics::HostError;
 
-use super::{ClusterWork, held};
+use super::ClusterWork;
 use crate::remote::requests;
 
 impl ClusterWork<'_> {
     /// The host must already have the member's user.
     pub(super) async fn ensure_token_key(&self, key: &NodeKey) -> Result<(), HostError> {
-        let action = token_key_action(self.desired, &held(&self.last), key);
+        let action = token_key_action(&self.state(), key);
         match action {
             TokenKeyAction::Keep => Ok(()),
             TokenKeyAction::CopyFrom(source) => self.copy_token_key(key, &source).await,

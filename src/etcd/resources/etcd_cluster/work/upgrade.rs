@@ -92,7 +92,7 @@ impl ClusterWork<'_> {
     /// Stores a snapshot on a node's host, taken from the least busy healthy member.
     pub(super) async fn keep_snapshot(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let desired = self.desired;
-        let checks = cluster::v2_checks(desired, &held(&self.last));
+        let checks = cluster::v2_checks(&self.state());
         try_join_all(
             checks
                 .into_iter()

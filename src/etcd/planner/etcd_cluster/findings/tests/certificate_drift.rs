@@ -3,6 +3,7 @@
 use expect_test::expect;
 
 use super::*;
+use crate::observation::observed::Observed;
 
 #[test]
 fn reports_a_failing_renewal_within_hours() {

@@ -3,6 +3,7 @@
 use expect_test::expect;
 
 use super::*;
+use crate::observation::observed::Observed;
 
 #[test]
 fn finds_inaccessible_binaries_and_directories() {

@@ -6,7 +6,8 @@ use expect_test::{Expect, expect};
 use super::*;
 use crate::{
     etcd_cluster::{
-        findings::drift::drift as sentences,
+        change::Desired,
+        findings::drift,
         fixture::{
             NOW_MS, desired, edit, file_mut, host_mut, key, lose, lose_data, observed, planned,
             relist, rewrite, silence, stop, unit_mut, unlist, without_quorum,
@@ -19,6 +20,10 @@ use crate::{
     },
     release::checksums::Archives,
 };
+
+fn sentences(desired: &Desired, observed: &Observed) -> Vec<String> {
+    drift::drift(&ClusterState::new(desired, observed))
+}
 
 const CONFIGURATION: &str = "/etc/etcd/etcd-k8s-2-conf.yaml";
 const UNIT: &str = "/etc/systemd/system/etcd-k8s-2.service";

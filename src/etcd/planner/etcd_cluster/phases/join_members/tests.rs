@@ -1,9 +1,15 @@
 use expect_test::{Expect, expect};
 
 use super::*;
-use crate::etcd_cluster::fixture::{
-    bare, desired, edit, etcd_mut, host_mut, id, key, lose, lose_data, observed, planned, relist,
-    stop, unit_mut, unlist,
+use crate::{
+    etcd_cluster::{
+        fixture::{
+            bare, desired, edit, etcd_mut, host_mut, id, key, lose, lose_data, observed, planned,
+            relist, stop, unit_mut, unlist,
+        },
+        state::cluster::ClusterState,
+    },
+    observation::observed::Observed,
 };
 
 fn check(members: usize, change: impl Fn(&Desired, &mut Observed), expected: &Expect) {
@@ -238,15 +244,18 @@ fn a_learner_that_lost_its_data_is_replaced_too() {
 fn a_node_without_data_is_observed_a_second_time() {
     let desired = desired(3);
     let mut facts = observed(&desired);
-    assert!(without_data(&desired, &facts).is_empty());
+    assert!(without_data(&ClusterState::new(&desired, &facts)).is_empty());
     // The member is listed by name but has no files, so it may have started between two observations.
     lose_data(&desired, &mut facts, "2");
     learner(&mut facts, "2", true);
-    assert_eq!(without_data(&desired, &facts), [&key("2")]);
+    assert_eq!(
+        without_data(&ClusterState::new(&desired, &facts)),
+        [&key("2")]
+    );
     learner(&mut facts, "2", false);
-    assert!(without_data(&desired, &facts).is_empty());
+    assert!(without_data(&ClusterState::new(&desired, &facts)).is_empty());
     lose(&mut facts, "2");
-    assert!(without_data(&desired, &facts).is_empty());
+    assert!(without_data(&ClusterState::new(&desired, &facts)).is_empty());
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::{
         phases::draft::{Draft, Flow},
         state::{
             cluster::ClusterState,
-            membership::{Standing, old_members},
+            membership::Standing,
             old_cluster::{has_joined, is_removal_started, join_obstacle},
             safety::{check_member_list_known, check_single_leader},
             status::status,
@@ -31,7 +31,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     }
     // The hosts query the old members with the certificates that earlier steps issue.
     if plan.is_empty() {
-        match join_obstacle(state.desired, &state.observed) {
+        match join_obstacle(state) {
             Some(why) => plan.block(Blocker::CannotMigrate { why }),
             None => plan.extend(
                 state
@@ -48,8 +48,8 @@ pub(crate) fn remove_old_members(state: &ClusterState<'_>, plan: &mut Draft<'_>)
     if !state.desired.change.is_cutover {
         return;
     }
-    let mut old = old_members(state.desired, &state.observed);
-    let is_finished = state.observed.members().is_some() && old.is_empty();
+    let mut old = state.old_members();
+    let is_finished = state.members().is_some() && old.is_empty();
     if is_finished {
         return;
     }
@@ -58,7 +58,7 @@ pub(crate) fn remove_old_members(state: &ClusterState<'_>, plan: &mut Draft<'_>)
     }
     // Learners and dead members first, so that the healthy share of the voters never drops early.
     old.sort_by_key(|member| {
-        let is_serving = state.observed.serving_old_member(member.id).is_some();
+        let is_serving = state.serving_old_member(member.id).is_some();
         (!member.is_learner, is_serving, member.id)
     });
     for member in old {
@@ -70,12 +70,12 @@ pub(crate) fn remove_old_members(state: &ClusterState<'_>, plan: &mut Draft<'_>)
 /// The first removal ends the chance of a rollback, so it needs every new member. Later ones need a quorum of them.
 fn check_cutover(state: &ClusterState<'_>) -> Result<(), String> {
     check_agreement(state)?;
-    if !has_joined(state.desired, &state.observed) {
+    if !has_joined(state) {
         return Err("not all nodes have joined, so the clients cannot have moved".to_owned());
     }
     let nodes = state.desired.nodes.len();
     let serving = state.nodes().filter(|key| state.voters().serves(key));
-    let needed = if is_removal_started(state.desired, &state.observed) {
+    let needed = if is_removal_started(state) {
         Quorum::of(nodes).size()
     } else {
         nodes
@@ -83,7 +83,7 @@ fn check_cutover(state: &ClusterState<'_>) -> Result<(), String> {
     if serving.count() < needed {
         return Err(format!(
             "{needed} of the {nodes} new members must be healthy voters ({})",
-            status(state.desired, &state.observed)
+            status(state)
         ));
     }
     Ok(())
@@ -109,7 +109,7 @@ pub(crate) fn withdraw(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
         Standing::Absent | Standing::Unknown => None,
     };
     let mut listed: Vec<(&NodeKey, &MemberFact)> = state.nodes().filter_map(entry).collect();
-    let is_known = state.observed.members().is_some();
+    let is_known = state.members().is_some();
     if listed.is_empty() && (is_known || is_uninstalled(state)) {
         return Flow::Stop;
     }
@@ -117,7 +117,7 @@ pub(crate) fn withdraw(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
         return plan.stop_if([Blocker::CannotWithdraw { why }]);
     }
     listed.sort_by_key(|(key, member)| {
-        let leads = state.observed.leads(key);
+        let leads = state.leads(key);
         (!member.is_learner, state.is_healthy(key), leads, *key)
     });
     plan.extend(listed.into_iter().map(|(key, member)| Step::RemoveMember {
@@ -131,15 +131,14 @@ pub(crate) fn withdraw(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
 /// Whether an interrupted destroy has emptied all reachable hosts, and those are a majority. It does that only after the
 /// withdrawal, and such hosts cannot query the old members.
 fn is_uninstalled(state: &ClusterState<'_>) -> bool {
-    let mut hosts = state.nodes().filter_map(|key| state.observed.host(key));
+    let mut hosts = state.nodes().filter_map(|key| state.host(key));
     Quorum::of(state.desired.nodes.len()).is_met_by(hosts.clone().count())
         && hosts.all(|host| host.owner.is_none())
 }
 
 fn check_withdrawal(state: &ClusterState<'_>) -> Result<(), String> {
-    let (desired, observed) = (state.desired, &*state.observed);
     check_agreement(state)?;
-    if is_removal_started(desired, observed) {
+    if is_removal_started(state) {
         return Err(
             "the member list has fewer old members than join_endpoints has URLs, so their removal \
              is in progress. Set clients_moved = true and apply to finish the migration. If you removed \
@@ -147,10 +146,10 @@ fn check_withdrawal(state: &ClusterState<'_>) -> Result<(), String> {
                 .to_owned(),
         );
     }
-    let mut old = old_members(desired, observed);
+    let mut old = state.old_members();
     old.retain(|member| !member.is_learner);
     let quorum = Quorum::of(old.len());
-    old.retain(|member| observed.serving_old_member(member.id).is_some());
+    old.retain(|member| state.serving_old_member(member.id).is_some());
     if !quorum.is_met_by(old.len()) {
         return Err(format!(
             "{} of the {} old members are healthy, and on their own they need {}. Repair them first",
@@ -163,11 +162,11 @@ fn check_withdrawal(state: &ClusterState<'_>) -> Result<(), String> {
 }
 
 fn check_agreement(state: &ClusterState<'_>) -> Result<(), String> {
-    if state.observed.members().is_none() {
+    if state.members().is_none() {
         return Err(format!(
             "no member with quorum returned the member list ({}). The quorum counts both old and \
              new members, so start those that are down",
-            status(state.desired, &state.observed)
+            status(state)
         ));
     }
     check_member_list_known(state)

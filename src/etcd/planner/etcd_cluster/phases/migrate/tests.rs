@@ -19,6 +19,7 @@ use crate::{
             install::{self, spare_old_directory},
         },
         spec::config::Config,
+        state::cluster::ClusterState,
         step::{Removal, Step},
     },
     lifecycle::on_hosts::OnHosts as _,
@@ -234,9 +235,9 @@ fn versions_and_authentication_decide_whether_a_cluster_is_joined() {
 
 #[test]
 fn plans_warn_of_auth_status_until_no_old_member_can_run_3_4() {
-    let warns = |check: fn(&Desired, &Observed, &mut Problems), observed: &Observed| {
+    let warns = |check: fn(&ClusterState<'_>, &mut Problems), observed: &Observed| {
         let mut problems = Problems::default();
-        check(&joining(), observed, &mut problems);
+        check(&ClusterState::new(&joining(), observed), &mut problems);
         problems
             .0
             .iter()
@@ -346,14 +347,14 @@ fn the_confirmation_is_refused_until_all_nodes_have_joined() {
     unlist(&mut by_hand, |id| id == OLD[0]);
     for observed in [prepared(true), partly, by_hand] {
         let mut found = Problems::default();
-        warn(&joining(), &observed, &mut found);
+        warn(&ClusterState::new(&joining(), &observed), &mut found);
         assert!(found.0[0].summary.ends_with("nodes to join"), "{found:?}");
-        check_confirmation(&cutover(), &observed, &mut found);
+        check_confirmation(&ClusterState::new(&cutover(), &observed), &mut found);
         assert!(found.has_errors());
         assert!(!planned(&cutover(), &observed).contains("remove old member"));
     }
     let mut found = Problems::default();
-    check_confirmation(&cutover(), &joined(), &mut found);
+    check_confirmation(&ClusterState::new(&cutover(), &joined()), &mut found);
     let other = cutover().with(|next| next.migration.endpoints.truncate(2));
     check_change(&joining(), &other, &mut found);
     assert_eq!(
@@ -485,7 +486,11 @@ fn files_name_the_old_members_and_never_allow_a_bootstrap() {
     });
     let (tls, node) = (joining(), key("1"));
     let rendered = [
-        files_to_join(&tls, &joined(), &node, &tls.nodes[&node]),
+        files_to_join(
+            &ClusterState::new(&tls, &joined()),
+            &node,
+            &tls.nodes[&node],
+        ),
         files(
             &plaintext,
             &node,
@@ -557,7 +562,7 @@ fn the_stages_cannot_be_skipped_or_reversed() {
     host.files
         .insert(format!("{}/member", names::HOME), FileFact::default());
     observed.hosts.insert(key("1"), Fact::Known(host));
-    check_creation(&finished, &observed, &mut found);
+    check_creation(&ClusterState::new(&finished, &observed), &mut found);
     expect![[r#"
         An existing cluster cannot join another
         The migration is not finished

@@ -21,7 +21,7 @@ use crate::{
         spec::trust::Trust,
         state::{
             cluster::ClusterState,
-            membership::{label, unknown_members},
+            membership::label,
             permission::denied,
             safety::{check_single_leader, is_unavailable},
             unobserved::unobserved_hosts,
@@ -37,8 +37,8 @@ pub(crate) const TRANSITION: Transition = Transition {
 };
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
-fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    let desired = renewing(desired, progress.observed);
+fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
+    let desired = renewing(state);
     let verification = verification(&desired);
     let mut stages = vec![Stage::Perform(Task::Converge(Box::new(Target {
         desired,
@@ -66,8 +66,7 @@ pub fn remaining_after<'a>(desired: &'a Desired, completed: &[Step]) -> Cow<'a, 
 
 /// Stops an operation that would skip a member, or would put drift or an unfinished change into effect.
 pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
-    let (desired, observed) = (state.desired, &*state.observed);
-    let Some(operation) = desired.change.operation else {
+    let Some(operation) = state.desired.change.operation else {
         return Flow::Stop;
     };
     if let Some(why) = obstacle(state, operation) {
@@ -77,7 +76,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
         // Any member can commit it.
         return Flow::Continue;
     }
-    let mut blockers = unobserved_hosts(desired, observed);
+    let mut blockers = unobserved_hosts(state);
     for (key, found) in plan.findings().by_node() {
         let conflict = found
             .iter()
@@ -87,7 +86,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
             .map(describe)
             .or_else(|| is_other_version.then(|| "it runs another etcd version".to_owned()));
         blockers.extend(why.map(|why| Blocker::NeedsApply {
-            node: Location::of(desired, key),
+            node: Location::of(state.desired, key),
             why,
         }));
     }
@@ -101,37 +100,36 @@ fn describe(finding: &Finding) -> String {
 
 /// Why the cluster as a whole does not allow an operation.
 fn obstacle(state: &ClusterState<'_>, operation: Operation) -> Option<String> {
-    let (desired, observed) = (state.desired, &*state.observed);
     let because = |why: &str| Some(why.to_owned());
-    if state.nodes().any(|key| observed.origin(key).is_some()) {
+    if state.nodes().any(|key| state.origin(key).is_some()) {
         return because("another tool still runs members of the cluster; set `converge` and apply");
     }
     if !state.is_bootstrapped() {
         return because("no reachable host has a record that the cluster was created");
     }
-    if desired.is_migrating() {
+    if state.desired.is_migrating() {
         return because("the migration is unfinished; set `clients_moved` and apply");
     }
     if restore::is_pending(state) {
         return because("a restore is unfinished; apply to complete it");
     }
-    if operation == Operation::ReissueCertificates && desired.trust != Trust::Issuer {
+    if operation == Operation::ReissueCertificates && state.desired.trust != Trust::Issuer {
         return because(
             "members present the previous tool's certificates while `take_over` is set",
         );
     }
     if matches!(operation, Operation::Compact | Operation::Defragment)
-        && let Some([why, commands]) = denied(desired, observed)
+        && let Some([why, commands]) = denied(state)
     {
         return Some(format!(
             "{why}; as an etcd user with the root role, {commands}"
         ));
     }
     if operation != Operation::Compact {
-        let unknown = unknown_members(desired, observed).into_iter().next();
+        let unknown = state.unknown_members().into_iter().next();
         return unknown.map(|member| format!("{} is not a node of this cluster", label(member)));
     }
-    if is_unavailable(desired, observed) {
+    if is_unavailable(state) {
         return because("no member is known to have quorum");
     }
     check_single_leader(state).err().map(|why| why.to_string())
@@ -159,8 +157,7 @@ fn conflicts(
         | Remedy::WriteAndRestart
         | Remedy::Restart => operation != Operation::Defragment,
         Remedy::Issue(role) => {
-            operation == Operation::Restart
-                && !has_certificate(state.desired, &state.observed, key, role, Fitness::Accepted)
+            operation == Operation::Restart && !has_certificate(state, key, role, Fitness::Accepted)
         }
         Remedy::InstallTmpfilesRule
         | Remedy::Enable

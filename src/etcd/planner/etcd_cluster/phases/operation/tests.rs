@@ -10,6 +10,7 @@ use crate::{
         lint::lint,
         phases::plan::plan,
         plan::Plan,
+        state::cluster::ClusterState,
     },
     observation::observed::Observed,
 };
@@ -85,7 +86,7 @@ fn reissue_on_three() -> (Desired, Observed) {
 fn a_reissue_does_not_wait_for_an_unhealthy_member() {
     let (desired, mut facts) = reissue_on_three();
     silence(&mut facts, "2");
-    let plan = planned(&renewing(&desired, &facts), &facts);
+    let plan = planned(&renewing(&ClusterState::new(&desired, &facts)), &facts);
     assert_eq!(plan.lines().count(), 9, "{plan}");
     assert!(
         plan.lines().all(|step| step.starts_with("issue ")),

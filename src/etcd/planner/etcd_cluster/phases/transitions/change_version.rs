@@ -12,18 +12,22 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         phases::transitions::stage::{Halt, Progress, Stage, Target, Task},
-        state::{safety::is_unavailable, unobserved::why_unobserved, versions::running},
+        state::{cluster::ClusterState, safety::is_unavailable, unobserved::why_unobserved},
     },
-    observation::{facts::EtcdFact, observed::Observed},
+    observation::facts::EtcdFact,
     release::version::{self, Line},
 };
 
 /// One stage for each version hop. A hop begins when the cluster has settled on the version before it.
-pub(crate) fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+pub(crate) fn stages(
+    progress: &Progress<'_>,
+    state: &ClusterState<'_>,
+) -> Result<Vec<Stage>, Halt> {
+    let desired = state.desired;
     let path = if progress.is_creation {
         vec![desired.version.clone()]
     } else {
-        version_path(desired, progress.observed).map_err(Halt::NoVersionPath)?
+        version_path(state).map_err(Halt::NoVersionPath)?
     };
     let converge = |version: &Version, awaits: Option<&Version>, hop_of: Option<&Desired>| {
         Stage::Perform(Task::Converge(Box::new(Target {
@@ -43,7 +47,7 @@ pub(crate) fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<S
         stages.push(converge(version, previous, Some(desired)));
         previous = Some(version);
     }
-    if changes_minor(desired, progress.observed) {
+    if changes_minor(state) {
         stages.push(converge(&desired.version, previous, None));
     }
     Ok(stages)
@@ -64,16 +68,11 @@ const LAST_MINOR_READING_V2_LOG: u64 = 6;
 ///
 /// # Errors
 /// The desired version cannot be reached, or not now.
-pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Version>, Problem> {
-    let configured = &desired.version;
+pub fn version_path(state: &ClusterState<'_>) -> Result<Vec<Version>, Problem> {
+    let configured = &state.desired.version;
     // The previous tool controls the version of adopted members.
-    let keys = desired
-        .nodes
-        .keys()
-        .filter(|key| observed.origin(key).is_none());
-    let running: BTreeSet<Version> = keys
-        .filter_map(|key| running(desired, observed, key))
-        .collect();
+    let keys = state.nodes().filter(|key| state.origin(key).is_none());
+    let running: BTreeSet<Version> = keys.filter_map(|key| state.version(key)).collect();
     let (Some(lowest), Some(highest)) = (running.first(), running.last()) else {
         return Ok(vec![configured.clone()]);
     };
@@ -81,24 +80,21 @@ pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Versio
         let mut path = down(highest, configured);
         // A downgrade can be enabled only when all members are present. Until then, a joining member must run the same
         // version as the others.
-        if !is_whole(desired, observed) && !has_format_of(desired, observed, &path[0]) {
+        if !is_whole(state) && !has_format_of(state, &path[0]) {
             path.insert(0, highest.clone());
         }
         path
     } else {
         let mut path = up(lowest, highest, configured);
         // Only a serving member can provide the snapshot that a rollback needs.
-        if path[0].minor > highest.minor
-            && is_unavailable(desired, observed)
-            && !desired.gets_backup()
-        {
+        if path[0].minor > highest.minor && is_unavailable(state) && !state.desired.gets_backup() {
             path.insert(0, highest.clone());
         }
         path
     };
     if highest.minor != configured.minor || lowest.minor != configured.minor {
-        let mut keys = desired.nodes.keys();
-        if let Some(why) = keys.find_map(|key| why_unobserved(desired, observed, key)) {
+        let mut keys = state.nodes();
+        if let Some(why) = keys.find_map(|key| why_unobserved(state, key)) {
             return Err(Problem::refusal(
                 format!("{why}, and the minor version changes only when all members are ready"),
                 "bring that host back first.",
@@ -108,14 +104,14 @@ pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Versio
     Ok(path)
 }
 
-fn is_whole(desired: &Desired, observed: &Observed) -> bool {
-    desired.nodes.keys().all(|key| observed.is_healthy(key))
+fn is_whole(state: &ClusterState<'_>) -> bool {
+    state.nodes().all(|key| state.is_healthy(key))
 }
 
 /// Whether this version can read the members' data: one of them runs it or an older one, or the downgrade to it has
 /// taken effect. A refresh and the following apply must get the same result.
-fn has_format_of(desired: &Desired, observed: &Observed, next: &Version) -> bool {
-    let mut members = desired.nodes.keys().filter_map(|key| observed.member(key));
+fn has_format_of(state: &ClusterState<'_>, next: &Version) -> bool {
+    let mut members = state.nodes().filter_map(|key| state.member(key));
     // A downgrade that has not taken effect yet does not while a member is down.
     let line = format!("3.{}", next.minor);
     let is_downgraded = members.any(|etcd| {
@@ -123,11 +119,8 @@ fn has_format_of(desired: &Desired, observed: &Observed, next: &Version) -> bool
         target.is_some_and(|target| target.minor <= next.minor) && has_settled(etcd, &line)
     });
     // The unit of a node that has no data was never started.
-    let keys = desired
-        .nodes
-        .keys()
-        .filter(|key| observed.has_data(desired, key));
-    let mut versions = keys.filter_map(|key| running(desired, observed, key));
+    let keys = state.nodes().filter(|key| state.has_data(key));
+    let mut versions = keys.filter_map(|key| state.version(key));
     is_downgraded || versions.any(|version| version.minor <= next.minor)
 }
 
@@ -189,24 +182,23 @@ pub(crate) fn at_version(desired: &Desired, version: &Version) -> Desired {
 }
 
 /// Whether any member changes its minor version. The storage version then follows a few seconds later.
-fn changes_minor(desired: &Desired, observed: &Observed) -> bool {
-    let mut versions = desired
-        .nodes
-        .keys()
-        .filter_map(|key| running(desired, observed, key));
-    versions.any(|version| version.minor != desired.version.minor)
+fn changes_minor(state: &ClusterState<'_>) -> bool {
+    let mut versions = state.nodes().filter_map(|key| state.version(key));
+    versions.any(|version| version.minor != state.desired.version.minor)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_cluster::{
-        fixture::{
-            desired, etcd_mut, host, host_mut, key, lose, lose_data, observed, silence, stop,
+    use crate::{
+        etcd_cluster::{
+            fixture::{
+                desired, etcd_mut, host, host_mut, key, lose, lose_data, observed, silence, stop,
+            },
+            phases::{plan::plan, transitions::roll_back::rollback_version},
+            step::Step,
         },
-        phases::{plan::plan, transitions::roll_back::rollback_version},
-        state::versions::runs_another,
-        step::Step,
+        observation::observed::Observed,
     };
 
     fn version(text: &str) -> Version {
@@ -220,7 +212,7 @@ mod tests {
         for (node, running) in ["1", "2", "3"].into_iter().zip(running) {
             running.clone_into(&mut etcd_mut(&mut facts, node).version);
         }
-        let path = version_path(&configured, &facts)?.into_iter();
+        let path = version_path(&ClusterState::new(&configured, &facts))?.into_iter();
         Ok(path.map(|version| version.to_string()).collect())
     }
 
@@ -271,7 +263,10 @@ mod tests {
         let mut facts = observed(&at_version(&desired(3), &version("3.7.3")));
         silence(&mut facts, "3");
         let both = vec![version("3.7.3"), version("3.6.16")];
-        assert_eq!(version_path(&configured, &facts), Ok(both));
+        assert_eq!(
+            version_path(&ClusterState::new(&configured, &facts)),
+            Ok(both)
+        );
     }
 
     #[test]
@@ -308,17 +303,23 @@ mod tests {
     fn a_first_member_that_fails_to_start_is_rolled_back() {
         let configured = at_version(&desired(3), &version("3.6.16"));
         let mut facts = observed(&at_version(&desired(3), &version("3.5.35")));
-        assert_eq!(rollback_version(&configured, &facts), None);
+        assert_eq!(
+            rollback_version(&ClusterState::new(&configured, &facts)),
+            None
+        );
         let first = host(&configured, &key("1"));
         *host_mut(&mut facts, "1") = first;
         silence(&mut facts, "1");
         assert_eq!(
-            rollback_version(&configured, &facts),
+            rollback_version(&ClusterState::new(&configured, &facts)),
             Some(version("3.5.35"))
         );
         // If a second member already runs the new version, the version is not the cause.
         etcd_mut(&mut facts, "2").version = "3.6.16".to_owned();
-        assert_eq!(rollback_version(&configured, &facts), None);
+        assert_eq!(
+            rollback_version(&ClusterState::new(&configured, &facts)),
+            None
+        );
     }
 
     #[test]
@@ -347,16 +348,20 @@ mod tests {
     fn the_minor_version_does_not_change_while_a_host_is_unreachable() {
         let configured = at_version(&desired(3), &version("3.6.16"));
         let mut facts = observed(&desired(3));
-        assert!(version_path(&configured, &facts).is_ok());
+        assert!(version_path(&ClusterState::new(&configured, &facts)).is_ok());
         lose(&mut facts, "2");
-        let unreachable = version_path(&configured, &facts).expect_err("it may run anything");
+        let unreachable =
+            version_path(&ClusterState::new(&configured, &facts)).expect_err("it may run anything");
         assert!(
             unreachable
                 .cause
                 .starts_with("node 2 (10.0.1.12) is unreachable"),
             "{unreachable:?}"
         );
-        assert!(version_path(&desired(3), &facts).is_ok(), "the same line");
+        assert!(
+            version_path(&ClusterState::new(&desired(3), &facts)).is_ok(),
+            "the same line"
+        );
     }
 
     #[test]
@@ -390,7 +395,7 @@ mod tests {
         );
         // An unresponsive member counts with the version that its unit starts.
         silence(&mut facts, "3");
-        assert!(runs_another(&configured, &facts, &key("3")));
+        assert!(ClusterState::new(&configured, &facts).runs_other_version(&key("3")));
         // Nothing is left to do when all run it.
         assert_eq!(steps(&observed(&configured)), Vec::<String>::new());
     }
@@ -399,8 +404,12 @@ mod tests {
     fn a_cluster_that_is_down_starts_as_it_was_for_its_snapshot() {
         let mut facts = observed(&at_version(&desired(1), &version("3.5.33")));
         stop(&mut facts, "1");
-        let path_of =
-            |configured| version_path(&at_version(&desired(1), &version(configured)), &facts);
+        let path_of = |configured| {
+            version_path(&ClusterState::new(
+                &at_version(&desired(1), &version(configured)),
+                &facts,
+            ))
+        };
         assert_eq!(
             path_of("3.6.16"),
             Ok(["3.5.33", "3.6.16"].map(version).to_vec())
@@ -416,7 +425,7 @@ mod tests {
         *host_mut(&mut facts, "3") = host(&configured, &key("3"));
         lose_data(&configured, &mut facts, "3");
         assert_eq!(
-            version_path(&configured, &facts),
+            version_path(&ClusterState::new(&configured, &facts)),
             Ok(["3.7.3", "3.6.16"].map(version).to_vec())
         );
     }

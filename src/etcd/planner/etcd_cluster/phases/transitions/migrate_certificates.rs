@@ -13,10 +13,10 @@ use crate::{
         },
         render::install::prepared,
         spec::trust::{self, Trust},
+        state::cluster::ClusterState,
     },
     host::item::Item,
     name::NodeKey,
-    observation::observed::Observed,
 };
 
 pub(crate) const TRANSITION: Transition = Transition {
@@ -25,9 +25,10 @@ pub(crate) const TRANSITION: Transition = Transition {
 };
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
-fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
+    let desired = state.desired;
     let (mut stages, issuer) = (Vec::new(), &desired.issuer.name);
-    for next in stages_to_issuer(desired, progress.observed) {
+    for next in stages_to_issuer(state) {
         if next.trust == Trust::Both {
             stages.push(Stage::Note(format!(
                 "configure all members to present certificates from {issuer}"
@@ -40,9 +41,8 @@ fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
         }
         stages.push(Stage::decide(change_version::stages, &next));
     }
-    let obsolete = desired
-        .nodes
-        .keys()
+    let obsolete = state
+        .nodes()
         .map(|key| (key.clone(), clean_up(desired, key)));
     stages.push(Stage::Perform(Task::CleanUp(obsolete.collect())));
     Ok(stages)
@@ -50,10 +50,10 @@ fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
 
 /// The last stage rejects the former certificates, so no member may still present them.
 fn require_new_certificates(
-    progress: &Progress<'_>,
-    desired: &Desired,
+    _: &Progress<'_>,
+    state: &ClusterState<'_>,
 ) -> Result<Vec<Stage>, Halt> {
-    if stages_to_issuer(desired, progress.observed).len() > 1 {
+    if stages_to_issuer(state).len() > 1 {
         return Err(Halt::Blocked(Box::new(Blocker::CertificatesNotMigrated)));
     }
     Ok(Vec::new())
@@ -61,19 +61,19 @@ fn require_new_certificates(
 
 /// The configuration of each stage. First, all members present certificates from their CA and accept both kinds. Then
 /// they accept only those from their CA.
-pub(crate) fn stages_to_issuer(desired: &Desired, observed: &Observed) -> Vec<Desired> {
-    let configured = desired.with(|next| next.change.was_kept = false);
+pub(crate) fn stages_to_issuer(state: &ClusterState<'_>) -> Vec<Desired> {
+    let configured = state.desired.with(|next| next.change.was_kept = false);
     let both = configured.with(|next| next.trust = Trust::Both);
     let shows_own = |key: &NodeKey| {
-        let stem = desired.certificate_stem(key, Role::Peer.as_str());
-        let text = observed.configuration(desired, key);
+        let stem = state.desired.certificate_stem(key, Role::Peer.as_str());
+        let text = state.configuration(key);
         text.is_some_and(|text| {
             // etcd reads the file only when it starts. A restart that the last stage owes does not matter here.
-            let is_pending = text.contains(&both.trusted_path()) && requires_restart(observed, key);
+            let is_pending = text.contains(&both.trusted_path()) && requires_restart(state, key);
             text.contains(&stem) && !is_pending
         })
     };
-    if desired.nodes.keys().all(shows_own) {
+    if state.nodes().all(shows_own) {
         vec![configured]
     } else {
         vec![both, configured]

@@ -12,9 +12,9 @@ use crate::{
                 stage::{Halt, Progress, Stage, Transition},
             },
         },
+        state::cluster::ClusterState,
     },
     lifecycle::on_hosts::View,
-    observation::observed::Observed,
 };
 
 pub(crate) const TRANSITION: Transition = Transition {
@@ -23,8 +23,8 @@ pub(crate) const TRANSITION: Transition = Transition {
 };
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
-fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    let desired = &target(progress.view, desired, progress.observed);
+fn stages(progress: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
+    let desired = &target(progress.view, state);
     let mut stages = vec![Stage::decide(change_version::stages, desired)];
     stages.extend(verification(desired));
     if desired.change.has_new_roots {
@@ -34,18 +34,14 @@ fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
 }
 
 /// The desired cluster, with its former members and the certificates to replace.
-pub(crate) fn target(view: &View<Desired>, desired: &Desired, observed: &Observed) -> Desired {
-    with_former_health(renewing(desired, observed), &view.known)
+pub(crate) fn target(view: &View<Desired>, state: &ClusterState<'_>) -> Desired {
+    with_former_health(renewing(state), &view.known)
 }
 
 /// Links switch to the new roots only when the state does, so not while a host is unreachable.
-fn update_links(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    if desired
-        .nodes
-        .keys()
-        .any(|key| progress.observed.host(key).is_none())
-    {
+fn update_links(progress: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
+    if state.nodes().any(|key| state.host(key).is_none()) {
         return Ok(Vec::new());
     }
-    clean_up(progress, desired)
+    clean_up(progress, state)
 }

@@ -7,22 +7,24 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         phases::transitions::stage::{Stage, Task},
+        state::cluster::ClusterState,
     },
     name::NodeKey,
-    observation::{facts::Fact, observed::Observed},
 };
 
 /// The check that ends the apply, as the plan announces it.
 const VERIFICATION_STEP: &str = "verify that every member presents its new certificates";
 
 /// The configuration that marks the current certificates for replacement, if this change reissues them.
-pub(crate) fn renewing(desired: &Desired, observed: &Observed) -> Desired {
-    let hosts = observed.hosts.values().filter_map(Fact::known);
+pub(crate) fn renewing(state: &ClusterState<'_>) -> Desired {
+    let hosts = state.hosts();
     let certificates = hosts.flat_map(|host| host.certificates.values());
     let fingerprints = certificates
-        .filter(|fact| desired.change.is_renewed && !fact.fingerprint.is_empty())
+        .filter(|fact| state.desired.change.is_renewed && !fact.fingerprint.is_empty())
         .map(|fact| fact.fingerprint.clone());
-    desired.with(|next| next.change.replaced = fingerprints.collect())
+    state
+        .desired
+        .with(|next| next.change.replaced = fingerprints.collect())
 }
 
 /// The stages that end a change that has replaced certificates.
@@ -45,20 +47,19 @@ pub fn tls_ports(desired: &Desired, key: &NodeKey) -> [String; 2] {
 /// The first port at which the member of a node presents a replaced certificate, or none of those in its files. `shown`
 /// has the fingerprints by port.
 pub fn stale_port(
-    desired: &Desired,
-    observed: &Observed,
+    state: &ClusterState<'_>,
     key: &NodeKey,
     shown: &BTreeMap<String, String>,
 ) -> Option<String> {
     let is_current = |fingerprint: &String| {
-        let mut files = observed
+        let mut files = state
             .host(key)
             .into_iter()
             .flat_map(|host| host.certificates.values());
-        !desired.change.replaced.contains(fingerprint)
+        !state.desired.change.replaced.contains(fingerprint)
             && files.any(|file| file.fingerprint == *fingerprint)
     };
-    tls_ports(desired, key)
+    tls_ports(state.desired, key)
         .into_iter()
         .find(|port| !shown.get(port).is_some_and(is_current))
 }
@@ -72,6 +73,7 @@ mod tests {
             preflight::View,
         },
         lifecycle::on_hosts::OnHosts as _,
+        observation::observed::Observed,
     };
 
     #[test]
@@ -101,11 +103,17 @@ mod tests {
                 VERIFICATION_STEP
             ]
         );
-        let renewed = renewing(&configured, &facts);
+        let renewed = renewing(&ClusterState::new(&configured, &facts));
         leaves(&mut facts, " reissued");
         assert_eq!(planned(&renewed, &facts), "");
         // A trigger that is in the state has been applied.
         let same = configured.clone().succeeding(&configured);
-        assert_eq!(renewing(&same, &facts).change.replaced.len(), 0);
+        assert_eq!(
+            renewing(&ClusterState::new(&same, &facts))
+                .change
+                .replaced
+                .len(),
+            0
+        );
     }
 }

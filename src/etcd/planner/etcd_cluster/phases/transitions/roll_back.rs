@@ -17,11 +17,7 @@ use crate::{
             },
         },
         plan::Plan,
-        state::{
-            cluster::ClusterState,
-            versions::{running, runs_another},
-            voters::tolerance,
-        },
+        state::{cluster::ClusterState, voters::tolerance},
         step::Step,
     },
     name::NodeKey,
@@ -58,18 +54,21 @@ fn observe_then(decision: Decision, observed_as: &Desired, desired: &Desired) ->
     ]
 }
 
-fn remove_new_learner(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    let steps = roll_back_join(desired, progress.observed, &progress.view.joining)
+fn remove_new_learner(
+    progress: &Progress<'_>,
+    state: &ClusterState<'_>,
+) -> Result<Vec<Stage>, Halt> {
+    let steps = roll_back_join(state.desired, progress.observed, &progress.view.joining)
         .map_err(Halt::Refused)?;
     Ok(vec![Stage::Perform(Task::Run(
-        Box::new(desired.clone()),
+        Box::new(state.desired.clone()),
         steps,
     ))])
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
-fn restore_version(progress: &Progress<'_>, hop: &Desired) -> Result<Vec<Stage>, Halt> {
-    let Some(former) = rollback_version(hop, progress.observed) else {
+fn restore_version(progress: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
+    let Some(former) = rollback_version(state) else {
         return Ok(Vec::new());
     };
     // Options that were added with the version are reverted with it.
@@ -77,8 +76,8 @@ fn restore_version(progress: &Progress<'_>, hop: &Desired) -> Result<Vec<Stage>,
         .view
         .before
         .as_ref()
-        .filter(|before| before.version == former && before.nodes == hop.nodes);
-    let configured = hop.with(|next| {
+        .filter(|before| before.version == former && before.nodes == state.desired.nodes);
+    let configured = state.desired.with(|next| {
         next.version = next
             .change
             .final_version
@@ -87,10 +86,7 @@ fn restore_version(progress: &Progress<'_>, hop: &Desired) -> Result<Vec<Stage>,
     });
     let desired = at_version(before.unwrap_or(&configured), &former);
     // Consent to the upgrade of a member covers its rollback.
-    let failed = desired
-        .nodes
-        .keys()
-        .filter(|key| !progress.observed.is_healthy(key));
+    let failed = desired.nodes.keys().filter(|key| !state.is_healthy(key));
     let restarts = failed.flat_map(|key| {
         [Some(former.to_string()), None].map(|version| Step::RestartMember {
             node: key.clone(),
@@ -109,18 +105,18 @@ fn restore_version(progress: &Progress<'_>, hop: &Desired) -> Result<Vec<Stage>,
 }
 
 /// The version to roll a member back to if it failed to start with a new one, while all others still run the old one.
-pub(crate) fn rollback_version(desired: &Desired, observed: &Observed) -> Option<Version> {
-    let keys = desired.nodes.keys();
+pub(crate) fn rollback_version(state: &ClusterState<'_>) -> Option<Version> {
+    let keys = state.nodes();
     let (healthy, sick): (Vec<&NodeKey>, Vec<&NodeKey>) =
-        keys.partition(|key| observed.is_healthy(key));
+        keys.partition(|key| state.is_healthy(key));
     let [sick] = sick.as_slice() else { return None };
     let others: BTreeSet<Version> = healthy
         .iter()
-        .filter_map(|key| running(desired, observed, key))
+        .filter_map(|key| state.version(key))
         .collect();
     let former = others.first()?.clone();
-    let is_canary = others.len() == 1 && former != desired.version;
-    (is_canary && !runs_another(desired, observed, sick)).then_some(former)
+    let is_canary = others.len() == 1 && former != state.desired.version;
+    (is_canary && !state.runs_other_version(sick)).then_some(former)
 }
 
 /// The steps that roll back the join of one of the `joining` nodes after a failed change; empty if none is a learner.

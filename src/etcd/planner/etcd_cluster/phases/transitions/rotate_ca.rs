@@ -21,7 +21,6 @@ use crate::{
     etcd_cluster::{
         blocker::Blocker,
         change::{Desired, ca_rotation::Overlap},
-        names,
         phases::{
             detect_split_brain::before_full_restart,
             transitions::{
@@ -30,14 +29,10 @@ use crate::{
             },
         },
         render::install::prepared,
-        state::membership::{Standing, standing},
+        state::{cluster::ClusterState, membership::Standing},
     },
     host::item::Item,
     name::NodeKey,
-    observation::{
-        facts::{Fact, UnitFact},
-        observed::Observed,
-    },
 };
 
 pub(crate) const TRANSITION: Transition = Transition {
@@ -46,8 +41,9 @@ pub(crate) const TRANSITION: Transition = Transition {
 };
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
-fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    let first = configurations(desired, progress.observed).swap_remove(0);
+fn stages(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
+    let desired = state.desired;
+    let first = configurations(state).swap_remove(0);
     let mut stages = Vec::new();
     if let Some(overlap) = &first.change.overlap {
         // A client that trusts both CAs can query every member, and the remaining stages depend on the answers.
@@ -58,7 +54,7 @@ fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
         ]);
     } else if let Some(former) = &desired.change.former_issuer
         && first.restarts_together()
-        && !trusts_only_next(desired, progress.observed)
+        && !trusts_only_next(state)
     {
         // The members may still be serving, which only a client of the former CA can find out.
         let as_before = first.with(|next| next.issuer = former.clone());
@@ -76,37 +72,31 @@ fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
     Ok(stages)
 }
 
-fn refuse_split_brain(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    before_full_restart(desired, progress.observed).map_or_else(
+fn refuse_split_brain(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
+    before_full_restart(state).map_or_else(
         || Ok(Vec::new()),
         |blocker| Err(Halt::Blocked(Box::new(blocker))),
     )
 }
 
-fn refuse_cutting_off(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    check_unreachable_members(desired, progress.observed)
+fn refuse_cutting_off(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
+    check_unreachable_members(state)
         .map_or_else(|| Ok(Vec::new()), |refusal| Err(Halt::Refused(refusal)))
 }
 
 /// Running members reject the new certificates, so the outage begins with steps that need no consent by themselves.
 fn require_announced_outage(
     progress: &Progress<'_>,
-    desired: &Desired,
+    state: &ClusterState<'_>,
 ) -> Result<Vec<Stage>, Halt> {
-    let observed = progress.observed;
-    let runs = |key: &NodeKey| {
-        let unit = observed
-            .host(key)
-            .and_then(|host| host.units.get(&names::unit(&desired.name, key)));
-        unit.is_some_and(UnitFact::is_up) && observed.has_data(desired, key)
-    };
+    let runs = |key: &NodeKey| state.is_up(key) && state.has_data(key);
     let is_unannounced = progress
         .consent
         .is_some_and(|consent| consent.grant(&Disruption::RestartAll).is_none());
     if is_unannounced
-        && configurations(desired, observed)[0].restarts_together()
-        && !trusts_only_next(desired, observed)
-        && desired.nodes.keys().any(runs)
+        && configurations(state)[0].restarts_together()
+        && !trusts_only_next(state)
+        && state.nodes().any(runs)
     {
         return Err(Halt::Refused(Problem::refusal(
             "the cluster changed since the plan, which announced no outage: too few members have usable certificates to \
@@ -118,16 +108,17 @@ fn require_announced_outage(
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
-fn rotate(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    let (observed, issuer) = (progress.observed, &desired.issuer.name);
+fn rotate(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
+    let desired = state.desired;
+    let issuer = &desired.issuer.name;
     let skip = |key| {
         let label = desired.label(key);
         Stage::Note(format!(
             "skip {label}, which is unreachable: it gets certificates from {issuer} when it is back"
         ))
     };
-    let mut stages: Vec<Stage> = unreachable_nodes(desired, observed).map(skip).collect();
-    for (index, next) in configurations(desired, observed).into_iter().enumerate() {
+    let mut stages: Vec<Stage> = unreachable_nodes(state).map(skip).collect();
+    for (index, next) in configurations(state).into_iter().enumerate() {
         if let Some(overlap) = next.change.overlap.as_ref().filter(|_| index > 0) {
             stages.push(Stage::decide(require_both_roots, desired));
             // A host may have become reachable since the previous stage.
@@ -135,7 +126,7 @@ fn rotate(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
                 overlap.clone(),
             ))));
         }
-        stages.extend(purpose(&next, observed).map(Stage::Note));
+        stages.extend(purpose(&state.towards(&next)).map(Stage::Note));
         stages.push(Stage::decide(change_version::stages, &next));
         if next.issuer == desired.issuer {
             // Before any member stops trusting the former CA.
@@ -146,7 +137,8 @@ fn rotate(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
 }
 
 /// What a stage achieves. The step that restarts all members at once explains itself.
-fn purpose(stage: &Desired, observed: &Observed) -> Option<String> {
+fn purpose(state: &ClusterState<'_>) -> Option<String> {
+    let stage = state.desired;
     let issuer = &stage.issuer.name;
     Some(match &stage.change.overlap {
         Some(Overlap { former, next }) if stage.is_leaving_its_ca() => {
@@ -159,22 +151,23 @@ fn purpose(stage: &Desired, observed: &Observed) -> Option<String> {
         None if stage.trusted_roots.is_set() => {
             format!("reissue all certificates from {issuer}, which the members already trust")
         }
-        None if stage.restarts_together() && !trusts_only_next(stage, observed) => return None,
+        None if stage.restarts_together() && !trusts_only_next(state) => return None,
         None => format!("configure all members to trust only {issuer}"),
     })
 }
 
 /// Whether members may be serving although the refresh could not query them: it uses the root of the former CA, and they
 /// may present certificates from the next one already.
-pub(crate) fn may_hide_members(stage: &Desired, observed: &Observed) -> bool {
+pub(crate) fn may_hide_members(state: &ClusterState<'_>) -> bool {
+    let stage = state.desired;
     stage.change.exceptions.is_some()
         && !stage.is_leaving_its_ca()
-        && (!stage.restarts_together() || trusts_only_next(stage, observed))
+        && (!stage.restarts_together() || trusts_only_next(state))
 }
 
 /// No member gets a certificate from the next CA while another one would reject it.
-fn require_both_roots(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    if configurations(desired, progress.observed)[0].is_leaving_its_ca() {
+fn require_both_roots(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
+    if configurations(state)[0].is_leaving_its_ca() {
         return Err(Halt::Blocked(Box::new(Blocker::BothRootsNotTrusted)));
     }
     Ok(Vec::new())
@@ -182,31 +175,28 @@ fn require_both_roots(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<
 
 /// Points the links to the roots that members trust now, and removes the files of a former CA.
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
-pub(crate) fn clean_up(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+pub(crate) fn clean_up(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt> {
     let items = |key: &NodeKey| {
         // Links do not need the text of the root.
-        let mut items = prepared(desired, key, "");
+        let mut items = prepared(state.desired, key, "");
         items.retain(|item| matches!(item, Item::Link { .. }));
-        items.extend(left_behind(desired));
+        items.extend(left_behind(state.desired));
         (key.clone(), items)
     };
-    let answering = desired
-        .nodes
-        .keys()
-        .filter(|key| progress.observed.host(key).is_some());
+    let answering = state.nodes().filter(|key| state.host(key).is_some());
     Ok(vec![Stage::Perform(Task::CleanUp(
         answering.map(items).collect(),
     ))])
 }
 
 /// Refuses to skip an unreachable host whose member is still serving, because the other members would reject it.
-fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<Problem> {
-    let hosts = observed.hosts.values().filter_map(Fact::known);
-    let remote: BTreeSet<u64> = hosts
+fn check_unreachable_members(state: &ClusterState<'_>) -> Option<Problem> {
+    let remote: BTreeSet<u64> = state
+        .hosts()
         .flat_map(|host| &host.healthy_remote_voters | &host.leaderless_remote_voters)
         .collect();
-    let mut unresponsive = unreachable_nodes(desired, observed);
-    let key = unresponsive.find(|key| match standing(desired, observed, key) {
+    let mut unresponsive = unreachable_nodes(state);
+    let key = unresponsive.find(|key| match state.standing(key) {
         Standing::Voter(member) | Standing::Learner(member) => remote.contains(&member.id),
         Standing::Absent | Standing::Unknown => false,
     })?;
@@ -214,7 +204,7 @@ fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<P
         format!(
             "the member on {} is serving, but its host is unreachable from this machine: the \
              other members would reject it",
-            desired.label(key)
+            state.desired.label(key)
         ),
         "restore SSH access to that host, or remove the node from `nodes` in a separate apply.",
     ))

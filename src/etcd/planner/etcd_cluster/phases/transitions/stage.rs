@@ -10,6 +10,7 @@ use crate::{
     etcd_cluster::{
         blocker::Blocker,
         change::{Desired, ca_rotation::Overlap},
+        state::cluster::ClusterState,
         step::Step,
     },
     host::item::Item,
@@ -25,7 +26,7 @@ pub(crate) struct Transition {
 }
 
 /// Decides the next stages towards a configuration, given the latest observation.
-pub(crate) type Decision = fn(&Progress<'_>, &Desired) -> Result<Vec<Stage>, Halt>;
+pub(crate) type Decision = fn(&Progress<'_>, &ClusterState<'_>) -> Result<Vec<Stage>, Halt>;
 
 /// The stages that undo a part of a failed task, if any.
 pub(crate) type Rollback = fn(&Progress<'_>, &Target, Failure) -> Vec<Stage>;
@@ -34,6 +35,7 @@ pub(crate) type Rollback = fn(&Progress<'_>, &Target, Failure) -> Vec<Stage>;
 pub(crate) struct Progress<'a> {
     /// What was known when the apply began.
     pub(crate) view: &'a View<Desired>,
+    /// The latest observation, for the linter. Decisions read the state that is derived from it.
     pub(crate) observed: &'a Observed,
     pub(crate) is_creation: bool,
     /// What the plan announced; `None` in a preview and in a creation.
@@ -71,10 +73,12 @@ impl Stages {
             match self.0.pop_front()? {
                 Stage::Perform(task) => return Some(Next::Task(task)),
                 Stage::Note(line) => return Some(Next::Note(line)),
-                Stage::Decide(decision, desired) => match decision(progress, &desired) {
-                    Ok(stages) => self.0 = stages.into_iter().chain(self.0.drain(..)).collect(),
-                    Err(halt) => return Some(Next::Halt(halt)),
-                },
+                Stage::Decide(decision, desired) => {
+                    match decision(progress, &ClusterState::new(&desired, progress.observed)) {
+                        Ok(stages) => self.0 = stages.into_iter().chain(self.0.drain(..)).collect(),
+                        Err(halt) => return Some(Next::Halt(halt)),
+                    }
+                }
             }
         }
     }

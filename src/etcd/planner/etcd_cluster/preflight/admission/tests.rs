@@ -2,15 +2,21 @@ use model::Problem;
 
 use super::*;
 use crate::{
-    etcd_cluster::fixture::{bare, desired, host_mut, key, lose, observed},
+    etcd_cluster::{
+        fixture::{bare, desired, host_mut, key, lose, observed},
+        state::cluster::ClusterState,
+    },
     host::rendered_file::sha256,
     lifecycle::admission::OLDEST_SYSTEMD,
-    observation::facts::{CertificateFact, PortFact},
+    observation::{
+        facts::{CertificateFact, PortFact},
+        observed::Observed,
+    },
 };
 
 fn admitted(observed: &Observed, id: Option<&str>) -> Vec<String> {
     let mut problems = Problems::default();
-    admit(&desired(3), observed, id, &mut problems);
+    admit(&ClusterState::new(&desired(3), observed), id, &mut problems);
     let line = |problem: Problem| {
         let kind = if problem.is_error() {
             "error"
@@ -144,7 +150,11 @@ fn port_conflict_explains_how_to_remove_an_abandoned_creation() {
     };
     host_mut(&mut observed, "2").ports.insert(2379, claimed);
     let mut problems = Problems::default();
-    admit(&desired(3), &observed, None, &mut problems);
+    admit(
+        &ClusterState::new(&desired(3), &observed),
+        None,
+        &mut problems,
+    );
     let detail = &problems.0.first().expect("an error").detail();
     let hint = "`tofu import etcd_cluster.ADDRESS one@10.0.1.12` and destroy it";
     assert!(detail.contains(hint), "{detail}");
@@ -160,7 +170,12 @@ fn refuses_a_name_registered_to_another_cluster() {
             host: "10.0.1.10".to_owned(),
         };
         let mut problems = Problems::default();
-        check_name(&desired, observed, id, &registered, &mut problems);
+        check_name(
+            &ClusterState::new(&desired, observed),
+            id,
+            &registered,
+            &mut problems,
+        );
         problems.has_errors()
     };
     assert!(refused(&bare_hosts(), None, "another"));
@@ -189,7 +204,11 @@ fn member_without_a_ledger_is_not_reported_as_a_leftover() {
     };
     host.ports.insert(2379, listening);
     let mut problems = Problems::default();
-    admit(&desired(3), &observed, None, &mut problems);
+    admit(
+        &ClusterState::new(&desired(3), &observed),
+        None,
+        &mut problems,
+    );
     let [problem] = problems.0.as_slice() else {
         panic!("{problems:?}");
     };
@@ -256,7 +275,7 @@ fn refuses_a_second_ca_of_a_name_that_others_trust() {
     let mut observed = bare_hosts();
     other_root(host_mut(&mut observed, "2"));
     let mut problems = Problems::default();
-    admit(&later, &observed, None, &mut problems);
+    admit(&ClusterState::new(&later, &observed), None, &mut problems);
     assert_eq!(problems.0.len(), 1);
     assert!(problems.0[0].detail().contains("has not been created yet"));
     // The helper decides about files from an earlier attempt at this creation.
@@ -287,7 +306,7 @@ fn finished_cluster_must_be_imported_and_unfinished_one_resumes() {
     let summary = "error name: Cluster k8s already exists on 10.0.1.11, 10.0.1.12, 10.0.1.13";
     assert_eq!(exists, [summary]);
     let mut problems = Problems::default();
-    admit(&desired, &observed, None, &mut problems);
+    admit(&ClusterState::new(&desired, &observed), None, &mut problems);
     let names_import = |problem: &Problem| {
         let command = "tofu import ADDRESS k8s@10.0.1.11,10.0.1.12,10.0.1.13";
         problem.detail().contains(command)
@@ -309,7 +328,11 @@ fn reports_leftovers_of_a_deleted_cluster_with_the_cleanup_command() {
     // Resuming an unfinished creation does not hide them either.
     for id in [None, Some(desired.id.as_str())] {
         let mut problems = Problems::default();
-        admit(&desired, &left_on(&["3"]), id, &mut problems);
+        admit(
+            &ClusterState::new(&desired, &left_on(&["3"])),
+            id,
+            &mut problems,
+        );
         let [problem] = problems.0.as_slice() else {
             panic!("{problems:?}");
         };

@@ -3,7 +3,10 @@ use model::Problem;
 use super::*;
 use crate::{
     config::node::Node,
-    etcd_cluster::fixture::{desired, key, observed},
+    etcd_cluster::{
+        fixture::{desired, key, observed},
+        state::cluster::ClusterState,
+    },
 };
 
 /// The attribute paths and summaries of the diagnostics for a configuration change.
@@ -13,7 +16,11 @@ fn check(change: impl Fn(&mut Desired)) -> Vec<String> {
     change(&mut configured);
     let mut problems = Problems::default();
     refuse(&prior, &configured, &mut problems);
-    readdress::refuse_other_members(&prior, &configured, &observed(&prior), &mut problems);
+    readdress::refuse_other_members(
+        &prior,
+        &ClusterState::new(&configured, &observed(&prior)),
+        &mut problems,
+    );
     let line = |problem: Problem| {
         let kind = if problem.is_error() { "" } else { "warning " };
         format!("{kind}{}: {}", problem.path.dotted(), problem.summary)

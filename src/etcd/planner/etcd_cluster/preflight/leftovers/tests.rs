@@ -1,7 +1,13 @@
 use super::*;
 use crate::{
-    etcd_cluster::fixture::{config, desired, half_created, host, host_mut, key, read},
-    observation::facts::{EtcdFact, FileFact, JournalFact},
+    etcd_cluster::{
+        fixture::{config, desired, half_created, host, host_mut, key, read},
+        state::cluster::ClusterState,
+    },
+    observation::{
+        facts::{EtcdFact, FileFact, JournalFact},
+        observed::Observed,
+    },
 };
 
 /// Three hosts with leftovers of a creation on other ports. The hosts in `finished` recorded
@@ -46,7 +52,7 @@ fn reported_with(
     etcd: &EtcdFact,
     started: &[&str],
 ) -> String {
-    let left = leftovers(desired, observed);
+    let left = leftovers(&ClusterState::new(desired, observed));
     let probes = left.iter().map(|left| {
         let mut host = HostFacts {
             etcd: Some(etcd.clone()),
@@ -155,7 +161,7 @@ fn keeps_leftovers_if_a_host_cannot_be_checked() {
     assert!(started.contains(remedy), "{started}");
     let never = reported(&moved, &observed, &unresponsive, false);
     assert!(never.starts_with("warning"), "{never}");
-    let left = leftovers(&moved, &observed);
+    let left = leftovers(&ClusterState::new(&moved, &observed));
     let mut problems = Problems::default();
     check_leftovers(&moved, &left, &BTreeMap::new(), &mut problems);
     assert!(problems.has_errors(), "no member was queried");
@@ -164,14 +170,14 @@ fn keeps_leftovers_if_a_host_cannot_be_checked() {
 #[test]
 fn same_configuration_has_no_leftovers() {
     let desired = desired(3);
-    assert_eq!(leftovers(&desired, &left(&["3"])), []);
+    assert_eq!(leftovers(&ClusterState::new(&desired, &left(&["3"]))), []);
     let reported = reported(&desired, &left(&["3"]), &EtcdFact::default(), true);
     assert_eq!(reported, "");
 }
 
 #[test]
 fn finds_the_endpoint_of_a_leftover_member() {
-    let left = leftovers(&with_ports(), &left(&[]));
+    let left = leftovers(&ClusterState::new(&with_ports(), &left(&[])));
     let reach = left[1].reach(&with_ports()).expect("a member");
     assert_eq!(reach.endpoint, "https://127.0.0.1:2379");
     assert_eq!(reach.client_stem, "/etc/etcd/ssl/etcd-k8s-2-client");

@@ -7,10 +7,11 @@ use crate::{
         phases::plan::plan,
         render::token_key::{TokenKeyAction, token_key_action},
         spec::{config::Config, restore::Restore},
+        state::cluster::ClusterState,
         step::Step,
     },
     fixture::written,
-    observation::facts::FileFact,
+    observation::{facts::FileFact, observed::Observed},
 };
 
 const NODES: [&str; 3] = ["1", "2", "3"];
@@ -60,7 +61,7 @@ fn disabled(mut facts: Observed) -> Observed {
 
 fn errors(before: Option<&Desired>, desired: &Desired, facts: &Observed) -> String {
     let mut problems = Problems::default();
-    check(before, desired, facts, &mut problems);
+    check(before, &ClusterState::new(desired, facts), &mut problems);
     problems.0.into_iter().map(|found| found.detail()).collect()
 }
 
@@ -157,7 +158,7 @@ fn all_hosts_get_the_key_before_the_first_restart() {
 #[test]
 fn the_key_is_removed_only_after_the_last_restart() {
     let mut facts = running(&on());
-    let action = |facts: &Observed| token_key_action(&off(), facts, &key("1"));
+    let action = |facts: &Observed| token_key_action(&ClusterState::new(&off(), facts), &key("1"));
     for node in NODES {
         assert_eq!(action(&facts), TokenKeyAction::Keep);
         *host_mut(&mut facts, node) = fixture::host(&off(), &key(node));
@@ -180,7 +181,7 @@ fn a_host_gets_the_key_that_the_other_members_run_with() {
         let mut facts = running(&on());
         damage(&mut facts);
         assert_eq!(
-            token_key_action(&on(), &facts, &key("1")),
+            token_key_action(&ClusterState::new(&on(), &facts), &key("1")),
             TokenKeyAction::CopyFrom(key("2"))
         );
         assert_eq!(planned(&on(), &facts).lines().count(), 1);

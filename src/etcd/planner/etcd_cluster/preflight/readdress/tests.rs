@@ -9,13 +9,14 @@ use crate::{
         },
         preflight,
         state::{
+            cluster::ClusterState,
             interrupted_join::notes_before,
             membership::{Standing, standing},
             peer_urls::update,
         },
     },
     lifecycle::check::Stage,
-    observation::facts::PortFact,
+    observation::{facts::PortFact, observed::Observed},
 };
 
 const CONFIGURATION: &str = "/etc/etcd/etcd-k8s-1-conf.yaml";
@@ -219,8 +220,7 @@ fn joining_member_uses_the_current_peer_urls() {
         members[2].name.clear();
     });
     let files = crate::etcd_cluster::files_to_join(
-        &desired,
-        &observed,
+        &ClusterState::new(&desired, &observed),
         &key("3"),
         &desired.nodes[&key("3")],
     );
@@ -301,7 +301,7 @@ fn leader_transfers_leadership_before_it_is_readdressed() {
 
 /// Records on the first host that `node` is about to get its new peer URL.
 fn note(desired: &Desired, observed: &mut Observed, node: &str) {
-    let step = update(desired, observed, &key(node)).expect("a step");
+    let step = update(&ClusterState::new(desired, observed), &key(node)).expect("a step");
     let (_, manifest) = notes_before(&step, desired, observed, |_| false).swap_remove(0);
     host_mut(observed, "1")
         .owner
@@ -358,7 +358,7 @@ fn a_member_does_not_start_on_a_clone_while_the_original_listens() {
     });
     let is_refused = |observed: &Observed| {
         let mut problems = Problems::default();
-        refuse_duplicates(&desired, observed, &mut problems);
+        refuse_duplicates(&ClusterState::new(&desired, observed), &mut problems);
         problems.has_errors()
     };
     host_mut(&mut observed, "1").accepted = vec!["10.0.1.13:2380".to_owned()];

@@ -1,13 +1,7 @@
 use model::Problem;
 
 use super::*;
-use crate::{
-    etcd_cluster::{
-        fixture::{config, desired, host_mut, lose, observed, read},
-        spec::config::Config,
-    },
-    options::OptionsConfig,
-};
+use crate::{etcd_cluster::{fixture::{config, desired, host_mut, lose, observed, read}, spec::config::Config, state::cluster::ClusterState}, options::OptionsConfig, observation::observed::Observed};
 
 fn with(version: &str, extra: &[(&str, &str)]) -> Desired {
     let extra = extra
@@ -155,7 +149,7 @@ fn refuses_a_token_whose_keys_etcd_cannot_read() {
     }
     let check = |facts: &Observed| {
         let mut problems = Problems::default();
-        check_token_files(&desired, facts, &mut problems);
+        check_token_files(&ClusterState::new(&desired, facts), &mut problems);
         problems.0.iter().map(reported).collect::<Vec<_>>()
     };
     assert_eq!(

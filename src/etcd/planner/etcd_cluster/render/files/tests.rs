@@ -9,6 +9,7 @@ use crate::{
     etcd_cluster::{
         fixture::{config, desired, key, observed, read, unlist},
         spec::config::Config,
+        state::cluster::ClusterState,
     },
     options::OptionsConfig,
 };
@@ -148,7 +149,11 @@ fn initial_cluster_of_a_joining_member_matches_the_member_list() {
     unlist(&mut facts, "4");
     let key = key("2");
     let initial = |files: &[RenderedFile]| parse(&files[0].content)["initial-cluster"].clone();
-    let joins = files_to_join(&desired, &facts, &key, &desired.nodes[&key]);
+    let joins = files_to_join(
+        &ClusterState::new(&desired, &facts),
+        &key,
+        &desired.nodes[&key],
+    );
     assert!(!initial(&joins).contains("etcd-k8s-4="), "{joins:?}");
     assert!(initial(&joins).contains("etcd-k8s-5="), "{joins:?}");
     let all = files(&desired, &key, &desired.nodes[&key], InitialState::Existing);

@@ -11,8 +11,9 @@ use crate::{
         },
         phases::plan::plan,
         preflight::user::check_user,
+        state::cluster::ClusterState,
     },
-    observation::facts::AccountFact,
+    observation::{facts::AccountFact, observed::Observed},
     system_user,
 };
 
@@ -71,7 +72,7 @@ fn repairs_before_the_restart_keep_the_previous_user() {
     "#]]
     .assert_eq(&planned(&configuration, &observed));
     let user = |node: &str| {
-        as_it_runs(&configuration, &observed, &key(node))
+        as_it_runs(&ClusterState::new(&configuration, &observed), &key(node))
             .user
             .clone()
     };
@@ -82,7 +83,7 @@ fn repairs_before_the_restart_keep_the_previous_user() {
     // A member whose data has already changed owner does not keep its previous user.
     data_mut(&mut observed, "1").user = "etcd-k8s".to_owned();
     assert_eq!(
-        as_it_runs(&configuration, &observed, &key("1")).user,
+        as_it_runs(&ClusterState::new(&configuration, &observed), &key("1")).user,
         "etcd-k8s"
     );
 }
@@ -108,7 +109,7 @@ fn reports_and_completes_an_interrupted_user_change() {
     .assert_eq(&planned(&configuration, &observed));
     // The state has the former user until an apply succeeds.
     let state = desired(3);
-    let messages = drift(&state, &observed);
+    let messages = drift(&ClusterState::new(&state, &observed));
     assert!(
         messages
             .contains(&"node 1 (10.0.1.11): etcd-k8s-1 runs as etcd-k8s, expected etcd".to_owned()),
@@ -161,7 +162,7 @@ fn rejects_a_user_that_belongs_to_another_owner() {
         ]
         .map(|(name, account)| (name.to_owned(), account))
         .into();
-        check_user(&configured, &facts, &mut problems);
+        check_user(&ClusterState::new(&configured, &facts), &mut problems);
         let messages = problems.0.into_iter().map(|problem| problem.summary);
         messages.collect::<Vec<_>>().join("; ")
     };

@@ -5,6 +5,7 @@ use crate::etcd_cluster::{
     findings::drift::drift,
     fixture::{desired, host, host_mut, key, lose, observed, planned, unit_mut},
     phases::plan::plan,
+    state::cluster::ClusterState,
 };
 
 /// The errors for three members after a change of facts.
@@ -14,7 +15,7 @@ fn errors(change: impl Fn(&Desired, &mut Observed)) -> Vec<String> {
     let mut now = before.clone();
     change(&desired, &mut now);
     let mut problems = Problems::default();
-    check_machines(&desired, &now, &before, &mut problems);
+    check_machines(&ClusterState::new(&desired, &now), &before, &mut problems);
     let line = |problem: model::Problem| {
         assert!(problem.is_error() && problem.detail().ends_with("Nothing was changed."));
         format!("{}: {}", problem.path.dotted(), problem.detail())
@@ -59,7 +60,7 @@ fn rejects_swapped_hosts() {
     expect_test::expect![[r#"
         node 2 (10.0.1.12) is on the wrong machine: it has the member of node "3"
         node 3 (10.0.1.13) is on the wrong machine: it has the member of node "2""#]]
-    .assert_eq(&drift(&desired, &facts).join("\n"));
+    .assert_eq(&drift(&ClusterState::new(&desired, &facts)).join("\n"));
 }
 
 #[test]
@@ -92,7 +93,11 @@ fn rejects_clones_with_the_command_to_regenerate_the_id() {
     let mut facts = observed(&desired);
     cloned(&desired, &mut facts);
     let mut problems = Problems::default();
-    check_machines(&desired, &facts, &observed(&desired), &mut problems);
+    check_machines(
+        &ClusterState::new(&desired, &facts),
+        &observed(&desired),
+        &mut problems,
+    );
     let reported = problems.0.pop().expect("a problem");
     expect_test::expect![[r#"
         Hosts 10.0.1.12 and 10.0.1.13 have the same machine id
@@ -134,7 +139,7 @@ fn remembers_the_machine_of_an_unreachable_host() {
     host_mut(&mut other, "2").machine_id = "machine-9".to_owned();
     host_mut(&mut other, "2").owner = None;
     let mut problems = Problems::default();
-    check_machines(&desired, &other, &stored, &mut problems);
+    check_machines(&ClusterState::new(&desired, &other), &stored, &mut problems);
     assert_eq!(problems.0.len(), 1, "{problems:?}");
     // A refresh that observes the host accepts it as the node's machine.
     let facts = other.clone().remembering(&stored);
@@ -163,7 +168,11 @@ fn a_lost_address_or_a_copied_machine_id_does_not_block_repairs() {
     let mut facts = observed(&desired);
     change(&desired, &mut facts);
     let mut problems = Problems::default();
-    check_machines(&desired, &facts, &facts.clone(), &mut problems);
+    check_machines(
+        &ClusterState::new(&desired, &facts),
+        &facts.clone(),
+        &mut problems,
+    );
     assert!(problems.0.is_empty(), "{problems:?}");
     let steps = plan(&desired, &facts).sentences();
     assert!(steps.contains(&"start node 2".to_owned()), "{steps:?}");
@@ -175,7 +184,11 @@ fn explains_how_to_clear_the_files_of_a_reverted_node() {
         let (configured, before) = (desired(4), observed(&desired(3)));
         let (mut now, mut problems) = (observed(&configured), Problems::default());
         *host_mut(&mut now, "4") = host(&desired(5), &key(other));
-        check_machines(&configured, &now, &before, &mut problems);
+        check_machines(
+            &ClusterState::new(&configured, &now),
+            &before,
+            &mut problems,
+        );
         problems.0[0].detail().contains("leave etcd_cluster/k8s")
     };
     assert!(is_reported("5"));

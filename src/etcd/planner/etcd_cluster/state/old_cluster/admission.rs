@@ -9,26 +9,25 @@ use crate::{
         change::Desired,
         refusal::BY_SNAPSHOT,
         state::{
-            membership::{is_of_node, label, old_members},
+            cluster::ClusterState,
+            membership::{is_of_node, label},
             quota::{is_nearly_full, mebibytes},
         },
     },
-    observation::{
-        facts::{EtcdFact, MemberFact, TlsFault},
-        observed::Observed,
-    },
+    observation::facts::{EtcdFact, MemberFact, TlsFault},
 };
 
 const RESTART: &str = "Then restart them one at a time";
 
 /// Why no node may join the old cluster now.
-pub(crate) fn join_obstacle(desired: &Desired, observed: &Observed) -> Option<String> {
+pub(crate) fn join_obstacle(state: &ClusterState<'_>) -> Option<String> {
+    let desired = state.desired;
     if !desired.migration.joins() || desired.migration.are_clients_moved {
         return None;
     }
     let mut responses = Vec::new();
     for endpoint in &desired.migration.endpoints {
-        match response(desired, observed, endpoint) {
+        match response(state, endpoint) {
             Ok(etcd) => responses.push((endpoint.as_str(), etcd)),
             Err(why) => return Some(why),
         }
@@ -36,27 +35,24 @@ pub(crate) fn join_obstacle(desired: &Desired, observed: &Observed) -> Option<St
     let mut each = responses.iter();
     unsupported_versions(desired, &responses)
         .or_else(|| each.find_map(|(endpoint, etcd)| unsuitable(desired, endpoint, etcd)))
-        .or_else(|| other_cluster(desired, observed, &responses))
-        .or_else(|| mismatch(desired, observed, &responses))
+        .or_else(|| other_cluster(state, &responses))
+        .or_else(|| mismatch(state, &responses))
         .or_else(|| {
-            observed.old_responses().find_map(|(key, endpoint, etcd)| {
+            state.old_responses().find_map(|(key, endpoint, etcd)| {
                 unreachable_peer(&desired.label(key), endpoint, etcd.peer.as_deref()?)
             })
         })
 }
 
 /// The response of a healthy voter at `endpoint`, or why there is none.
-fn response<'a>(
-    desired: &Desired,
-    observed: &'a Observed,
-    endpoint: &str,
-) -> Result<&'a EtcdFact, String> {
+fn response<'a>(state: &'a ClusterState<'_>, endpoint: &str) -> Result<&'a EtcdFact, String> {
+    let desired = state.desired;
     let all = || {
-        let all = observed.old_responses();
+        let all = state.old_responses();
         all.filter(|(_, url, _)| *url == endpoint)
     };
     // Once a new member has joined, finishing the migration is the shortest way out of that mix.
-    let has_started = observed
+    let has_started = state
         .members()
         .into_iter()
         .flatten()
@@ -208,11 +204,8 @@ fn unsuitable(desired: &Desired, endpoint: &str, etcd: &EtcdFact) -> Option<Stri
     })
 }
 
-fn other_cluster(
-    desired: &Desired,
-    observed: &Observed,
-    responses: &[(&str, &EtcdFact)],
-) -> Option<String> {
+fn other_cluster(state: &ClusterState<'_>, responses: &[(&str, &EtcdFact)]) -> Option<String> {
+    let desired = state.desired;
     let (first, cluster) = responses.first()?;
     let is_other = |etcd: &EtcdFact| etcd.cluster_id != cluster.cluster_id;
     if let Some((other, _)) = responses.iter().find(|(_, etcd)| is_other(etcd)) {
@@ -220,22 +213,22 @@ fn other_cluster(
             "{first} and {other} belong to different clusters. Correct join_endpoints"
         ));
     }
-    let keys = || desired.nodes.keys();
-    if let Some(key) = keys().find(|key| observed.member(key).is_some_and(is_other)) {
+    let keys = || state.nodes();
+    if let Some(key) = keys().find(|key| state.member(key).is_some_and(is_other)) {
         return Some(format!(
             "{first} and {} belong to different clusters. Correct join_endpoints",
             desired.label(key)
         ));
     }
-    let mut listed = observed.members().into_iter().flatten();
+    let mut listed = state.members().into_iter().flatten();
     match listed.find(|member| is_of_node(desired, member)) {
-        Some(member) if !observed.bootstrapped() => Some(format!(
+        Some(member) if !state.is_bootstrapped() => Some(format!(
             "{} has the peer URL of a node. Choose another peer_port",
             label(member)
         )),
         Some(_) => None,
         // If the old cluster was recreated, that data may be the only copy.
-        None => keys().find(|key| observed.has_data(desired, key)).map(|key| {
+        None => keys().find(|key| state.has_data(key)).map(|key| {
             format!(
                 "{} has data, but the cluster at {first} lists none of the nodes. If a destroy was \
                  interrupted, run it again",
@@ -246,12 +239,8 @@ fn other_cluster(
 }
 
 /// Checks that the endpoints and the old entries of the member list correspond one to one.
-fn mismatch(
-    desired: &Desired,
-    observed: &Observed,
-    responses: &[(&str, &EtcdFact)],
-) -> Option<String> {
-    let old = old_members(desired, observed);
+fn mismatch(state: &ClusterState<'_>, responses: &[(&str, &EtcdFact)]) -> Option<String> {
+    let old = state.old_members();
     let mut ids = BTreeSet::new();
     for (endpoint, etcd) in responses {
         if !ids.insert(etcd.member_id) || old.iter().all(|member| member.id != etcd.member_id) {
@@ -269,7 +258,7 @@ fn mismatch(
             member.id
         ));
     }
-    let is_plaintext = desired.migration.is_plaintext();
+    let is_plaintext = state.desired.migration.is_plaintext();
     let differs = |member: &&&MemberFact| {
         let mut urls = member.peer_urls.iter();
         urls.any(|url| url.starts_with("http://") != is_plaintext)

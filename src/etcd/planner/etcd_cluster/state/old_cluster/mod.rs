@@ -9,32 +9,34 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        state::membership::{Standing, label, old_members, standing},
+        state::{
+            cluster::ClusterState,
+            membership::{Standing, label},
+        },
     },
     name::NodeKey,
     observation::{facts::HostFacts, observed::Observed},
 };
 
 /// Whether the old members must be queried: a migration is in progress, and they are not known to have left.
-pub fn may_have_old_members(desired: &Desired, observed: &Observed) -> bool {
-    let is_unknown = observed.members().is_none();
-    desired.is_migrating() && (is_unknown || !old_members(desired, observed).is_empty())
+pub fn may_have_old_members(state: &ClusterState<'_>) -> bool {
+    let is_unknown = state.members().is_none();
+    state.desired.is_migrating() && (is_unknown || !state.old_members().is_empty())
 }
 
 /// Whether any old member has left the member list, which ends the chance of a rollback.
-pub(crate) fn is_removal_started(desired: &Desired, observed: &Observed) -> bool {
-    old_members(desired, observed).len() < desired.migration.endpoints.len()
+pub(crate) fn is_removal_started(state: &ClusterState<'_>) -> bool {
+    state.old_members().len() < state.desired.migration.endpoints.len()
 }
 
 /// Whether clients can have moved: all nodes are voters, or a quorum of them is and old members are being removed.
-pub(crate) fn has_joined(desired: &Desired, observed: &Observed) -> bool {
-    let is_voter = |key: &&NodeKey| matches!(standing(desired, observed, key), Standing::Voter(_));
+pub(crate) fn has_joined(state: &ClusterState<'_>) -> bool {
+    let is_voter = |key: &&NodeKey| matches!(state.standing(key), Standing::Voter(_));
     let (nodes, voters) = (
-        desired.nodes.len(),
-        desired.nodes.keys().filter(is_voter).count(),
+        state.desired.nodes.len(),
+        state.nodes().filter(is_voter).count(),
     );
-    voters == nodes
-        || (is_removal_started(desired, observed) && Quorum::of(nodes).is_met_by(voters))
+    voters == nodes || (is_removal_started(state) && Quorum::of(nodes).is_met_by(voters))
 }
 
 /// Whether the default `data_dir` on a host is left as it is, because an old member may use it and no new one does. Some
@@ -84,34 +86,32 @@ pub fn old_peer(observed: &Observed) -> Option<OldPeer> {
 }
 
 /// One sentence for each old member that is not known to be healthy.
-pub(crate) fn unhealthy(desired: &Desired, observed: &Observed) -> Vec<String> {
+pub(crate) fn unhealthy(state: &ClusterState<'_>) -> Vec<String> {
     // Without quorum there is no member list, and only the endpoints name them.
-    if observed.members().is_none() {
+    if state.members().is_none() {
         let is_down = |endpoint: &&String| {
-            let own = observed
-                .old_responses()
-                .filter(|(_, url, _)| url == endpoint);
+            let own = state.old_responses().filter(|(_, url, _)| url == endpoint);
             own.map(|(_, _, etcd)| etcd.reachable).max() == Some(false)
         };
-        let down = desired.migration.endpoints.iter().filter(is_down);
+        let down = state.desired.migration.endpoints.iter().filter(is_down);
         return down
             .map(|url| format!("the old member at {url}, which no apply starts, is not responding"))
             .collect();
     }
-    let old = old_members(desired, observed).into_iter();
-    old.filter(|member| observed.serving_old_member(member.id).is_none())
+    let old = state.old_members().into_iter();
+    old.filter(|member| state.serving_old_member(member.id).is_none())
         .map(|member| format!("old {} is not known to be healthy", label(member)))
         .collect()
 }
 
 /// Whether an old member runs etcd 3.4 beside the new ones, or is not known to run a later version.
-pub(crate) fn may_mix_versions(desired: &Desired, observed: &Observed) -> bool {
+pub(crate) fn may_mix_versions(state: &ClusterState<'_>) -> bool {
     let is_later = |endpoint: &String| {
-        observed.old_responses().any(|(_, url, etcd)| {
+        state.old_responses().any(|(_, url, etcd)| {
             url == endpoint && Minor::parse(&etcd.version) > Some(Minor::OLDEST_JOINED)
         })
     };
-    desired.version.minor == Minor::OLDEST_JOINED.0 + 1
-        && may_have_old_members(desired, observed)
-        && !desired.migration.endpoints.iter().all(is_later)
+    state.desired.version.minor == Minor::OLDEST_JOINED.0 + 1
+        && may_have_old_members(state)
+        && !state.desired.migration.endpoints.iter().all(is_later)
 }

@@ -1,9 +1,12 @@
 use super::*;
-use crate::etcd_cluster::{
-    fixture::{
-        desired, etcd_mut, host_mut, id, key, lose, observed, relist, silence, stop, unlist,
+use crate::{
+    etcd_cluster::{
+        fixture::{
+            desired, etcd_mut, host_mut, id, key, lose, observed, relist, silence, stop, unlist,
+        },
+        step::Step,
     },
-    step::Step,
+    observation::observed::Observed,
 };
 
 /// Whether node 1 may be disrupted after a change of facts.

@@ -1,16 +1,18 @@
 use super::*;
 use crate::{
     etcd_cluster::{
+        change::Desired,
         fixture::{
             desired, edit, etcd_mut, host_mut, key, lose, lose_data, observed, planned, stop,
             unlist, without_quorum,
         },
         spec::restore::Restored,
+        state::cluster::ClusterState,
         step::Step,
     },
     etcd_status::{Cluster, Health, diagnose},
     lifecycle::on_hosts::OnHosts as _,
-    observation::facts::MemberFact,
+    observation::{facts::MemberFact, observed::Observed},
 };
 
 #[test]
@@ -22,7 +24,7 @@ fn a_split_brain_blocks_the_plan_and_is_critical() {
         let own = etcd.member_id;
         etcd.members.retain(|member| member.id == own);
         (etcd.members[0].id, etcd.member_id, etcd.leader_id) = (7, 7, 7);
-        let sentence = split_brain(&cluster, &facts).expect("a split");
+        let sentence = split_brain(&ClusterState::new(&cluster, &facts)).expect("a split");
         assert!(sentence.starts_with(&format!("node {node} ")), "{sentence}");
         assert_eq!(planned(&cluster, &facts), format!("blocked: {sentence}\n"));
         assert_eq!(cluster.drift(&facts), [sentence]);
@@ -37,7 +39,7 @@ fn an_election_or_a_stale_member_list_is_not_a_split_brain() {
     etcd_mut(&mut election, "2").leader_id += 1;
     etcd_mut(&mut lag, "2").members.pop();
     assert_eq!(
-        [election, lag].map(|facts| split_brain(&desired(3), &facts)),
+        [election, lag].map(|facts| split_brain(&ClusterState::new(&desired(3), &facts))),
         [None, None]
     );
 }
@@ -84,7 +86,8 @@ fn forced() -> Observed {
 #[test]
 fn data_of_a_stopped_majority_is_not_moved_aside() {
     let (cluster, mut observed) = (desired(3), forced());
-    let diagnosis = excluded_majority(&cluster, &observed).expect("a split brain");
+    let diagnosis =
+        excluded_majority(&ClusterState::new(&cluster, &observed)).expect("a split brain");
     assert!(
         diagnosis.contains("mv /var/lib/etcd/etcd-k8s-2/* "),
         "{diagnosis}"
@@ -95,7 +98,7 @@ fn data_of_a_stopped_majority_is_not_moved_aside() {
     );
     // One remaining copy can have the newer writes too.
     lose_data(&cluster, &mut observed, "3");
-    assert!(excluded_majority(&cluster, &observed).is_some());
+    assert!(excluded_majority(&ClusterState::new(&cluster, &observed)).is_some());
     lose_data(&cluster, &mut observed, "2");
     let plan = crate::etcd_cluster::plan(&cluster, &observed);
     assert_eq!(plan.blocked, []);
@@ -113,13 +116,13 @@ fn unreachable_hosts_count_towards_the_excluded_majority() {
         unlist(&mut facts, node);
     }
     assert_eq!(
-        excluded_majority(&cluster, &facts),
+        excluded_majority(&ClusterState::new(&cluster, &facts)),
         None,
         "a majority serves"
     );
     lose(&mut facts, "3");
     unlist(&mut facts, "3");
-    assert!(excluded_majority(&cluster, &facts).is_some());
+    assert!(excluded_majority(&ClusterState::new(&cluster, &facts)).is_some());
 }
 
 #[test]
@@ -140,16 +143,22 @@ fn hosts_that_a_restore_block_gave_up_rejoin() {
             .manifest = manifest.to_json();
     };
     mark(&mut observed, "1");
-    assert_eq!(excluded_majority(&cluster, &observed), None);
+    assert_eq!(
+        excluded_majority(&ClusterState::new(&cluster, &observed)),
+        None
+    );
     // A member that joined after that restore is protected again.
     mark(&mut observed, "2");
-    assert!(excluded_majority(&cluster, &observed).is_some());
+    assert!(excluded_majority(&ClusterState::new(&cluster, &observed)).is_some());
 }
 
 #[test]
 fn data_left_by_a_failed_scale_up_is_no_split_brain() {
     let growing = desired(3).with(|next| next.change.new_nodes = vec![key("2"), key("3")]);
-    assert_eq!(excluded_majority(&growing, &forced()), None);
+    assert_eq!(
+        excluded_majority(&ClusterState::new(&growing, &forced())),
+        None
+    );
 }
 
 #[test]
@@ -176,20 +185,23 @@ fn a_reverted_scale_down_is_no_split_brain() {
         stop(&mut facts, node);
         unlist(&mut facts, node);
     }
-    assert_eq!(excluded_majority(&cluster, &facts), None);
+    assert_eq!(
+        excluded_majority(&ClusterState::new(&cluster, &facts)),
+        None
+    );
     let join = Step::AddLearner { node: key("2") };
     let plan = crate::etcd_cluster::plan(&cluster, &facts);
     assert_eq!(plan.blocked, []);
     assert!(plan.steps.contains(&join), "{plan:?}");
     // The data that a node gets after it joins again is protected.
     record(&join, &cluster, &mut facts);
-    assert!(excluded_majority(&cluster, &facts).is_some());
+    assert!(excluded_majority(&ClusterState::new(&cluster, &facts)).is_some());
 }
 
 /// Asserts that the plan is blocked, and that `drift`, `status` and `doctor` give the same diagnosis.
 #[track_caller]
 fn expect_reported(cluster: &Desired, facts: &Observed) {
-    let diagnosis = split_brain(cluster, facts).expect("a split brain");
+    let diagnosis = split_brain(&ClusterState::new(cluster, facts)).expect("a split brain");
     assert_eq!(planned(cluster, facts), format!("blocked: {diagnosis}\n"));
     assert_eq!(cluster.drift(facts), std::slice::from_ref(&diagnosis));
     assert!(cluster.status(facts).ends_with(&diagnosis));
@@ -239,7 +251,7 @@ fn a_stopped_member_with_force_new_cluster_is_not_started() {
         &format!("force-new-cluster: true\n{line}"),
     );
     assert_eq!(
-        split_brain(&cluster, &facts),
+        split_brain(&ClusterState::new(&cluster, &facts)),
         None,
         "it has not read the file"
     );
@@ -248,7 +260,7 @@ fn a_stopped_member_with_force_new_cluster_is_not_started() {
 
     let mut discarded = facts.clone();
     lose_data(&cluster, &mut discarded, "3");
-    assert_eq!(split_brain(&cluster, &discarded), None);
+    assert_eq!(split_brain(&ClusterState::new(&cluster, &discarded)), None);
 
     for node in ["1", "2"] {
         stop(&mut facts, node);
@@ -257,7 +269,7 @@ fn a_stopped_member_with_force_new_cluster_is_not_started() {
     for node in ["1", "2"] {
         lose_data(&cluster, &mut facts, node);
     }
-    assert_eq!(split_brain(&cluster, &facts), None);
+    assert_eq!(split_brain(&ClusterState::new(&cluster, &facts)), None);
 }
 
 #[test]
@@ -277,10 +289,14 @@ fn replacing_another_node_does_not_hide_a_forced_member() {
     assert_eq!(replaced.change.former.len(), 1);
     let mut facts = forced();
     lose(&mut facts, "3");
-    let diagnosis = excluded_majority(&replaced, &facts).expect("a split brain");
+    let diagnosis =
+        excluded_majority(&ClusterState::new(&replaced, &facts)).expect("a split brain");
     assert!(diagnosis.contains("excludes node 2 "), "{diagnosis}");
     lose_data(&replaced, &mut facts, "2");
-    assert_eq!(excluded_majority(&replaced, &facts), None);
+    assert_eq!(
+        excluded_majority(&ClusterState::new(&replaced, &facts)),
+        None
+    );
 }
 
 #[test]
@@ -295,7 +311,7 @@ fn a_forced_member_is_not_started_while_its_peers_are_unreachable() {
     for node in ["1", "2"] {
         lose(&mut facts, node);
     }
-    let diagnosis = split_brain(&cluster, &facts).expect("a split brain");
+    let diagnosis = split_brain(&ClusterState::new(&cluster, &facts)).expect("a split brain");
     let plan = crate::etcd_cluster::plan(&cluster, &facts);
     assert_eq!(plan.steps, []);
     assert!(

@@ -5,6 +5,7 @@ use crate::etcd_cluster::{
     fixture::{lose_data, unlist},
     needs_copies, original_certificates,
     spec::trust::roots_path,
+    state::cluster::ClusterState,
     takeover::stale_copies,
 };
 use crate::lifecycle::{check::Stage, on_hosts::View};
@@ -19,9 +20,15 @@ fn first_stage_is_resumed_while_a_member_owes_its_restart() {
     for (written, remaining) in [(Trust::Both, 2), (Trust::Issuer, 1)] {
         let stage = at_stage(written);
         let mut facts = observed(&stage);
-        assert_eq!(stages_to_issuer(&configured, &facts).len(), 1);
+        assert_eq!(
+            stages_to_issuer(&ClusterState::new(&configured, &facts)).len(),
+            1
+        );
         record_manifest(&stage, &mut facts, "1", Note::NeedsRestart);
-        assert_eq!(stages_to_issuer(&configured, &facts).len(), remaining);
+        assert_eq!(
+            stages_to_issuer(&ClusterState::new(&configured, &facts)).len(),
+            remaining
+        );
     }
 }
 
@@ -39,7 +46,8 @@ fn all_taken_over() -> Observed {
 #[test]
 fn lost_copy_is_recreated_for_a_member_that_cannot_restart_yet() {
     let (mut facts, stage) = (all_taken_over(), at_stage(Trust::Both));
-    let originals = |facts: &Observed| original_certificates(&stage, facts, &key("2"));
+    let originals =
+        |facts: &Observed| original_certificates(&ClusterState::new(&stage, facts), &key("2"));
     assert_eq!(originals(&facts), Vec::new());
     stop(&mut facts, "1");
     unlist(&mut facts, "1");
@@ -64,12 +72,17 @@ fn lost_copy_is_recreated_for_a_member_that_cannot_restart_yet() {
     assert!(!copies(&facts), "the original keys are gone");
     add_originals(&mut facts, "etcd");
     assert!(copies(&facts));
-    let origin = Origin::of_copies(&stage, &facts, &key("2")).expect("an origin");
-    assert!(needs_copies(&stage, &facts, &key("2"), &origin));
+    let origin =
+        Origin::of_copies(&ClusterState::new(&stage, &facts), &key("2")).expect("an origin");
+    assert!(needs_copies(
+        &ClusterState::new(&stage, &facts),
+        &key("2"),
+        &origin
+    ));
 
     let mut wiped = facts.clone();
     lose_data(&stage, &mut wiped, "2");
-    let outdated = stale_copies(&stage, &wiped, &key("2"));
+    let outdated = stale_copies(&ClusterState::new(&stage, &wiped), &key("2"));
     assert_eq!(
         outdated, [""; 0],
         "the member rejoins with new certificates"
@@ -85,11 +98,16 @@ fn lost_roots_are_restored_without_the_original_keys() {
     let certificates = &mut host_mut(&mut facts, "2").certificates;
     certificates.insert(roots.clone(), CertificateFact::default());
     assert_eq!(
-        stale_copies(&stage, &facts, &key("2")),
+        stale_copies(&ClusterState::new(&stage, &facts), &key("2")),
         [format!("{roots} is missing")]
     );
-    let origin = Origin::of_copies(&stage, &facts, &key("2")).expect("an origin");
-    assert!(!needs_copies(&stage, &facts, &key("2"), &origin));
+    let origin =
+        Origin::of_copies(&ClusterState::new(&stage, &facts), &key("2")).expect("an origin");
+    assert!(!needs_copies(
+        &ClusterState::new(&stage, &facts),
+        &key("2"),
+        &origin
+    ));
 }
 
 #[test]
@@ -121,7 +139,7 @@ fn lost_copy_without_its_original_fails_the_plan_while_take_over_is_set() {
         (true, "", true),
         (false, "etcd", true),
     ] {
-        for pair in original_certificates(&kept, &facts, &key("2")) {
+        for pair in original_certificates(&ClusterState::new(&kept, &facts), &key("2")) {
             let original = CertificateFact {
                 present,
                 key_user: key_user.to_owned(),

@@ -18,7 +18,7 @@ use crate::{
         phases::transitions::migrate_certificates::stages_to_issuer,
         render::install::kept_copies,
         spec::{adoption::Adoption, trust::Trust},
-        state::{origin::Origin, status::status},
+        state::{cluster::ClusterState, origin::Origin, status::status},
         takeover::{check::check, check_change, options_of, refuse, warn},
     },
     lifecycle::on_hosts::OnHosts as _,
@@ -108,7 +108,7 @@ fn take(desired: &Desired, observed: &mut Observed, node: &str) {
 
 fn diagnostics(desired: &Desired, observed: &Observed) -> String {
     let mut problems = Problems::default();
-    check(desired, observed, &mut problems);
+    check(&ClusterState::new(desired, observed), &mut problems);
     let diagnostics = problems.0.iter();
     let diagnostics =
         diagnostics.map(|problem| format!("{}\n{}\n", problem.summary, problem.detail()));
@@ -166,7 +166,7 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
     take(&desired, &mut observed, "3");
     take(&desired, &mut observed, "1");
     assert_eq!(planned(&desired, &observed), "");
-    assert_eq!(drift(&desired, &observed), [""; 0]);
+    assert_eq!(drift(&ClusterState::new(&desired, &observed)), [""; 0]);
 }
 
 #[test]
@@ -179,11 +179,11 @@ fn member_left_to_the_previous_tool_is_only_drift() {
     take(&desired, &mut observed, "2");
     take(&desired, &mut observed, "3");
     assert_eq!(
-        drift(&desired, &observed),
+        drift(&ClusterState::new(&desired, &observed)),
         ["node 1 (10.0.1.11): etcd-k8s-1.service still runs its member"]
     );
     assert_eq!(
-        status(&desired, &observed),
+        status(&ClusterState::new(&desired, &observed)),
         "3 of 3 members healthy; etcd-k8s-1.service still runs node 1 (10.0.1.11)"
     );
 }
@@ -330,7 +330,7 @@ fn members_present_new_certificates_before_old_ones_are_rejected() {
         reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile"#]]
     .assert_eq(&forecast(&own, &observed).steps.join("\n"));
     let trusts = |observed: &Observed| {
-        let stages = stages_to_issuer(&own, observed);
+        let stages = stages_to_issuer(&ClusterState::new(&own, observed));
         stages.iter().map(|stage| stage.trust).collect::<Vec<_>>()
     };
     assert_eq!(trusts(&observed), [Trust::Both, Trust::Issuer]);
@@ -359,7 +359,7 @@ fn warns_about_a_kept_certificate_that_expires_soon() {
         let path = "/etc/etcd/ssl/etcd-k8s-1-kept-server.crt".to_owned();
         host.certificates.insert(path, fact);
         let mut problems = Problems::default();
-        warn(&kept, &observed, &mut problems);
+        warn(&ClusterState::new(&kept, &observed), &mut problems);
         let diagnostics = problems.0.into_iter().map(|problem| problem.summary);
         diagnostics.collect::<Vec<_>>().join("; ")
     };

@@ -11,14 +11,10 @@ use crate::{
             ca_rotation::{BOTH, Overlap, QuorumExceptions},
         },
         findings::{Fitness, has_certificate},
-        names,
-        state::safety::is_unavailable,
+        state::{cluster::ClusterState, safety::is_unavailable},
     },
     name::NodeKey,
-    observation::{
-        facts::{Fact, HostFacts},
-        observed::Observed,
-    },
+    observation::facts::HostFacts,
     pki::trusted_roots,
 };
 
@@ -26,37 +22,37 @@ use crate::{
 /// the desired configuration.
 ///
 /// Unreachable or rejected members are skipped. A later plan repairs each one when it responds.
-pub(crate) fn configurations(desired: &Desired, observed: &Observed) -> Vec<Desired> {
+pub(crate) fn configurations(state: &ClusterState<'_>) -> Vec<Desired> {
+    let desired = state.desired;
     let configured = desired.with(|next| next.change.former_issuer = None);
     let Some(overlap) = overlap(desired).filter(|_| !desired.trusted_roots.is_set()) else {
         return vec![configured];
     };
-    let unresponsive: BTreeSet<NodeKey> = unreachable_nodes(desired, observed).cloned().collect();
-    let is_together = needs_full_restart(desired, observed);
+    let unresponsive: BTreeSet<NodeKey> = unreachable_nodes(state).cloned().collect();
+    let is_together = needs_full_restart(state);
     let configured = configured.with(|next| {
         next.change.exceptions = Some(QuorumExceptions {
             without: unresponsive.clone(),
             is_together,
         });
     });
-    if is_together || trusts_only_next(desired, observed) {
+    if is_together || trusts_only_next(state) {
         return vec![configured];
     }
     let issued = configured.with(|next| next.change.overlap = Some(overlap.clone()));
     let mut without = unresponsive;
-    without.extend(stranded_nodes(desired, observed).cloned());
-    let trusts_both = |key: &NodeKey| runs_with_both_roots(desired, observed, key);
-    let mut others = desired.nodes.keys().filter(|key| !without.contains(*key));
+    without.extend(stranded_nodes(state).cloned());
+    let trusts_both = |key: &NodeKey| runs_with_both_roots(state, key);
+    let mut others = state.nodes().filter(|key| !without.contains(*key));
     // The first stage cannot restart a stranded member, and a single one has no peer that could reject it.
-    let is_stranded_alone =
-        desired.nodes.len() == 1 && stranded_nodes(desired, observed).next().is_some();
+    let is_stranded_alone = desired.nodes.len() == 1 && stranded_nodes(state).next().is_some();
     // The first stage needs a quorum that is not stranded. The second one needs a quorum that trusts both CAs.
     let quorum = Quorum::of(desired.nodes.len());
     let only_second_has_quorum = !quorum.is_met_by(desired.nodes.len() - without.len())
-        && quorum.is_met_by(desired.nodes.keys().filter(|key| trusts_both(key)).count());
+        && quorum.is_met_by(state.nodes().filter(|key| trusts_both(key)).count());
     if is_stranded_alone
         || only_second_has_quorum
-        || (desired.nodes.keys().any(trusts_both) && others.all(trusts_both))
+        || (state.nodes().any(trusts_both) && others.all(trusts_both))
     {
         return vec![issued, configured];
     }
@@ -79,77 +75,70 @@ pub(super) fn overlap(desired: &Desired) -> Option<Overlap> {
 }
 
 /// Nodes whose hosts are unreachable.
-pub(super) fn unreachable_nodes<'a>(
-    desired: &'a Desired,
-    observed: &Observed,
-) -> impl Iterator<Item = &'a NodeKey> {
-    let is_unresponsive =
-        |key: &&NodeKey| matches!(observed.hosts.get(*key), Some(Fact::Unknown(_)));
-    desired.nodes.keys().filter(is_unresponsive)
+pub(super) fn unreachable_nodes<'a>(state: &ClusterState<'a>) -> impl Iterator<Item = &'a NodeKey> {
+    state.nodes().filter(|key| state.is_unreachable(key))
 }
 
 /// The text of the configuration of a member, which names the file with the roots that it trusts.
-pub(crate) fn trusted<'a>(desired: &Desired, observed: &'a Observed, key: &NodeKey) -> &'a str {
-    let text = observed.configuration(desired, key);
+pub(crate) fn trusted<'a>(state: &'a ClusterState<'_>, key: &NodeKey) -> &'a str {
+    let text = state.configuration(key);
     text.unwrap_or_default()
 }
 
 /// Whether any member is configured to trust only the new CA.
-pub(super) fn trusts_only_next(desired: &Desired, observed: &Observed) -> bool {
-    let next = desired.issuer.root_path();
-    let mut keys = desired.nodes.keys();
-    keys.any(|key| trusted(desired, observed, key).contains(&next))
+pub(super) fn trusts_only_next(state: &ClusterState<'_>) -> bool {
+    let next = state.desired.issuer.root_path();
+    let mut keys = state.nodes();
+    keys.any(|key| trusted(state, key).contains(&next))
 }
 
 /// Whether a member trusts both CAs. Its configuration file alone is no proof, because etcd reads it only when it starts.
-fn runs_with_both_roots(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
-    let text = trusted(desired, observed, key);
-    overlap(desired).is_some_and(|overlap| text.contains(&overlap.path()))
-        && !requires_restart(observed, key)
+fn runs_with_both_roots(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let text = trusted(state, key);
+    overlap(state.desired).is_some_and(|overlap| text.contains(&overlap.path()))
+        && !requires_restart(state, key)
 }
 
 /// Whether a certificate of a member is missing, damaged or expired.
-fn lacks_certificate(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
+fn lacks_certificate(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     !Role::ALL
         .into_iter()
-        .all(|role| has_certificate(desired, observed, key, role, Fitness::Intact))
+        .all(|role| has_certificate(state, key, role, Fitness::Intact))
 }
 
 /// Reachable nodes that the first stage cannot restart, because it issues no certificates. The second stage repairs them.
-fn stranded_nodes<'a>(
-    desired: &'a Desired,
-    observed: &'a Observed,
-) -> impl Iterator<Item = &'a NodeKey> {
-    desired.nodes.keys().filter(move |key| {
-        observed.host(key).is_some_and(|host| {
+fn stranded_nodes<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = &'a NodeKey> {
+    state.nodes().filter(move |key| {
+        state.host(key).is_some_and(|host| {
             // An apply was interrupted while it repaired this member.
-            let is_half_repaired = !runs_with_both_roots(desired, observed, key)
+            let is_half_repaired = !runs_with_both_roots(state, key)
                 && Role::ALL
                     .into_iter()
-                    .any(|role| is_from_next(desired, key, host, role));
-            is_half_repaired || lacks_certificate(desired, observed, key)
+                    .any(|role| is_from_next(state.desired, key, host, role));
+            is_half_repaired || lacks_certificate(state, key)
         })
     })
 }
 
 /// Whether the members could not form a quorum after a restart, with their current certificates and trusted roots. They may
 /// still be serving over connections from before their certificates were damaged.
-fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
+fn needs_full_restart(state: &ClusterState<'_>) -> bool {
+    let desired = state.desired;
     let next = desired.issuer.root_path();
     let (mut of_former, mut of_next, mut facts) = (0, 0, 0);
-    let is_rejoin_blocked = is_rejoin_blocked(desired, observed);
-    for key in desired.nodes.keys() {
-        let Some(host) = observed.host(key) else {
+    let is_rejoin_blocked = is_rejoin_blocked(state);
+    for key in state.nodes() {
+        let Some(host) = state.host(key) else {
             continue;
         };
         facts += 1;
-        if is_rejoin_blocked && !observed.has_data(desired, key) {
+        if is_rejoin_blocked && !state.has_data(key) {
             continue;
         }
-        let text = trusted(desired, observed, key);
-        if lacks_certificate(desired, observed, key) {
+        let text = trusted(state, key);
+        if lacks_certificate(state, key) {
             // It accepts new certificates without a restart.
-            of_next += usize::from(runs_with_both_roots(desired, observed, key));
+            of_next += usize::from(runs_with_both_roots(state, key));
             continue;
         }
         if text.contains(BOTH) && !text.contains(trusted_roots::FILE_END) {
@@ -157,39 +146,36 @@ fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
             of_next += 1;
         } else if !text.contains(&next) {
             of_former += usize::from(!is_from_next(desired, key, host, Role::Peer));
-        } else if !requires_restart(observed, key) {
+        } else if !requires_restart(state, key) {
             of_next += 1;
         }
     }
     let quorum = Quorum::of(desired.nodes.len());
     // A single member has no peer to reject it, and an outage helps only if a quorum is reachable to end it.
     let is_only_way = quorum.voters() > 1 && quorum.is_met_by(facts);
-    facts > 0
-        && !quorum.is_met_by(of_former.max(of_next))
-        && (is_only_way || is_unavailable(desired, observed))
+    facts > 0 && !quorum.is_met_by(of_former.max(of_next)) && (is_only_way || is_unavailable(state))
 }
 
 /// Whether the members that have their data are a quorum only with one that is stranded and down. A member without data
 /// then cannot rejoin, however intact its certificates are.
 ///
 /// This relies on units and not on health, which depends on the CA whose client observes it.
-fn is_rejoin_blocked(desired: &Desired, observed: &Observed) -> bool {
-    let has_data = |key: &&NodeKey| observed.has_data(desired, key);
+fn is_rejoin_blocked(state: &ClusterState<'_>) -> bool {
+    let has_data = |key: &&NodeKey| state.has_data(key);
     let is_down = |key: &&NodeKey| {
-        let name = names::unit(&desired.name, key);
-        let unit = observed.host(key).and_then(|host| host.units.get(&name));
+        let unit = state.unit(key);
         unit.is_none_or(|unit| unit.active_state != "active")
     };
-    let with_data = desired.nodes.keys().filter(has_data).count();
-    let stranded = stranded_nodes(desired, observed);
+    let with_data = state.nodes().filter(has_data).count();
+    let stranded = stranded_nodes(state);
     let down = stranded.filter(has_data).filter(is_down).count();
-    let quorum = Quorum::of(desired.nodes.len());
+    let quorum = Quorum::of(state.desired.nodes.len());
     quorum.is_met_by(with_data) && !quorum.is_met_by(with_data - down)
 }
 
 /// Whether a member still runs with an earlier version of its files.
-pub(crate) fn requires_restart(observed: &Observed, key: &NodeKey) -> bool {
-    let manifest = observed.manifest(key);
+pub(crate) fn requires_restart(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let manifest = state.manifest(key);
     manifest.is_some_and(|manifest| manifest.started_with.is_empty())
 }
 
@@ -207,10 +193,11 @@ fn is_from_next(desired: &Desired, key: &NodeKey, host: &HostFacts, role: Role) 
 
 /// Whether a cluster in a CA's register no longer needs that CA, because all its certificates are from another one. An
 /// issuer change that was interrupted and then reverted leaves such an entry.
-pub fn has_left(registered: &Desired, observed: &Observed) -> bool {
+pub fn has_left(state: &ClusterState<'_>) -> bool {
+    let registered = state.desired;
     let issuer = &registered.issuer;
-    registered.nodes.keys().all(|key| {
-        let Some((host, manifest)) = observed.host(key).zip(observed.manifest(key)) else {
+    state.nodes().all(|key| {
+        let Some((host, manifest)) = state.host(key).zip(state.manifest(key)) else {
             return false;
         };
         let is_from_another = |role: &Role| {

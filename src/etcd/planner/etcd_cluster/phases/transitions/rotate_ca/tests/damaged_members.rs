@@ -3,7 +3,13 @@
 use expect_test::expect;
 
 use super::*;
-use crate::etcd_cluster::fixture::{crash_loop, host, lose_data, planned, stop, without_quorum};
+use crate::{
+    etcd_cluster::{
+        fixture::{crash_loop, host, lose_data, planned, stop, without_quorum},
+        state::cluster::ClusterState,
+    },
+    observation::observed::Observed,
+};
 
 /// An apply has written the configuration of `stage` for a member, and has not restarted it.
 fn owe_restart(stage: &Desired, observed: &mut Observed, node: &str) {
@@ -42,18 +48,23 @@ fn restarted(steps: &[Step]) -> Vec<&str> {
 #[test]
 fn first_stage_is_resumed_while_a_member_owes_its_restart() {
     let configured = moving();
-    let prepared = configurations(&configured, &observed(&desired(3))).swap_remove(0);
+    let prepared =
+        configurations(&ClusterState::new(&configured, &observed(&desired(3)))).swap_remove(0);
     let mut facts = observed(&prepared);
-    assert_eq!(configurations(&configured, &facts).len(), 2);
+    assert_eq!(
+        configurations(&ClusterState::new(&configured, &facts)).len(),
+        2
+    );
     owe_restart(&prepared, &mut facts, "3");
-    let first = &configurations(&configured, &facts)[0];
+    let first = &configurations(&ClusterState::new(&configured, &facts))[0];
     assert!(first.is_leaving_its_ca());
     assert_eq!(restarted(&plan_without_ca(first, &facts).steps), ["3"]);
 }
 
 #[test]
 fn peer_certificates_are_reissued_only_after_the_last_restart() {
-    let issued = configurations(&moving(), &observed(&desired(3))).swap_remove(1);
+    let issued =
+        configurations(&ClusterState::new(&moving(), &observed(&desired(3)))).swap_remove(1);
     let mut facts = observed(&issued);
     for node in ["1", "2", "3"] {
         "not signed by next".clone_into(&mut certificate(&mut facts, node, Role::Peer).chain_error);
@@ -81,7 +92,7 @@ fn member_with_a_damaged_certificate_is_left_to_the_second_stage() {
     let (configured, mut facts) = (moving_with(5), observed(&desired(5)));
     "not PEM".clone_into(&mut certificate(&mut facts, "2", Role::Client).error);
     silence(&mut facts, "2");
-    let prepared = configurations(&configured, &facts).swap_remove(0);
+    let prepared = configurations(&ClusterState::new(&configured, &facts)).swap_remove(0);
     let first = plan_without_ca(&prepared, &facts);
     assert_eq!(first.blocked, []);
     assert_eq!(restarted(&first.steps), ["3", "4", "5", "1"]);
@@ -89,7 +100,7 @@ fn member_with_a_damaged_certificate_is_left_to_the_second_stage() {
     let damaged = host_mut(&mut facts, "2").clone();
     let mut facts = observed(&prepared);
     *host_mut(&mut facts, "2") = damaged;
-    let issued = configurations(&configured, &facts).swap_remove(0);
+    let issued = configurations(&ClusterState::new(&configured, &facts)).swap_remove(0);
     assert!(!issued.is_leaving_its_ca());
     assert_eq!(restarted(&plan(&issued, &facts).steps), ["2"]);
 
@@ -97,7 +108,10 @@ fn member_with_a_damaged_certificate_is_left_to_the_second_stage() {
     let client = certificate(&mut facts, "2", Role::Client);
     client.error.clear();
     "not signed by main".clone_into(&mut client.chain_error);
-    assert_eq!(configurations(&configured, &facts).len(), 2);
+    assert_eq!(
+        configurations(&ClusterState::new(&configured, &facts)).len(),
+        2
+    );
 }
 
 #[test]
@@ -124,7 +138,7 @@ fn rejoin_of_a_wiped_host_is_announced() {
 fn single_member_without_its_peer_certificate_skips_the_first_stage() {
     let (configured, mut facts) = (moving_with(1), observed(&desired(1)));
     certificate(&mut facts, "1", Role::Peer).present = false;
-    let issued = configurations(&configured, &facts).swap_remove(0);
+    let issued = configurations(&ClusterState::new(&configured, &facts)).swap_remove(0);
     assert!(!issued.is_leaving_its_ca());
     assert_eq!(restarted(&plan(&issued, &facts).steps), ["1"]);
 }
@@ -132,7 +146,7 @@ fn single_member_without_its_peer_certificate_skips_the_first_stage() {
 #[test]
 fn resumed_rotation_announces_other_repairs() {
     let configured = moving();
-    let stages = configurations(&configured, &observed(&desired(3)));
+    let stages = configurations(&ClusterState::new(&configured, &observed(&desired(3))));
     for (reached, remaining) in [(&stages[0], 2), (&stages[2], 1)] {
         let mut facts = observed(reached);
         for etcd in facts.answers_mut() {
@@ -140,7 +154,10 @@ fn resumed_rotation_announces_other_repairs() {
             (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, 2040 << 20);
             etcd.has_history = true;
         }
-        assert_eq!(configurations(&configured, &facts).len(), remaining);
+        assert_eq!(
+            configurations(&ClusterState::new(&configured, &facts)).len(),
+            remaining
+        );
         let outlook = forecast(&configured, &facts);
         let grant = outlook.consent.grant(&Disruption::Compact);
         assert!(grant.is_some(), "{:?}", outlook.steps);
@@ -245,7 +262,7 @@ fn a_member_without_data_does_not_count_if_it_cannot_rejoin() {
     let (configured, mut facts) = (moving(), damaged(3, &["2"], Role::Peer));
     lose_data(&configured, &mut facts, "1");
     assert_eq!(
-        configurations(&configured, &facts).len(),
+        configurations(&ClusterState::new(&configured, &facts)).len(),
         3,
         "the others still serve"
     );
@@ -259,18 +276,22 @@ fn a_member_without_data_does_not_count_if_it_cannot_rejoin() {
     let peer = certificate(&mut facts, "2", Role::Peer);
     peer.error.clear();
     "not signed by main".clone_into(&mut peer.chain_error);
-    assert!(configurations(&configured, &facts)[0].restarts_together());
+    assert!(configurations(&ClusterState::new(&configured, &facts))[0].restarts_together());
 }
 
 #[test]
 fn members_that_trust_both_roots_get_new_certificates_without_an_outage() {
     let configured = moving();
-    let mut facts = observed(&configurations(&configured, &observed(&desired(3)))[0]);
+    let mut facts =
+        observed(&configurations(&ClusterState::new(&configured, &observed(&desired(3))))[0]);
     for node in ["1", "2", "3"] {
         "not PEM".clone_into(&mut certificate(&mut facts, node, Role::Client).error);
         silence(&mut facts, node);
     }
-    assert_eq!(configurations(&configured, &facts).len(), 2);
+    assert_eq!(
+        configurations(&ClusterState::new(&configured, &facts)).len(),
+        2
+    );
     assert_eq!(
         forecast(&configured, &facts)
             .consent
@@ -354,10 +375,22 @@ fn a_wiped_host_does_not_make_a_missed_rotation_look_unfinished() {
         }
         facts
     };
-    assert!(!is_ahead(&rotated, &with(&["2"], &["2"])));
-    assert!(!is_ahead(&rotated, &with(&["2"], &["3"])));
-    assert!(is_ahead(&rotated, &with(&["1", "2"], &["3"])));
+    assert!(!is_ahead(&ClusterState::new(
+        &rotated,
+        &with(&["2"], &["2"])
+    )));
+    assert!(!is_ahead(&ClusterState::new(
+        &rotated,
+        &with(&["2"], &["3"])
+    )));
+    assert!(is_ahead(&ClusterState::new(
+        &rotated,
+        &with(&["1", "2"], &["3"])
+    )));
     let mut facts = with(&["2"], &[]);
     lose(&mut facts, "3");
-    assert!(is_ahead(&rotated, &facts), "2 and 3 may be a quorum");
+    assert!(
+        is_ahead(&ClusterState::new(&rotated, &facts)),
+        "2 and 3 may be a quorum"
+    );
 }

@@ -19,10 +19,12 @@ use crate::{
         lint::lint,
         phases::plan::{plan, plan_without_ca},
         preflight::ca_rotation::{check_roots, is_ahead, warn},
+        state::cluster::ClusterState,
         step::Step,
     },
     lifecycle::on_hosts::View,
     name::Name,
+    observation::{facts::Fact, observed::Observed},
 };
 
 /// Three members that rotate from the CA `main` to `next`.
@@ -65,7 +67,8 @@ fn members_trust_both_before_the_first_certificate_changes() {
         reconfigure and restart nodes 1, 2, 3 one at a time (the leader last); 0 further failures tolerated meanwhile"#]]
     .assert_eq(&announced(&configured, &facts));
     let roots = "/etc/etcd/ssl/main-next-roots.crt";
-    let [prepared, issued, last] = &configurations(&configured, &facts)[..] else {
+    let [prepared, issued, last] = &configurations(&ClusterState::new(&configured, &facts))[..]
+    else {
         panic!("three stages");
     };
     assert_eq!(prepared.trusted_path(), roots);
@@ -83,7 +86,7 @@ fn an_interrupted_rotation_resumes() {
         let file = format!("/etc/etcd/etcd-k8s-{node}-conf.yaml");
         let path = |name: &str| format!("/etc/etcd/ssl/{name}");
         edit(&mut facts, node, &file, &path(from), &path(to));
-        configurations(&configured, &facts).len()
+        configurations(&ClusterState::new(&configured, &facts)).len()
     };
     let (main, both, next) = (
         "main-root_ca.crt",
@@ -112,7 +115,7 @@ fn announced(desired: &Desired, observed: &Observed) -> String {
 /// The warnings of a plan, abbreviated.
 fn warned(desired: &Desired, observed: &Observed) -> Vec<String> {
     let mut problems = Problems::default();
-    warn(desired, observed, &mut problems);
+    warn(&ClusterState::new(desired, observed), &mut problems);
     problems
         .0
         .into_iter()
@@ -159,7 +162,7 @@ fn a_rotation_skips_a_lost_host() {
         warned(&configured, &facts),
         ["Cluster k8s will be unavailable for a few seconds at each restart"]
     );
-    let stages = configurations(&configured, &facts);
+    let stages = configurations(&ClusterState::new(&configured, &facts));
     let plan = plan_without_ca(&stages[0], &facts);
     assert_eq!(
         lint(&stages[0], &facts, &plan),
@@ -197,7 +200,7 @@ fn a_two_member_cluster_rotates_with_brief_outages() {
     // A member restarts only while the other one is serving.
     let mut facts = facts;
     silence(&mut facts, "2");
-    let stage = &configurations(&configured, &facts)[0];
+    let stage = &configurations(&ClusterState::new(&configured, &facts))[0];
     let plan = plan_without_ca(stage, &facts);
     assert_eq!(lint(stage, &facts, &plan), []);
     assert_eq!(plan.steps[0].node(), Some(&key("2")), "{plan:?}");
@@ -225,7 +228,7 @@ fn members_with_expired_certificates_restart_together() {
         restart all members together with new certificates (outage): peers reject the old certificates
         wait until nodes 1, 2 are healthy"#]]
     .assert_eq(&announced(&configured, &facts));
-    let [stage] = &configurations(&configured, &facts)[..] else {
+    let [stage] = &configurations(&ClusterState::new(&configured, &facts))[..] else {
         panic!("there is nothing to keep up");
     };
     expect![[r#"
@@ -253,12 +256,21 @@ fn members_with_expired_certificates_restart_together() {
         fact.not_after_ms = host.now_ms + 1;
         "not signed by main".clone_into(&mut fact.chain_error);
     }
-    assert_eq!(configurations(&configured, &facts).len(), 1);
+    assert_eq!(
+        configurations(&ClusterState::new(&configured, &facts)).len(),
+        1
+    );
     // If only one member's certificates have expired, the others keep serving.
     let mut facts = observed(&desired(3));
     expire(&mut facts, "1");
-    assert_eq!(configurations(&configured, &facts).len(), 3);
-    let plan = plan_without_ca(&configurations(&configured, &facts)[0], &facts);
+    assert_eq!(
+        configurations(&ClusterState::new(&configured, &facts)).len(),
+        3
+    );
+    let plan = plan_without_ca(
+        &configurations(&ClusterState::new(&configured, &facts))[0],
+        &facts,
+    );
     let restarts = plan
         .steps
         .iter()
@@ -270,11 +282,15 @@ fn members_with_expired_certificates_restart_together() {
 fn a_member_that_serves_is_not_left_behind() {
     let (configured, mut facts) = (moving(), observed(&desired(3)));
     lose(&mut facts, "3");
-    assert_eq!(check_unreachable_members(&configured, &facts), None);
+    assert_eq!(
+        check_unreachable_members(&ClusterState::new(&configured, &facts)),
+        None
+    );
     host_mut(&mut facts, "1")
         .healthy_remote_voters
         .insert(id(&key("3")));
-    let refusal = check_unreachable_members(&configured, &facts).expect("the others hear it");
+    let refusal = check_unreachable_members(&ClusterState::new(&configured, &facts))
+        .expect("the others hear it");
     assert!(
         refusal
             .cause
@@ -290,7 +306,7 @@ fn a_member_that_serves_during_an_election_is_not_left_behind() {
     host_mut(&mut facts, "1")
         .leaderless_remote_voters
         .insert(id(&key("3")));
-    assert!(check_unreachable_members(&configured, &facts).is_some());
+    assert!(check_unreachable_members(&ClusterState::new(&configured, &facts)).is_some());
 }
 
 #[test]
@@ -305,9 +321,12 @@ fn a_member_returning_with_the_old_ca_is_repaired_without_reverting_the_others()
         });
     };
     revert(&mut facts, "3");
-    assert!(!is_ahead(&desired, &facts));
+    assert!(!is_ahead(&ClusterState::new(&desired, &facts)));
     revert(&mut facts, "2");
-    assert!(is_ahead(&desired, &facts), "most trust the other one");
+    assert!(
+        is_ahead(&ClusterState::new(&desired, &facts)),
+        "most trust the other one"
+    );
 }
 
 #[test]
@@ -316,7 +335,7 @@ fn no_certificate_is_requested_from_a_lost_ca() {
     let mut facts = observed(&desired(3));
     // The certificates must be reissued, and the lost CA cannot sign them.
     configured.certificate_lifetime_s = 3600;
-    let stage = &configurations(&configured, &facts)[0];
+    let stage = &configurations(&ClusterState::new(&configured, &facts))[0];
     for fact in facts.hosts.values_mut() {
         if let Fact::Known(host) = fact {
             host.ca_error = "connection refused".to_owned();
@@ -338,7 +357,7 @@ fn members_that_trust_both_roots_rotate_without_a_restart() {
     configured.trusted_roots = before.trusted_roots.clone();
     let is_refused = |facts: &Observed| {
         let mut problems = Problems::default();
-        check_roots(&configured, facts, &mut problems);
+        check_roots(&ClusterState::new(&configured, facts), &mut problems);
         problems.has_errors()
     };
     assert!(is_refused(&observed(&desired(3))), "they trust one root");
@@ -365,10 +384,10 @@ fn trusted_roots_do_not_block_recovery_from_a_lost_ca() {
     configured.change.has_new_roots = true;
     let (mut facts, mut problems) = (observed(&before), Problems::default());
     lose(&mut facts, "3");
-    check_roots(&configured, &facts, &mut problems);
+    check_roots(&ClusterState::new(&configured, &facts), &mut problems);
     assert_eq!(problems.0, []);
     assert_eq!(
-        configurations(&configured, &facts)[0].verification_path(),
+        configurations(&ClusterState::new(&configured, &facts))[0].verification_path(),
         "/etc/etcd/ssl/main-next-roots.crt"
     );
 }
@@ -377,13 +396,16 @@ fn trusted_roots_do_not_block_recovery_from_a_lost_ca() {
 fn a_ca_is_free_only_when_no_member_has_a_certificate_from_it() {
     let (registered, mut facts) = (moving(), observed(&desired(3)));
     for node in ["1", "2", "3"] {
-        assert!(!has_left(&registered, &facts));
+        assert!(!has_left(&ClusterState::new(&registered, &facts)));
         for fact in host_mut(&mut facts, node).certificates.values_mut() {
             "not signed by next".clone_into(&mut fact.chain_error);
         }
     }
-    assert!(has_left(&registered, &facts));
-    assert!(!has_left(&desired(3), &facts), "it is still their issuer");
+    assert!(has_left(&ClusterState::new(&registered, &facts)));
+    assert!(
+        !has_left(&ClusterState::new(&desired(3), &facts)),
+        "it is still their issuer"
+    );
     lose(&mut facts, "3");
-    assert!(!has_left(&registered, &facts));
+    assert!(!has_left(&ClusterState::new(&registered, &facts)));
 }

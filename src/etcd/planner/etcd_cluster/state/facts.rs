@@ -1,0 +1,178 @@
+//! The facts that a [`ClusterState`] exposes. A method without documentation is described in `observed` or `membership`.
+
+use std::{borrow::Cow, collections::BTreeSet};
+
+use crate::{
+    etcd_cluster::{
+        change::{Desired, former::Former},
+        names,
+        spec::restore::Restored,
+        state::{
+            cluster::ClusterState, configuration_file, manifest::Manifest, membership,
+            origin::Origin, voters,
+        },
+    },
+    name::NodeKey,
+    observation::facts::{EtcdFact, Fact, HostFacts, MemberFact, PortConflict, UnitFact},
+};
+
+impl<'a> ClusterState<'a> {
+    /// The nodes that were probed, reachable or not. They can differ from the configured ones.
+    pub(crate) fn observed_nodes(&self) -> impl Iterator<Item = &NodeKey> {
+        self.observed.hosts.keys()
+    }
+
+    /// The reachable hosts.
+    pub(crate) fn hosts(&self) -> impl Iterator<Item = &HostFacts> {
+        self.observed.hosts.values().filter_map(Fact::known)
+    }
+
+    /// The facts of a node's host, or why it was unreachable.
+    pub(crate) fn fact(&self, key: &NodeKey) -> Option<&Fact<HostFacts>> {
+        self.observed.hosts.get(key)
+    }
+
+    pub(crate) fn is_unreachable(&self, key: &NodeKey) -> bool {
+        matches!(self.fact(key), Some(Fact::Unknown(_)))
+    }
+
+    /// The systemd unit of a node's member.
+    pub(crate) fn unit(&self, key: &NodeKey) -> Option<&UnitFact> {
+        self.host(key)?
+            .units
+            .get(&names::unit(&self.desired.name, key))
+    }
+
+    /// Whether that unit is running, or is being started.
+    pub(crate) fn is_up(&self, key: &NodeKey) -> bool {
+        self.unit(key).is_some_and(UnitFact::is_up)
+    }
+
+    /// The result of querying a node's member, even if the query failed.
+    pub(crate) fn response(&self, key: &NodeKey) -> Option<&EtcdFact> {
+        self.host(key)?.etcd.as_ref()
+    }
+
+    pub(crate) fn host(&self, key: &NodeKey) -> Option<&HostFacts> {
+        self.observed.host(key)
+    }
+
+    pub(crate) fn member(&self, key: &NodeKey) -> Option<&EtcdFact> {
+        self.observed.member(key)
+    }
+
+    pub(crate) fn manifest(&self, key: &NodeKey) -> Option<Manifest> {
+        self.observed.manifest(key)
+    }
+
+    pub(crate) fn origin(&self, key: &NodeKey) -> Option<Origin> {
+        self.observed.origin(key)
+    }
+
+    pub(crate) fn leads(&self, key: &NodeKey) -> bool {
+        self.observed.leads(key)
+    }
+
+    pub(crate) fn port_holder(&self, key: &NodeKey) -> Option<&PortConflict> {
+        self.observed.port_holder(key)
+    }
+
+    pub(crate) fn port_conflicts(&self, key: &NodeKey) -> &[PortConflict] {
+        self.observed.port_conflicts(key)
+    }
+
+    pub(crate) fn configuration(&self, key: &NodeKey) -> Option<&str> {
+        self.observed.configuration(self.desired, key)
+    }
+
+    pub(crate) fn is_on_other_disks(&self, key: &NodeKey) -> bool {
+        self.observed.is_on_other_disks(self.desired, key)
+    }
+
+    pub(crate) fn located(&self, key: &NodeKey) -> Cow<'a, Desired> {
+        self.observed.located(self.desired, key)
+    }
+
+    pub(crate) fn written(&self, key: &NodeKey, option: &str) -> Option<&str> {
+        configuration_file::written(self.desired, &self.observed, key, option)
+    }
+
+    pub(crate) fn is_recorded_peer_url(&self, key: &NodeKey, url: &str) -> bool {
+        self.observed.is_recorded_peer_url(key, url)
+    }
+
+    pub(crate) fn members(&self) -> Option<&[MemberFact]> {
+        self.observed.members()
+    }
+
+    pub(crate) fn revoked(&self) -> BTreeSet<u64> {
+        self.observed.revoked()
+    }
+
+    pub(crate) fn is_gone(&self) -> bool {
+        self.observed.is_gone()
+    }
+
+    pub(crate) fn serving_old_members(&self) -> impl Iterator<Item = &EtcdFact> {
+        self.observed.serving_old_members()
+    }
+
+    pub(crate) fn old_responses(&self) -> impl Iterator<Item = (&NodeKey, &str, &EtcdFact)> {
+        self.observed.old_responses()
+    }
+
+    pub(crate) fn restore_marks(&self) -> Vec<Restored> {
+        self.observed.restore_marks(self.desired)
+    }
+
+    pub(crate) fn unknown_members(&self) -> Vec<&MemberFact> {
+        membership::unknown_members(self.desired, &self.observed)
+    }
+
+    pub(crate) fn old_members(&self) -> Vec<&MemberFact> {
+        membership::old_members(self.desired, &self.observed)
+    }
+
+    pub(crate) fn listed_former(&self) -> Vec<(&Former, &MemberFact)> {
+        membership::listed_former(self.desired, &self.observed)
+    }
+
+    pub(crate) fn healthy_ids(&self) -> BTreeSet<u64> {
+        voters::healthy_ids(self.desired, &self.observed)
+    }
+
+    /// Whether the cluster is only adopted: another tool runs its members, and no apply has started to stop one.
+    pub(crate) fn is_adopted(&self) -> bool {
+        let mut manifests = self
+            .observed
+            .hosts
+            .keys()
+            .filter_map(|key| self.manifest(key))
+            .peekable();
+        manifests.peek().is_some()
+            && manifests.all(|manifest| manifest.origin.is_some_and(|origin| origin.is_untouched))
+    }
+
+    /// Whether a node's member reports a different cluster ID than the quorum does, because its data predates a
+    /// restore.
+    pub(crate) fn is_outdated(&self, key: &NodeKey) -> bool {
+        let mut others = self.observed_nodes().filter_map(|other| self.member(other));
+        let now = others.find(|etcd| etcd.linearizable);
+        let own = self.member(key).filter(|etcd| !etcd.linearizable);
+        own.zip(now)
+            .is_some_and(|(own, now)| own.cluster_id != now.cluster_id && own.cluster_id != 0)
+    }
+
+    /// Whether a node's member cannot run with its data, as after its disk was reverted to a snapshot.
+    pub(crate) fn has_stale_data(&self, key: &NodeKey) -> bool {
+        !self.is_healthy(key)
+            && self
+                .host(key)
+                .is_some_and(|host| host.units.values().any(|unit| unit.has_stale_data))
+    }
+
+    /// The response of an old member that is a voter with quorum.
+    pub(crate) fn serving_old_member(&self, id: u64) -> Option<&EtcdFact> {
+        self.serving_old_members().find(|etcd| etcd.member_id == id)
+    }
+}
