@@ -85,7 +85,7 @@ pub use state::configuration_file::other_trusted_roots;
 pub use state::election::election_wait;
 pub use state::healthy_peer::{healthy_peer, healthy_peer_or_self};
 pub use state::interrupted_join::{added, notes_before};
-pub use state::manifest::Manifest;
+pub use state::manifest::{Manifest, discard_command};
 pub use state::old_cluster::{OldPeer, may_have_old_members, old_peer};
 pub use state::origin::{Origin, Pair};
 pub use state::reachability::{

@@ -4,12 +4,7 @@
 use model::Problems;
 
 use super::{config::Config, desired::Desired, names, observed::Observed, render, takeover};
-use crate::{
-    config::common::Common,
-    host::unmanaged,
-    observation::facts::{Fact, HostFacts},
-    pki::issuer::root_path,
-};
+use crate::{host::{disk_space, unmanaged}, lifecycle::admission::{check_host, reachable, refuse_existing}, observation::facts::HostFacts, pki::issuer::root_path, config::common::Common};
 
 /// Collects the problems that prevent creating the CA on its hosts.
 pub(super) fn admit(
@@ -20,41 +15,16 @@ pub(super) fn admit(
 ) {
     for (key, node) in &desired.nodes {
         let place = ["nodes", key.as_str(), "host"];
-        let host = match observed.hosts.get(key) {
-            Some(Fact::Known(host)) => host,
-            Some(Fact::Unknown(why)) => {
-                problems.warning(
-                    &place,
-                    format!("Host {} cannot be checked yet", node.host),
-                    format!("{why}. This is expected if the same apply creates the host."),
-                );
-                continue;
-            }
-            None => continue,
+        let fact = observed.hosts.get(key);
+        let Some(host) = reachable(fact, &node.host, "yet", &place, problems) else {
+            continue;
         };
-        crate::lifecycle::admission::check_host(&node.host, host, &place, problems);
-        crate::host::disk_space::check(
-            &node.host,
-            host,
-            &[crate::host::disk_space::BINARIES],
-            &place,
-            problems,
-        );
+        check_host(&node.host, host, &place, problems);
+        disk_space::check(&node.host, host, &[disk_space::BINARIES], &place, problems);
         check_consumers(desired, &node.host, host, problems);
         if let Some(owner) = &host.owner {
             if Some(owner.id.as_str()) != id {
-                problems
-                    .error(
-                        Common::NAME,
-                        format!("CA {} already exists on {}", desired.name, node.host),
-                        "This provider created it, but it is not in this state. Nothing was \
-                         changed.",
-                    )
-                    .hint(format!(
-                        "Import it with the ID {}@{}. If you have only renamed the resource, add \
-                         a `moved` block instead.",
-                        desired.name, node.host
-                    ));
+                refuse_existing("CA", &desired.name, &node.host, problems);
             }
             continue;
         }

@@ -5,6 +5,7 @@ use model::Problems;
 use crate::{
     host::{permissions, unmanaged},
     lifecycle::on_hosts::{OnHosts, View},
+    name::Name,
     observation::facts::{Fact, HostFacts},
 };
 
@@ -31,19 +32,7 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
         check_host(&node.host, host, &place, problems);
         let is_other = |id: &str| Some(id) != view.own_id();
         if host.owner.as_ref().is_some_and(|owner| is_other(&owner.id)) {
-            let (name, what) = (desired.name(), capitalize(D::WHAT));
-            problems
-                .error(
-                    &["name"],
-                    format!("{what} {name} already exists on {}", node.host),
-                    "This provider created it, but it is not in this state. Nothing was \
-                     changed.",
-                )
-                .hint(format!(
-                    "Import it with the ID {name}@{}. If you have only renamed the resource, add \
-                     a `moved` block instead.",
-                    node.host
-                ));
+            refuse_existing(&capitalize(D::WHAT), desired.name(), &node.host, problems);
         }
         unmanaged::check_units(&node.host, host, |_| true, &place, problems);
     }
@@ -99,4 +88,33 @@ pub(crate) fn check_host(name: &str, host: &HostFacts, place: &[&str], problems:
             ),
         );
     }
+}
+
+/// The facts of a host that is to be admitted. If it is unreachable, a warning says that it cannot be checked `when`.
+pub(crate) fn reachable<'a>(
+    fact: Option<&'a Fact<HostFacts>>,
+    name: &str,
+    when: &str,
+    place: &[&str],
+    problems: &mut Problems,
+) -> Option<&'a HostFacts> {
+    if let Fact::Unknown(why) = fact? {
+        let cause = format!("{why}. This is expected if the same apply creates the host.");
+        problems.warning(
+            place,
+            format!("Host {name} cannot be checked {when}"),
+            cause,
+        );
+    }
+    fact?.known()
+}
+
+/// Refuses to create a resource that a host has under another ID.
+pub(crate) fn refuse_existing(what: &str, name: &Name, host: &str, problems: &mut Problems) {
+    let cause = "This provider created it, but it is not in this state. Nothing was changed.";
+    let hint = format!(
+        "Import it with the ID {name}@{host}. If you have only renamed the resource, add a `moved` block instead."
+    );
+    let summary = format!("{what} {name} already exists on {host}");
+    problems.error(&["name"], summary, cause).hint(hint);
 }

@@ -19,9 +19,9 @@ use crate::{
         },
     },
     host::{disk_space, unmanaged},
-    lifecycle::admission::check_host,
+    lifecycle::admission::{check_host, reachable},
     name::NodeKey,
-    observation::facts::{Fact, FileFact, FileKind, HostFacts},
+    observation::facts::{FileFact, FileKind, HostFacts},
 };
 
 /// Reports what prevents creating the cluster. A host that could not be observed is a warning.
@@ -33,17 +33,8 @@ pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, problems: &mut P
     let mut machines: BTreeMap<&str, &NodeKey> = BTreeMap::new();
     for (key, node) in &desired.nodes {
         let place = ["nodes", key.as_str(), "host"];
-        let host = match state.fact(key) {
-            Some(Fact::Known(host)) => host,
-            Some(Fact::Unknown(why)) => {
-                problems.warning(
-                    &place,
-                    format!("Host {} cannot be checked now", node.host),
-                    format!("{why}. This is expected if the same apply creates the host."),
-                );
-                continue;
-            }
-            None => continue,
+        let Some(host) = reachable(state.fact(key), &node.host, "now", &place, problems) else {
+            continue;
         };
         if !host.machine_id.is_empty()
             && let Some(other) = machines.insert(&host.machine_id, key)

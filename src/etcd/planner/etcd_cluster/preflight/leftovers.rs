@@ -12,8 +12,10 @@ use crate::{
     config::address,
     etcd_cluster::{
         change::Desired,
-        names,
-        state::{cluster::ClusterState, manifest::Manifest},
+        state::{
+            cluster::ClusterState,
+            manifest::{Manifest, discard_command},
+        },
     },
     name::{Name, NodeKey},
     observation::facts::{Fact, HostFacts},
@@ -220,13 +222,8 @@ fn manual_removal(
     let name = &desired.name;
     let started = own_members(desired, left, probes).filter(|(.., has_run)| *has_run);
     let commands = started.map(|(key, manifest, _)| {
-        let paths = manifest.disks.paths(name, &manifest.node);
-        format!(
-            "  {}: systemctl stop {} && {}",
-            desired.label(key),
-            names::unit(name, &manifest.node),
-            paths.move_aside_command()
-        )
+        let command = discard_command(name, &manifest.node, &manifest.disks);
+        format!("  {}: {command}", desired.label(key))
     });
     let commands: Vec<String> = commands.collect();
     if commands.is_empty() {

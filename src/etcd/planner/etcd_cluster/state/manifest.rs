@@ -7,10 +7,11 @@ use serde::{Deserialize, Serialize};
 use crate::{
     etcd_cluster::{
         change::Desired,
+        names,
         spec::{disks::Disks, restore::Restored},
         state::origin::Origin,
     },
-    name::NodeKey,
+    name::{Name, NodeKey},
     observation::facts::HostFacts,
 };
 
@@ -184,4 +185,10 @@ pub(crate) fn disks_on(desired: &Desired, host: &HostFacts) -> Disks {
     // Before a takeover, the data is still where the previous tool put it.
     let own = Manifest::on(host).filter(|manifest| manifest.origin.is_none());
     own.map_or_else(|| desired.disks.clone(), |manifest| manifest.disks)
+}
+
+/// The shell command with which an operator stops a member and moves its data aside.
+pub fn discard_command(cluster: &Name, key: &NodeKey, disks: &Disks) -> String {
+    let moves = disks.paths(cluster, key).move_aside_command();
+    format!("systemctl stop {} && {moves}", names::unit(cluster, key))
 }

@@ -225,12 +225,10 @@ impl ClusterWork<'_> {
         }
         if !held(&self.notes).is_bootstrapped() {
             // etcd creates its WAL before it has parsed all options, and writes the member list to it later.
-            let paths = self.current_configuration(key).paths(key);
-            let moves = paths.move_aside_command();
+            let command = self.discard_command(key);
             hint = format!(
                 "{hint} If an earlier start of this new cluster failed, its data has no member list. On each \
-                 host, stop the unit and move the data aside (on this host: `systemctl stop {unit} && \
-                 {moves}`), then apply again."
+                 host, stop the unit and move the data aside (on this host: `{command}`), then apply again."
             );
         }
         HostError::refused(
@@ -263,21 +261,25 @@ impl ClusterWork<'_> {
         })
     }
 
+    fn discard_command(&self, key: &NodeKey) -> String {
+        cluster::discard_command(
+            &self.desired.name,
+            key,
+            &self.current_configuration(key).disks,
+        )
+    }
+
     /// Adds a hint for a member that crashes repeatedly, whose data may be corrupt.
     fn crashed(&self, key: &NodeKey, error: HostError) -> HostError {
         if !error.failed_with(Kind::UnitFailed) || self.healthy_peer(key).is_err() {
             return error;
         }
-        let moves = self
-            .current_configuration(key)
-            .paths(key)
-            .move_aside_command();
-        let unit = names::unit(&self.desired.name, key);
+        let command = self.discard_command(key);
         let host = &self.hosts.target(key).host;
         HostError::refused(
             error.line(),
             format!(
-                "{} If the data is corrupt, run `systemctl stop {unit} && {moves}` on {host} as root and apply: the \
+                "{} If the data is corrupt, run `{command}` on {host} as root and apply: the \
                  member rejoins and gets its data from the other members.",
                 sentence(&error.hint())
             ),

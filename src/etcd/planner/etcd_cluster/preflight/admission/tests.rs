@@ -9,7 +9,7 @@ use crate::{
     host::rendered_file::sha256,
     lifecycle::admission::OLDEST_SYSTEMD,
     observation::{
-        facts::{CertificateFact, PortFact},
+        facts::{CertificateFact, Fact, PortFact},
         observed::Observed,
     },
 };
