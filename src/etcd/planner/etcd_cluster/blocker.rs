@@ -44,6 +44,8 @@ impl fmt::Display for Location {
 }
 
 /// Why a step cannot run now. Code matches on the variant; the strings in a variant are only for its message.
+///
+/// A refresh compares whole plans (`steady::is_same`), so a blocker carries nothing that its message does not show.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the message describes each variant")]
 pub enum Blocker {
@@ -52,15 +54,26 @@ pub enum Blocker {
     #[error("{node} was not observed")]
     NotObserved { node: Location },
     #[error("{node} is on the wrong machine: {why}")]
-    WrongMachine { node: Location, why: String },
-    #[error("{diagnosis}")]
-    PortConflict { diagnosis: String },
-    #[error("{diagnosis}")]
-    SplitBrain { diagnosis: String },
-    #[error("{diagnosis}")]
-    UnstartedVoter { diagnosis: String },
-    #[error("{diagnosis}")]
-    PeerPortRejected { diagnosis: String },
+    WrongMachine { node: Location, why: Misplaced },
+    #[error(
+        "{}.{} Stop and disable that service (`systemctl disable --now`), keep configuration management from \
+         restoring it, and apply again",
+        conflicts.join("; "),
+        if *is_listening { " Writes that it has accepted are not in the cluster: save those that you need." } else { "" }
+    )]
+    PortConflict {
+        conflicts: Vec<String>,
+        is_listening: bool,
+    },
+    #[error("{0}")]
+    SplitBrain(Box<Split>),
+    #[error(
+        "{node} has no quorum without {voter}, which was added manually and never started. Add a `restore` block with from = \
+         \"member:{}\" and a new trigger, and apply. The member keeps its data", node.key
+    )]
+    UnstartedVoter { node: Location, voter: String },
+    #[error("{}; {}", ports.join("; "), hint.trim_end_matches('.'))]
+    PeerPortRejected { ports: Vec<String>, hint: String },
     #[error(
         "{node} cannot reach the CA {ca}, so it could not renew its certificates: {why}. Allow it \
          to connect to that port, and apply again{}",
@@ -118,16 +131,16 @@ pub enum Blocker {
     #[error("the old cluster cannot be joined: {why}")]
     CannotMigrate { why: String },
     #[error("the old members cannot be removed: {why}")]
-    CannotRemoveOldMembers { why: String },
+    CannotRemoveOldMembers { why: Obstacle },
     #[error("the new members cannot leave the old cluster: {why}")]
-    CannotWithdraw { why: String },
+    CannotWithdraw { why: Obstacle },
 
     #[error("{node} cannot be removed: {reason}")]
     UnsafeRemoval { node: Location, reason: Unsafe },
     #[error("{node} stays until {successor} has joined")]
     RemovalAwaitsJoin { node: Location, successor: Location },
     #[error("the address of {node} cannot be changed: {why}")]
-    CannotUpdatePeerUrl { node: Location, why: String },
+    CannotUpdatePeerUrl { node: Location, why: Obstacle },
     #[error("{} cannot become healthy yet: {with_data} of {} members are known to have their data, and \
          quorum requires {}", list(nodes), quorum.voters(), quorum.size())]
     TooFewWithData {
@@ -142,7 +155,7 @@ pub enum Blocker {
     )]
     MissedRotation { node: Location, unit: String },
     #[error("{node} cannot join: {why}")]
-    CannotJoin { node: Location, why: String },
+    CannotJoin { node: Location, why: Obstacle },
     #[error(
         "{node} has no data, and no member with quorum can confirm that it may rejoin; if a \
          destroy was interrupted, see \"A destroy was interrupted\" in the guide \"On-call \
@@ -168,12 +181,12 @@ pub enum Blocker {
     #[error("{node} needs defragmentation, but {reason}")]
     UnsafeDefragmentation { node: Location, reason: Unsafe },
     #[error("the data of {node} cannot be moved: {why}")]
-    CannotMoveData { node: Location, why: String },
+    CannotMoveData { node: Location, why: Obstacle },
 
     #[error("{why}")]
-    CannotOperate { why: String },
+    CannotOperate { why: Obstacle },
     #[error("{node} needs an apply first: {why}")]
-    NeedsApply { node: Location, why: String },
+    NeedsApply { node: Location, why: Obstacle },
 
     #[error(
         "not all members are known to trust both CAs, which is required before certificates are reissued"
@@ -201,6 +214,152 @@ fn list(nodes: &[Location]) -> String {
 /// The message of each item.
 pub(crate) fn sentences(items: &[impl ToString]) -> Vec<String> {
     items.iter().map(ToString::to_string).collect()
+}
+
+/// Why the cluster does not allow a membership change or an operation.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the message describes each variant")]
+pub enum Obstacle {
+    #[error(transparent)]
+    Unsafe(#[from] Unsafe),
+    #[error("no member returned the member list")]
+    NoMemberList,
+    #[error("{why}; {commands}")]
+    Denied { why: String, commands: String },
+    /// A diagnosis that `drift`, `status` or a preflight check reports in the same words.
+    #[error("{0}")]
+    Diagnosed(String),
+
+    #[error(
+        "the member list contains {member}, which is not a node of this cluster; if you do not need \
+         it, remove it with `etcdctl member remove {id:x}`"
+    )]
+    UnmanagedMember { member: String, id: u64 },
+    #[error(
+        "{0} is a learner on a host that was not observed, and etcd allows only one learner at a time"
+    )]
+    UnobservedLearner(Location),
+    #[error("moving data requires at least {0} members")]
+    TooFewToMove(usize),
+
+    #[error(
+        "no member with quorum returned the member list ({status}). The quorum counts both old and \
+         new members, so start those that are down"
+    )]
+    NoJointQuorum { status: String },
+    #[error("not all nodes have joined, so the clients cannot have moved")]
+    NotJoined,
+    #[error("{needed} of the {nodes} new members must be healthy voters ({status})")]
+    TooFewNewMembers {
+        needed: usize,
+        nodes: usize,
+        status: String,
+    },
+    #[error(
+        "{healthy} of the {} old members are healthy, and on their own they need {}. Repair them first",
+        quorum.voters(), quorum.size()
+    )]
+    TooFewOldMembers { healthy: usize, quorum: Quorum },
+    #[error(
+        "the member list has fewer old members than join_endpoints has URLs, so their removal \
+         is in progress. Set clients_moved = true and apply to finish the migration. If you removed \
+         an old member yourself, remove its URL from join_endpoints and apply"
+    )]
+    RemovalStarted,
+
+    #[error("another tool still runs members of the cluster; set `converge` and apply")]
+    NotConverged,
+    #[error("no reachable host has a record that the cluster was created")]
+    NotCreated,
+    #[error("the migration is unfinished; set `clients_moved` and apply")]
+    UnfinishedMigration,
+    #[error("a restore is unfinished; apply to complete it")]
+    UnfinishedRestore,
+    #[error("members present the previous tool's certificates while `take_over` is set")]
+    KeptCertificates,
+    #[error("{why}; as an etcd user with the root role, {commands}")]
+    OperationDenied { why: String, commands: String },
+    #[error("{member} is not a node of this cluster")]
+    NotANode { member: String },
+    #[error("no member is known to have quorum")]
+    Unavailable,
+    #[error("it runs another etcd version")]
+    OtherVersion,
+    #[error("a change to it is unfinished")]
+    UnfinishedChange,
+}
+
+/// Why a host is the wrong machine for its node.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the message describes each variant")]
+pub enum Misplaced {
+    #[error("it is a clone of the machine of node \"{0}\", with the same /etc/machine-id")]
+    Clone(NodeKey),
+    #[error("it has the member of node \"{0}\"")]
+    HasMember(NodeKey),
+    #[error("it is also the machine of node \"{other}\" (machine id {id})")]
+    Shared { other: NodeKey, id: String },
+    #[error("it has the machine id of the node's previous machine, but not its member")]
+    PreviousId,
+    #[error(
+        "its machine id is {id}, but the node's machine had {known}, and the host has no record of this node (a \
+         reinstalled machine is accepted once a refresh has observed it under the node's previous host name)"
+    )]
+    OtherId { id: String, known: String },
+    #[error("it has {0}")]
+    NoAddress(String),
+}
+
+/// How the data of the nodes has diverged.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the message describes each variant")]
+pub enum Split {
+    #[error("{} serves as a separate cluster from {}, and both accept writes. {}", serving.node, list(others), choose(serving))]
+    BothServe {
+        serving: Discard,
+        others: Vec<Location>,
+    },
+    #[error(
+        "{} serves as a separate cluster from {other}, which is waiting for quorum and may have newer writes. {}",
+        serving.node, choose(serving)
+    )]
+    Outnumbered { serving: Discard, other: Location },
+    #[error(
+        "split brain: {} serves as a separate cluster with {voters} of {members} members, and its member list excludes {}, whose data \
+         may have newer writes. Decide which side to keep, move the data of every member of the other side aside, and apply. \
+         To keep the serving side, start with {first}. To discard it, start with {serving}",
+        serving.node, list(excluded)
+    )]
+    ExcludedMajority {
+        serving: Discard,
+        voters: usize,
+        members: usize,
+        excluded: Vec<Location>,
+        first: Discard,
+    },
+    #[error(
+        "split brain: {} is down and has force-new-cluster in {path}, so it may start as a separate cluster. To discard its \
+         data, run {forced} and apply. To keep only its data, move the data of all other members aside and apply. If it never \
+         started with that option, remove the line and apply",
+        forced.node
+    )]
+    ForcedAndStopped { forced: Discard, path: String },
+}
+
+/// The command that gives up the data of a node.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("`{command}` on {node}")]
+pub struct Discard {
+    pub(crate) node: Location,
+    pub(crate) command: String,
+}
+
+fn choose(side: &Discard) -> String {
+    format!(
+        "Decide which side's data to keep, move the other side's data aside, and apply to rejoin its members. To discard \
+         the data of node {}, run {side}",
+        side.node.key
+    )
 }
 
 /// Why a member must not be disrupted now.

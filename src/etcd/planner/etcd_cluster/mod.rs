@@ -28,7 +28,7 @@ pub use apply::notes::{Note, Notes};
 pub use apply::records::updated_records;
 pub use apply::rollout::Rollout;
 pub use apply::run::Run;
-pub use blocker::{Blocker, Location, Unsafe};
+pub use blocker::{Blocker, Discard, Location, Misplaced, Obstacle, Split, Unsafe};
 pub use change::ca_rotation::{Overlap, QuorumExceptions};
 pub use change::former::{Former, FormerPlace};
 pub use change::operation::Operation;

@@ -57,7 +57,9 @@ pub(crate) fn drift_entries(state: &ClusterState<'_>) -> Vec<Drift> {
         .map(|blocker| of_cluster(DriftKind::Other, blocker.to_string()))
         .collect();
     // In a split brain, the member list of one side says nothing about the other.
-    entries.extend(split_brain(state).map(|sentence| of_cluster(DriftKind::SplitBrain, sentence)));
+    entries.extend(
+        split_brain(state).map(|split| of_cluster(DriftKind::SplitBrain, split.to_string())),
+    );
     if !entries.is_empty() {
         return entries;
     }

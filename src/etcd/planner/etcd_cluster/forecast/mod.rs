@@ -179,7 +179,7 @@ impl Forecast {
 fn holds_with_hidden_members(blocker: &Blocker) -> bool {
     matches!(
         blocker,
-        Blocker::SplitBrain { .. }
+        Blocker::SplitBrain(_)
             | Blocker::CannotJoin { .. }
             | Blocker::PortConflict { .. }
             | Blocker::PeerPortRejected { .. }

@@ -167,7 +167,7 @@ fn a_resumed_rotation_reports_a_split_brain() {
     }
     let blocked = forecast(&before, after, facts).blocked;
     assert!(
-        matches!(blocked[..], [Blocker::SplitBrain { .. }]),
+        matches!(blocked[..], [Blocker::SplitBrain(_)]),
         "{blocked:?}"
     );
 }

@@ -1,7 +1,6 @@
 //! Stops a plan while another service competes for the ports of a member.
 
 use crate::etcd_cluster::{
-    blocker::Blocker,
     phases::{
         draft::{Draft, Flow},
         restore,
@@ -13,5 +12,5 @@ use crate::etcd_cluster::{
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let conflict = port_conflict::blocker(state)
         .filter(|_| port_conflict::is_port_taken(state) || !restore::is_pending(state));
-    plan.stop_if(conflict.map(|diagnosis| Blocker::PortConflict { diagnosis }))
+    plan.stop_if(conflict)
 }

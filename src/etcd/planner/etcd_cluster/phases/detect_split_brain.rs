@@ -12,11 +12,9 @@ use crate::etcd_cluster::{
 
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let blocker = split_brain(state)
-        .map(|diagnosis| Blocker::SplitBrain { diagnosis })
-        .or_else(|| {
-            waits_for_unstarted_voter(state).map(|diagnosis| Blocker::UnstartedVoter { diagnosis })
-        })
-        .or_else(|| rejected_move(state).map(|diagnosis| Blocker::PeerPortRejected { diagnosis }));
+        .map(|split| Blocker::SplitBrain(Box::new(split)))
+        .or_else(|| waits_for_unstarted_voter(state))
+        .or_else(|| rejected_move(state));
     plan.stop_if(blocker)
 }
 
@@ -26,5 +24,5 @@ pub(crate) fn before_full_restart(state: &ClusterState<'_>) -> Option<Blocker> {
     if state.desired.has_new_restore() && state.desired.restore_trigger().is_some() {
         return None;
     }
-    split_brain(state).map(|diagnosis| Blocker::SplitBrain { diagnosis })
+    split_brain(state).map(|split| Blocker::SplitBrain(Box::new(split)))
 }

@@ -7,7 +7,7 @@ use formats::member::parse;
 
 use crate::{
     etcd_cluster::{
-        blocker::{Blocker, Location},
+        blocker::{Blocker, Location, Obstacle},
         change::Desired,
         findings::{Findings, Remedy},
         phases::{draft::Draft, move_leader::move_leader_first},
@@ -120,7 +120,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         .collect();
     needs.sort_by_key(|(need, key, _)| (*need, *key));
     let obstacle = obstacle(state);
-    let denied = denied(state).map(|[why, way]| format!("{why}; {way}"));
+    let denied = denied(state).map(|[why, commands]| Obstacle::Denied { why, commands });
     // etcd adds no member unless the live voters are a quorum of the larger cluster.
     if obstacle.is_none() && matches!(needs.first(), Some((Need::Add, ..))) {
         for (need, key, _) in &mut needs {
@@ -241,35 +241,31 @@ fn has_stale_initial_cluster(state: &ClusterState<'_>, key: &NodeKey, host: &Hos
 }
 
 /// Why a member that is removed now could not rejoin.
-pub(crate) fn join_obstacle(state: &ClusterState<'_>) -> Option<String> {
-    let denied = denied(state).map(|[why, way]| format!("{why}; {way}"));
+pub(crate) fn join_obstacle(state: &ClusterState<'_>) -> Option<Obstacle> {
+    let denied = denied(state).map(|[why, commands]| Obstacle::Denied { why, commands });
     denied.or_else(|| obstacle(state))
 }
 
 /// What prevents any node from joining.
-fn obstacle(state: &ClusterState<'_>) -> Option<String> {
+fn obstacle(state: &ClusterState<'_>) -> Option<Obstacle> {
     if let Some(obstacle) = old_cluster::join_obstacle(state) {
-        return Some(obstacle);
+        return Some(Obstacle::Diagnosed(obstacle));
     }
     if let Some(unmanaged) = state.unknown_members().first() {
-        return Some(format!(
-            "the member list contains {}, which is not a node of this cluster; if you do not need \
-             it, remove it with `etcdctl member remove {:x}`",
-            label(unmanaged),
-            unmanaged.id
-        ));
+        let (member, id) = (label(unmanaged), unmanaged.id);
+        return Some(Obstacle::UnmanagedMember { member, id });
     }
     if let Some(obstacle) = resolution::obstacle(state) {
-        return Some(obstacle);
+        return Some(Obstacle::Diagnosed(obstacle));
     }
     let is_joining = |key: &&NodeKey| {
         state.host(key).is_none() && matches!(state.standing(key), Standing::Learner(_))
     };
     let other = state.nodes().find(is_joining)?;
-    Some(format!(
-        "{} is a learner on a host that was not observed, and etcd allows only one learner at a time",
-        state.desired.label(other)
-    ))
+    Some(Obstacle::UnobservedLearner(Location::of(
+        state.desired,
+        other,
+    )))
 }
 
 /// The steps that add a learner, after clearing any old process and data.

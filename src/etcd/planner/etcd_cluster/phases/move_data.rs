@@ -6,7 +6,7 @@
 
 use crate::{
     etcd_cluster::{
-        blocker::{Blocker, Location},
+        blocker::{Blocker, Location, Obstacle},
         findings::Remedy,
         phases::{
             draft::Draft,
@@ -68,22 +68,18 @@ pub(crate) fn replaces_start(state: &ClusterState<'_>, key: &NodeKey) -> bool {
 }
 
 /// The ID of a member that may be removed. A move is not urgent, so all other members must be healthy.
-fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, String> {
+fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, Obstacle> {
     if state.desired.nodes.len() < MIN_MEMBERS_TO_MOVE {
-        return Err(format!(
-            "moving data requires at least {MIN_MEMBERS_TO_MOVE} members"
-        ));
+        return Err(Obstacle::TooFewToMove(MIN_MEMBERS_TO_MOVE));
     }
 
     let mut others = state.nodes().filter(|other| *other != key);
     if let Some(sick) =
         others.find(|other| !state.is_healthy(other) && !state.recovering().contains(*other))
     {
-        return Err(why_not_healthy(state, sick));
+        return Err(Obstacle::Diagnosed(why_not_healthy(state, sick)));
     }
-    if let Err(reason) = may_disrupt(state, key) {
-        return Err(reason.to_string());
-    }
+    may_disrupt(state, key)?;
     if let Some(why) = join_obstacle(state) {
         return Err(why);
     }
@@ -91,7 +87,7 @@ fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, String> 
         Standing::Voter(member) => Ok(member.id),
         // In a preview, the earlier steps restore quorum.
         _ if !state.recovering().is_empty() => Ok(0),
-        _ => Err("no member returned the member list".to_owned()),
+        _ => Err(Obstacle::NoMemberList),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::{
     etcd_cluster::{
-        blocker::{Blocker, Location},
+        blocker::{Blocker, Location, Obstacle},
         findings::Remedy,
         phases::draft::Draft,
         state::{cluster::ClusterState, peer_urls::update, permission::denied},
@@ -43,10 +43,10 @@ pub(crate) fn peer_url_update(
         .get(key)
         .is_some_and(|was| was.peer_url != url);
     if moves && state.is_healthy(key) && state.members().is_none() {
-        return Err(blocker("no member returned the member list".to_owned()));
+        return Err(blocker(Obstacle::NoMemberList));
     }
     match (update(state, key), denied(state)) {
-        (Some(_), Some([why, way])) => Err(blocker(format!("{why}; {way}"))),
+        (Some(_), Some([why, commands])) => Err(blocker(Obstacle::Denied { why, commands })),
         (step, _) => Ok(step),
     }
 }

@@ -1,14 +1,14 @@
 //! Verifies that each host is its node's machine. This runs before any change: a swapped or mistyped host would get
 //! another member's files, and the right member would appear to have lost its data.
 
-use std::{collections::BTreeMap, fmt};
+use std::collections::BTreeMap;
 
 use model::Problems;
 
 use crate::{
     config::node::Node,
     etcd_cluster::{
-        blocker::{Blocker, Location},
+        blocker::{Blocker, Location, Misplaced},
         change::Desired,
         names,
         state::{cluster::ClusterState, membership::unknown_members},
@@ -23,7 +23,7 @@ use crate::{
 pub(crate) fn check_machines(state: &ClusterState<'_>, before: &Observed, problems: &mut Problems) {
     let desired = state.desired;
     for (key, why) in reasons(state, before) {
-        if let Why::Clone(other) = &why {
+        if let Misplaced::Clone(other) = &why {
             clone(state, (other, key), problems);
             continue;
         }
@@ -63,33 +63,14 @@ pub(crate) fn check_machines(state: &ClusterState<'_>, before: &Observed, proble
 
 /// Like [`check_machines`], but returns blockers.
 pub(crate) fn wrong_machine(state: &ClusterState<'_>, before: &Observed) -> Vec<Blocker> {
-    let blocker = |(key, why): (&NodeKey, Why<'_>)| Blocker::WrongMachine {
+    let blocker = |(key, why): (&NodeKey, Misplaced)| Blocker::WrongMachine {
         node: Location::of(state.desired, key),
-        why: why.to_string(),
+        why,
     };
     reasons(state, before).into_iter().map(blocker).collect()
 }
 
-/// Why a host is the wrong machine for its node.
-enum Why<'a> {
-    /// The host is a clone of this node's machine.
-    Clone(&'a NodeKey),
-    Other(String),
-}
-
-impl fmt::Display for Why<'_> {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Clone(other) => write!(
-                formatter,
-                "it is a clone of the machine of node \"{other}\", with the same /etc/machine-id"
-            ),
-            Self::Other(why) => formatter.write_str(why),
-        }
-    }
-}
-
-fn reasons<'a>(state: &'a ClusterState<'_>, before: &Observed) -> Vec<(&'a NodeKey, Why<'a>)> {
+fn reasons<'a>(state: &'a ClusterState<'_>, before: &Observed) -> Vec<(&'a NodeKey, Misplaced)> {
     let mut machines: BTreeMap<&str, &NodeKey> = state
         .nodes()
         .filter(|key| NodeIdentity::of(key, &state.observed) == NodeIdentity::Same)
@@ -106,11 +87,11 @@ fn reasons<'a>(state: &'a ClusterState<'_>, before: &Observed) -> Vec<(&'a NodeK
         let why = match NodeIdentity::of(key, &state.observed) {
             NodeIdentity::Same => None,
             NodeIdentity::Cloned(other) | NodeIdentity::Foreign(other) => {
-                Some(Why::Other(format!("it has the member of node \"{other}\"")))
+                Some(Misplaced::HasMember(other))
             }
             _ => duplicate_machine(&state.observed, key, host, &mut machines)
-                .or_else(|| moved(state.desired, key, host, before).map(Why::Other))
-                .or_else(|| missing_address(node, host).map(Why::Other)),
+                .or_else(|| moved(state.desired, key, host, before))
+                .or_else(|| no_address(node, host).map(Misplaced::NoAddress)),
         };
         found.extend(why.map(|why| (key, why)));
     }
@@ -145,7 +126,7 @@ fn duplicate_machine<'a>(
     key: &'a NodeKey,
     host: &'a HostFacts,
     machines: &mut BTreeMap<&'a str, &'a NodeKey>,
-) -> Option<Why<'a>> {
+) -> Option<Misplaced> {
     if host.machine_id.is_empty() {
         return None;
     }
@@ -154,12 +135,12 @@ fn duplicate_machine<'a>(
         .host(other)
         .is_some_and(|other| other.is_separate_from(host));
     Some(if is_clone {
-        Why::Clone(other)
+        Misplaced::Clone(other.clone())
     } else {
-        Why::Other(format!(
-            "it is also the machine of node \"{other}\" (machine id {})",
-            host.machine_id
-        ))
+        Misplaced::Shared {
+            other: other.clone(),
+            id: host.machine_id.clone(),
+        }
     })
 }
 
@@ -181,32 +162,27 @@ pub(crate) fn clone(
 }
 
 /// A node must stay on its machine, unless it is being moved, which requires a different machine.
-fn moved(desired: &Desired, key: &NodeKey, host: &HostFacts, before: &Observed) -> Option<String> {
+fn moved(
+    desired: &Desired,
+    key: &NodeKey,
+    host: &HostFacts,
+    before: &Observed,
+) -> Option<Misplaced> {
     let mut former = desired.change.former.iter();
     if !former.any(|former| former.key == *key && !former.is_unfinished) {
         return other_machine(key, host, before);
     }
     let is_same = !host.machine_id.is_empty() && before.machine(key) == Some(&host.machine_id);
-    is_same.then(|| {
-        "it has the machine id of the node's previous machine, but not its member".to_owned()
-    })
+    is_same.then_some(Misplaced::PreviousId)
 }
 
-fn other_machine(key: &NodeKey, host: &HostFacts, before: &Observed) -> Option<String> {
+fn other_machine(key: &NodeKey, host: &HostFacts, before: &Observed) -> Option<Misplaced> {
     let known = before.machine(key)?;
     let is_other = !host.machine_id.is_empty() && known != host.machine_id;
-    is_other.then(|| {
-        format!(
-            "its machine id is {}, but the node's machine had {known}, and the host has no record of this node (a \
-             reinstalled machine is accepted once a refresh has observed it under the node's previous host name)",
-            host.machine_id
-        )
+    is_other.then(|| Misplaced::OtherId {
+        id: host.machine_id.clone(),
+        known: known.to_owned(),
     })
-}
-
-/// Detects a host on which the member could not listen.
-fn missing_address(node: &Node, host: &HostFacts) -> Option<String> {
-    no_address(node, host).map(|why| format!("it has {why}"))
 }
 
 /// Describes a host that lacks its node's address.

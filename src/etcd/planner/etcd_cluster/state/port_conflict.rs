@@ -5,7 +5,7 @@
 use model::Problems;
 
 use crate::{
-    etcd_cluster::{change::Desired, names, state::cluster::ClusterState},
+    etcd_cluster::{blocker::Blocker, change::Desired, names, state::cluster::ClusterState},
     name::NodeKey,
     observation::facts::PortConflict,
 };
@@ -43,19 +43,11 @@ pub(crate) fn is_port_taken(state: &ClusterState<'_>) -> bool {
 }
 
 /// Why no step may run: a member that is stopped or restarted could lose its ports to the other service.
-pub(crate) fn blocker(state: &ClusterState<'_>) -> Option<String> {
+pub(crate) fn blocker(state: &ClusterState<'_>) -> Option<Blocker> {
     let conflicts = drift(state);
-    let writes = if is_port_taken(state) {
-        " Writes that it has accepted are not in the cluster: save those that you need."
-    } else {
-        ""
-    };
-    (!conflicts.is_empty()).then(|| {
-        format!(
-            "{}.{writes} Stop and disable that service (`systemctl disable --now`), keep configuration management from \
-             restoring it, and apply again",
-            conflicts.join("; ")
-        )
+    (!conflicts.is_empty()).then(|| Blocker::PortConflict {
+        conflicts,
+        is_listening: is_port_taken(state),
     })
 }
 

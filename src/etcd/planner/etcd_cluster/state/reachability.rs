@@ -6,7 +6,7 @@ use model::Problems;
 
 use crate::{
     config::{address::host_port, node::Node},
-    etcd_cluster::{change::Desired, state::cluster::ClusterState},
+    etcd_cluster::{blocker::Blocker, change::Desired, state::cluster::ClusterState},
     host::firewall,
     name::NodeKey,
 };
@@ -58,7 +58,7 @@ fn is_rejected(state: &ClusterState<'_>, from: &NodeKey, to: &NodeKey) -> bool {
 }
 
 /// Why no further member may move to another port or address: peers cannot reach one that has moved.
-pub(crate) fn rejected_move(state: &ClusterState<'_>) -> Option<String> {
+pub(crate) fn rejected_move(state: &ClusterState<'_>) -> Option<Blocker> {
     let keys = || state.nodes();
     let moved = keys().filter(|key| {
         state.desired.change.former_places.contains_key(*key) && state.is_healthy(key)
@@ -66,13 +66,10 @@ pub(crate) fn rejected_move(state: &ClusterState<'_>) -> Option<String> {
     let rejected: Vec<&NodeKey> = moved
         .filter(|to| keys().any(|from| is_rejected(state, from, to)))
         .collect();
-    let sentences = cut_off(state, &rejected);
-    (!sentences.is_empty()).then(|| {
-        format!(
-            "{}; {}",
-            sentences.join("; "),
-            firewall_hint(state).trim_end_matches('.')
-        )
+    let ports = cut_off(state, &rejected);
+    (!ports.is_empty()).then(|| Blocker::PeerPortRejected {
+        ports,
+        hint: firewall_hint(state),
     })
 }
 

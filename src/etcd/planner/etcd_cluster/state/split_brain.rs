@@ -4,10 +4,10 @@ use formats::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{
-        blocker::Location,
-        names,
+        blocker::{Blocker, Discard, Location, Split},
         state::{
             cluster::ClusterState,
+            manifest::discard_command,
             membership::{is_of_node, label},
         },
     },
@@ -17,7 +17,7 @@ use crate::{
 
 /// Describes a split brain: nodes whose data belongs to different clusters, each of which may have acknowledged writes.
 /// The plan, `status`, `drift` and `doctor` all use this.
-pub(crate) fn split_brain(state: &ClusterState<'_>) -> Option<String> {
+pub(crate) fn split_brain(state: &ClusterState<'_>) -> Option<Split> {
     both_serve(state)
         .or_else(|| outnumbered(state))
         .or_else(|| excluded_majority(state))
@@ -26,7 +26,7 @@ pub(crate) fn split_brain(state: &ClusterState<'_>) -> Option<String> {
 
 /// Detects members that belong to different quorums, for example after one was restored on its own. Both sides
 /// acknowledge writes, and planning from either member list would move the other side's data aside.
-fn both_serve(state: &ClusterState<'_>) -> Option<String> {
+fn both_serve(state: &ClusterState<'_>) -> Option<Split> {
     let healthy = state.nodes().filter(|key| state.is_healthy(key));
     let healthy: Vec<(&NodeKey, &EtcdFact)> = healthy
         .filter_map(|key| Some((key, state.member(key)?)))
@@ -47,40 +47,33 @@ fn both_serve(state: &ClusterState<'_>) -> Option<String> {
     let others = healthy
         .iter()
         .filter(|(_, other)| excludes(smallest, other));
-    let others: Vec<String> = others
-        .map(|(key, _)| Location::of(state.desired, key).to_string())
-        .collect();
-    let others = format!("{}, and both accept writes", others.join(", "));
-    Some(separate(state, key, &others))
-}
-
-fn separate(state: &ClusterState<'_>, key: &NodeKey, others: &str) -> String {
-    format!(
-        "{} serves as a separate cluster from {others}. Decide which side's data to keep, move the other side's data aside, and apply to rejoin its members. To discard the data of node {key}, run {}",
-        Location::of(state.desired, key),
-        discard(state, key)
-    )
+    Some(Split::BothServe {
+        serving: discard(state, key),
+        others: others
+            .map(|(key, _)| Location::of(state.desired, key))
+            .collect(),
+    })
 }
 
 /// Detects a split brain while the larger side has no quorum, for example during a reboot. That side may have newer
 /// writes.
-fn outnumbered(state: &ClusterState<'_>) -> Option<String> {
+fn outnumbered(state: &ClusterState<'_>) -> Option<Split> {
     let keys = || state.nodes();
     let serving = keys().find(|key| state.is_healthy(key))?;
     let other = keys().find(|key| state.is_outdated(key))?;
-    let others = format!(
-        "{}, which is waiting for quorum and may have newer writes",
-        Location::of(state.desired, other)
-    );
-    (state.members()?.len() < Quorum::of(state.desired.nodes.len()).size())
-        .then(|| separate(state, serving, &others))
+    (state.members()?.len() < Quorum::of(state.desired.nodes.len()).size()).then(|| {
+        Split::Outnumbered {
+            serving: discard(state, serving),
+            other: Location::of(state.desired, other),
+        }
+    })
 }
 
 /// A minority serves, and nodes outside its member list have data. That is the state after a manual `force-new-cluster` or
 /// snapshot restore on one member, and the other side may have newer writes even if none of its members responds.
 ///
 /// `force-new-cluster` keeps the cluster ID, and revisions of two histories cannot be compared, so only the member list reveals it.
-fn excluded_majority(state: &ClusterState<'_>) -> Option<String> {
+fn excluded_majority(state: &ClusterState<'_>) -> Option<Split> {
     let desired = state.desired;
     let serving = state.nodes().find(|key| state.is_healthy(key))?;
     let voters = state
@@ -133,25 +126,21 @@ fn excluded_majority(state: &ClusterState<'_>) -> Option<String> {
     if !is_alone && !quorum.is_met_by(outside.len() + unobserved) {
         return None;
     }
-    let others: Vec<String> = outside
-        .iter()
-        .map(|key| Location::of(desired, key).to_string())
-        .collect();
-    Some(format!(
-        "split brain: {} serves as a separate cluster with {voters} of {} members, and its member list excludes {}, whose data \
-         may have newer writes. Decide which side to keep, move the data of every member of the other side aside, and apply. \
-         To keep the serving side, start with {}. To discard it, start with {}",
-        Location::of(desired, serving),
-        quorum.voters(),
-        others.join(", "),
-        discard(state, first),
-        discard(state, serving)
-    ))
+    Some(Split::ExcludedMajority {
+        serving: discard(state, serving),
+        voters,
+        members: quorum.voters(),
+        excluded: outside
+            .iter()
+            .map(|key| Location::of(desired, key))
+            .collect(),
+        first: discard(state, first),
+    })
 }
 
 /// A member is down, and an operator has set `force-new-cluster` in its configuration file. If it has run with that option,
 /// its data lists no other member, and starting it creates a second cluster even without the option.
-fn forced_and_stopped(state: &ClusterState<'_>) -> Option<String> {
+fn forced_and_stopped(state: &ClusterState<'_>) -> Option<Split> {
     let desired = state.desired;
     let is_forced = |key: &&NodeKey| {
         let path = desired.configuration_path(key);
@@ -168,41 +157,30 @@ fn forced_and_stopped(state: &ClusterState<'_>) -> Option<String> {
         state.has_data(key)
             || (state.host(key).is_none() && !desired.change.new_nodes.contains(key))
     };
-    others.any(may_have_data).then(|| {
-        format!(
-            "split brain: {} is down and has force-new-cluster in {}, so it may start as a separate cluster. To discard its \
-             data, run {} and apply. To keep only its data, move the data of all other members aside and apply. If it never \
-             started with that option, remove the line and apply",
-            Location::of(desired, forced),
-            desired.configuration_path(forced),
-            discard(state, forced)
-        )
+    others.any(may_have_data).then(|| Split::ForcedAndStopped {
+        forced: discard(state, forced),
+        path: desired.configuration_path(forced),
     })
 }
 
-/// The command that gives up the data of a node.
-fn discard(state: &ClusterState<'_>, key: &NodeKey) -> String {
-    let moves = state.located(key).paths(key).move_aside_command();
-    let unit = names::unit(&state.desired.name, key);
-    format!(
-        "`systemctl stop {unit} && {moves}` on {}",
-        Location::of(state.desired, key)
-    )
+fn discard(state: &ClusterState<'_>, key: &NodeKey) -> Discard {
+    Discard {
+        node: Location::of(state.desired, key),
+        command: discard_command(&state.desired.name, key, &state.located(key).disks),
+    }
 }
 
 /// The only member waits for a second voter that never started. etcd refuses such an addition in larger clusters.
-pub(crate) fn waits_for_unstarted_voter(state: &ClusterState<'_>) -> Option<String> {
+pub(crate) fn waits_for_unstarted_voter(state: &ClusterState<'_>) -> Option<Blocker> {
     let desired = state.desired;
     let key = state.nodes().next().filter(|_| desired.nodes.len() == 1)?;
     let etcd = state.member(key).filter(|etcd| !etcd.linearizable)?;
     let mut unstarted = etcd.members.iter().filter(|member| member.name.is_empty());
     let voter = unstarted.find(|member| !member.is_learner && !is_of_node(desired, member))?;
-    Some(format!(
-        "{} has no quorum without {}, which was added manually and never started. Add a `restore` block with from = \
-         \"member:{key}\" and a new trigger, and apply. The member keeps its data",
-        Location::of(desired, key),
-        label(voter)
-    ))
+    Some(Blocker::UnstartedVoter {
+        node: Location::of(desired, key),
+        voter: label(voter),
+    })
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ pub(crate) fn status(state: &ClusterState<'_>) -> String {
             Some(Fact::Unknown(_)) => format!("{} is unreachable", desired.label(key)),
             _ => why_not_healthy(state, key),
         })
-        .chain(split_brain(state))
+        .chain(split_brain(state).map(|split| split.to_string()))
         .chain(old_cluster::unhealthy(state))
         .chain(alarms(state))
         .chain(state.nodes().filter_map(|key| {

@@ -6,7 +6,7 @@ use formats::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{
-        blocker::{Blocker, Unsafe},
+        blocker::{Blocker, Obstacle},
         change::Desired,
         phases::draft::{Draft, Flow},
         state::{
@@ -68,10 +68,10 @@ pub(crate) fn remove_old_members(state: &ClusterState<'_>, plan: &mut Draft<'_>)
 }
 
 /// The first removal ends the chance of a rollback, so it needs every new member. Later ones need a quorum of them.
-fn check_cutover(state: &ClusterState<'_>) -> Result<(), String> {
+fn check_cutover(state: &ClusterState<'_>) -> Result<(), Obstacle> {
     check_agreement(state)?;
     if !has_joined(state) {
-        return Err("not all nodes have joined, so the clients cannot have moved".to_owned());
+        return Err(Obstacle::NotJoined);
     }
     let nodes = state.desired.nodes.len();
     let serving = state.nodes().filter(|key| state.voters().serves(key));
@@ -81,10 +81,12 @@ fn check_cutover(state: &ClusterState<'_>) -> Result<(), String> {
         nodes
     };
     if serving.count() < needed {
-        return Err(format!(
-            "{needed} of the {nodes} new members must be healthy voters ({})",
-            status(state)
-        ));
+        let status = status(state);
+        return Err(Obstacle::TooFewNewMembers {
+            needed,
+            nodes,
+            status,
+        });
     }
     Ok(())
 }
@@ -136,42 +138,29 @@ fn is_uninstalled(state: &ClusterState<'_>) -> bool {
         && hosts.all(|host| host.owner.is_none())
 }
 
-fn check_withdrawal(state: &ClusterState<'_>) -> Result<(), String> {
+fn check_withdrawal(state: &ClusterState<'_>) -> Result<(), Obstacle> {
     check_agreement(state)?;
     if is_removal_started(state) {
-        return Err(
-            "the member list has fewer old members than join_endpoints has URLs, so their removal \
-             is in progress. Set clients_moved = true and apply to finish the migration. If you removed \
-             an old member yourself, remove its URL from join_endpoints and apply"
-                .to_owned(),
-        );
+        return Err(Obstacle::RemovalStarted);
     }
     let mut old = state.old_members();
     old.retain(|member| !member.is_learner);
     let quorum = Quorum::of(old.len());
     old.retain(|member| state.serving_old_member(member.id).is_some());
     if !quorum.is_met_by(old.len()) {
-        return Err(format!(
-            "{} of the {} old members are healthy, and on their own they need {}. Repair them first",
-            old.len(),
-            quorum.voters(),
-            quorum.size()
-        ));
+        let healthy = old.len();
+        return Err(Obstacle::TooFewOldMembers { healthy, quorum });
     }
     Ok(())
 }
 
-fn check_agreement(state: &ClusterState<'_>) -> Result<(), String> {
+fn check_agreement(state: &ClusterState<'_>) -> Result<(), Obstacle> {
     if state.members().is_none() {
-        return Err(format!(
-            "no member with quorum returned the member list ({}). The quorum counts both old and \
-             new members, so start those that are down",
-            status(state)
-        ));
+        let status = status(state);
+        return Err(Obstacle::NoJointQuorum { status });
     }
-    check_member_list_known(state)
-        .and_then(|()| check_single_leader(state))
-        .map_err(|reason: Unsafe| reason.to_string())
+    check_member_list_known(state)?;
+    Ok(check_single_leader(state)?)
 }
 
 /// The lines of `change_plan` that follow the installation, before anything is observed.

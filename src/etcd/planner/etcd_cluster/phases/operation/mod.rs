@@ -7,9 +7,9 @@ use std::borrow::Cow;
 
 use crate::{
     etcd_cluster::{
-        blocker::{Blocker, Location},
+        blocker::{Blocker, Location, Obstacle},
         change::{Desired, operation::Operation},
-        findings::{Finding, Fitness, Remedy, has_certificate, space::Relief},
+        findings::{Fitness, Remedy, has_certificate, space::Relief},
         phases::{
             draft::{Draft, Flow},
             restore,
@@ -83,8 +83,13 @@ pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
             .find(|finding| conflicts(state, operation, key, finding.remedy));
         let is_other_version = operation == Operation::Restart && state.runs_other_version(key);
         let why = conflict
-            .map(describe)
-            .or_else(|| is_other_version.then(|| "it runs another etcd version".to_owned()));
+            .map(|finding| {
+                finding
+                    .drift
+                    .clone()
+                    .map_or(Obstacle::UnfinishedChange, Obstacle::Diagnosed)
+            })
+            .or(is_other_version.then_some(Obstacle::OtherVersion));
         blockers.extend(why.map(|why| Blocker::NeedsApply {
             node: Location::of(state.desired, key),
             why,
@@ -93,46 +98,36 @@ pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     plan.stop_if(blockers)
 }
 
-fn describe(finding: &Finding) -> String {
-    let drift = finding.drift.clone();
-    drift.unwrap_or_else(|| "a change to it is unfinished".to_owned())
-}
-
 /// Why the cluster as a whole does not allow an operation.
-fn obstacle(state: &ClusterState<'_>, operation: Operation) -> Option<String> {
-    let because = |why: &str| Some(why.to_owned());
+fn obstacle(state: &ClusterState<'_>, operation: Operation) -> Option<Obstacle> {
     if state.nodes().any(|key| state.origin(key).is_some()) {
-        return because("another tool still runs members of the cluster; set `converge` and apply");
+        return Some(Obstacle::NotConverged);
     }
     if !state.is_bootstrapped() {
-        return because("no reachable host has a record that the cluster was created");
+        return Some(Obstacle::NotCreated);
     }
     if state.desired.is_migrating() {
-        return because("the migration is unfinished; set `clients_moved` and apply");
+        return Some(Obstacle::UnfinishedMigration);
     }
     if restore::is_pending(state) {
-        return because("a restore is unfinished; apply to complete it");
+        return Some(Obstacle::UnfinishedRestore);
     }
     if operation == Operation::ReissueCertificates && state.desired.trust != Trust::Issuer {
-        return because(
-            "members present the previous tool's certificates while `take_over` is set",
-        );
+        return Some(Obstacle::KeptCertificates);
     }
     if matches!(operation, Operation::Compact | Operation::Defragment)
         && let Some([why, commands]) = denied(state)
     {
-        return Some(format!(
-            "{why}; as an etcd user with the root role, {commands}"
-        ));
+        return Some(Obstacle::OperationDenied { why, commands });
     }
     if operation != Operation::Compact {
-        let unknown = state.unknown_members().into_iter().next();
-        return unknown.map(|member| format!("{} is not a node of this cluster", label(member)));
+        let unknown = state.unknown_members().into_iter().next().map(label);
+        return unknown.map(|member| Obstacle::NotANode { member });
     }
     if is_unavailable(state) {
-        return because("no member is known to have quorum");
+        return Some(Obstacle::Unavailable);
     }
-    check_single_leader(state).err().map(|why| why.to_string())
+    check_single_leader(state).err().map(Obstacle::Unsafe)
 }
 
 /// Whether an apply must repair a finding before the operation.

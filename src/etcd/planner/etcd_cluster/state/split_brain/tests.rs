@@ -24,7 +24,9 @@ fn a_split_brain_blocks_the_plan_and_is_critical() {
         let own = etcd.member_id;
         etcd.members.retain(|member| member.id == own);
         (etcd.members[0].id, etcd.member_id, etcd.leader_id) = (7, 7, 7);
-        let sentence = split_brain(&ClusterState::new(&cluster, &facts)).expect("a split");
+        let sentence = split_brain(&ClusterState::new(&cluster, &facts))
+            .expect("a split")
+            .to_string();
         assert!(sentence.starts_with(&format!("node {node} ")), "{sentence}");
         assert_eq!(planned(&cluster, &facts), format!("blocked: {sentence}\n"));
         assert_eq!(cluster.drift(&facts), [sentence]);
@@ -86,8 +88,9 @@ fn forced() -> Observed {
 #[test]
 fn data_of_a_stopped_majority_is_not_moved_aside() {
     let (cluster, mut observed) = (desired(3), forced());
-    let diagnosis =
-        excluded_majority(&ClusterState::new(&cluster, &observed)).expect("a split brain");
+    let diagnosis = excluded_majority(&ClusterState::new(&cluster, &observed))
+        .expect("a split brain")
+        .to_string();
     assert!(
         diagnosis.contains("mv /var/lib/etcd/etcd-k8s-2/* "),
         "{diagnosis}"
@@ -201,7 +204,9 @@ fn a_reverted_scale_down_is_no_split_brain() {
 /// Asserts that the plan is blocked, and that `drift`, `status` and `doctor` give the same diagnosis.
 #[track_caller]
 fn expect_reported(cluster: &Desired, facts: &Observed) {
-    let diagnosis = split_brain(&ClusterState::new(cluster, facts)).expect("a split brain");
+    let diagnosis = split_brain(&ClusterState::new(cluster, facts))
+        .expect("a split brain")
+        .to_string();
     assert_eq!(planned(cluster, facts), format!("blocked: {diagnosis}\n"));
     assert_eq!(cluster.drift(facts), std::slice::from_ref(&diagnosis));
     assert!(cluster.status(facts).ends_with(&diagnosis));
@@ -289,8 +294,9 @@ fn replacing_another_node_does_not_hide_a_forced_member() {
     assert_eq!(replaced.change.former.len(), 1);
     let mut facts = forced();
     lose(&mut facts, "3");
-    let diagnosis =
-        excluded_majority(&ClusterState::new(&replaced, &facts)).expect("a split brain");
+    let diagnosis = excluded_majority(&ClusterState::new(&replaced, &facts))
+        .expect("a split brain")
+        .to_string();
     assert!(diagnosis.contains("excludes node 2 "), "{diagnosis}");
     lose_data(&replaced, &mut facts, "2");
     assert_eq!(
@@ -311,7 +317,9 @@ fn a_forced_member_is_not_started_while_its_peers_are_unreachable() {
     for node in ["1", "2"] {
         lose(&mut facts, node);
     }
-    let diagnosis = split_brain(&ClusterState::new(&cluster, &facts)).expect("a split brain");
+    let diagnosis = split_brain(&ClusterState::new(&cluster, &facts))
+        .expect("a split brain")
+        .to_string();
     let plan = crate::etcd_cluster::plan(&cluster, &facts);
     assert_eq!(plan.steps, []);
     assert!(
