@@ -2,10 +2,7 @@
 
 use crate::{
     etcd_cluster::{
-        apply::notes::Notes,
-        change::Desired,
-        spec::trust::Trust,
-        state::{cluster::ClusterState, safety::is_unavailable},
+        apply::notes::Notes, change::Desired, spec::trust::Trust, state::cluster::ClusterState,
     },
     lifecycle::creation::unfinished,
     observation::observed::Observed,
@@ -15,7 +12,7 @@ use crate::{
 pub fn may_hold_data(desired: &Desired, observed: &Observed, notes: &Notes) -> bool {
     // Adopted members are healthy before the first step.
     let serves =
-        desired.trust != Trust::Kept && !is_unavailable(&ClusterState::new(desired, observed));
+        desired.trust != Trust::Kept && !ClusterState::new(desired, observed).is_unavailable();
     serves || observed.bootstrapped() || notes.is_bootstrapped()
 }
 
@@ -27,5 +24,5 @@ pub fn is_abandoned(desired: &Desired, observed: &Observed) -> bool {
     is_observed
         && journal.is_some_and(|journal| journal.id == desired.id)
         && !observed.bootstrapped()
-        && is_unavailable(&ClusterState::new(desired, observed))
+        && ClusterState::new(desired, observed).is_unavailable()
 }

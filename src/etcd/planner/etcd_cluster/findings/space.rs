@@ -57,9 +57,9 @@ pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> 
     let (size, used) = (etcd.database_size_bytes, etcd.database_used_bytes);
     if !has_room(size) {
         // A member updates its figure at its next commit, which the alarm can postpone indefinitely. All have the same keys.
-        let members = state.nodes().filter_map(|key| state.member(key));
-        let voters =
-            members.filter(|etcd| !alarms.is_empty() && !etcd.is_learner && etcd.linearizable);
+        let voters = state
+            .statuses()
+            .filter(|etcd| !alarms.is_empty() && !etcd.is_learner && etcd.linearizable);
         let used = voters
             .map(|etcd| etcd.database_used_bytes)
             .filter(|bytes| *bytes > 0)
@@ -75,10 +75,7 @@ pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> 
         return is_due.then_some(Relief::Defragment);
     }
     // An alarm outlives the removal of the member that raised it.
-    let answers = |id: u64| {
-        let mut members = state.nodes().filter_map(|key| state.member(key));
-        members.any(|etcd| etcd.member_id == id)
-    };
+    let answers = |id: u64| state.statuses().any(|etcd| etcd.member_id == id);
     let is_raiser = alarms
         .iter()
         .any(|(id, _)| *id == etcd.member_id || !answers(*id));

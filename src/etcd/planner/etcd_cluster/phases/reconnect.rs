@@ -25,7 +25,7 @@ pub(crate) fn stranded<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
         with_data.partition(|key| has_lost_address(state, key) && !has_arrived(state, key));
     let may_have_quorum = state.desired.nodes.len() == 1
         || state.members().is_some()
-        || state.nodes().any(|key| state.is_healthy(key))
+        || !state.is_unavailable()
         || state.quorum().is_met_by(others.len());
     if may_have_quorum { Vec::new() } else { lost }
 }
@@ -88,7 +88,7 @@ pub(crate) fn update_peer_urls(state: &ClusterState<'_>, plan: &mut Draft<'_>) -
         .nodes()
         .filter(|key| has_lost_address(state, key) && outdated(state, key).is_some());
     for key in lost.filter(|_| !proxied.is_empty()) {
-        if !state.nodes().any(|key| state.is_healthy(key)) {
+        if state.is_unavailable() {
             plan.push_once(Step::AwaitHealthy {
                 nodes: proxied.iter().copied().cloned().collect(),
             });

@@ -53,8 +53,10 @@ fn joiners<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
 /// Describes the fault tolerance before a scale-up and after each promotion; `None` if the cluster does not grow.
 pub(crate) fn growth(before: &Desired, state: &ClusterState<'_>) -> Option<String> {
     let (from, to) = (before.nodes.len(), state.desired.nodes.len());
-    let keys = state.nodes();
-    let down = keys.filter(|key| state.is_unreachable(key)).count();
+    let down = state
+        .nodes()
+        .filter(|key| state.is_unreachable(key))
+        .count();
     let tolerated = (from..=to).map(|voters| {
         let failures = Quorum::of(voters).fault_tolerance().saturating_sub(down);
         format!("{failures} of {voters}")

@@ -32,6 +32,6 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
 /// Whether no quorum can serve until it has new certificates and trusts them. An apply queries members as a client of the
 /// new CA, so those that trust only the former one do not count as serving.
 pub(crate) fn is_needed(state: &ClusterState<'_>) -> bool {
-    let serving = state.nodes().filter(|key| state.is_healthy(key)).count();
+    let serving = state.healthy_nodes().count();
     state.desired.restarts_together() && !Quorum::of(state.desired.nodes.len()).is_met_by(serving)
 }

@@ -138,8 +138,7 @@ pub(crate) fn check_name(
     {
         return;
     }
-    let hosts = state.hosts();
-    let mut owners = hosts.filter_map(|host| host.owner.as_ref());
+    let mut owners = state.hosts().filter_map(|host| host.owner.as_ref());
     if id == Some(registered.id.as_str()) || owners.any(|owner| owner.id == registered.id) {
         return;
     }

@@ -8,10 +8,7 @@ use crate::{
         change::{Desired, ca_rotation::BOTH},
         phases::transitions::rotate_ca::{configurations, requires_restart, trusted},
         spec::trust::Trust,
-        state::{
-            cluster::ClusterState, root_certificate::peer_roots, safety::is_unavailable,
-            voters::tolerance,
-        },
+        state::{cluster::ClusterState, root_certificate::peer_roots, voters::tolerance},
     },
     name::NodeKey,
 };
@@ -94,7 +91,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     let former = desired.change.former_issuer.as_ref();
     let former = former.map_or("the previous CA", |former| former.name.as_str());
     if exceptions.is_together {
-        if !is_unavailable(state) {
+        if !state.is_unavailable() {
             warn_of_full_restart(desired, former, problems);
         }
         return;

@@ -63,8 +63,7 @@ fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Problem
     if is_open(state) {
         return enable_first(format!("authentication is disabled in cluster {name}"));
     }
-    let mut members = keys().filter_map(|key| state.member(key));
-    if !members.any(|etcd| etcd.is_authentication_on) {
+    if !state.statuses().any(|etcd| etcd.is_authentication_on) {
         return enable_first(format!(
             "no member of cluster {name} confirms that authentication is enabled"
         ));
@@ -88,7 +87,7 @@ fn refusal(before: Option<&Desired>, state: &ClusterState<'_>) -> Option<Problem
 /// Whether the cluster or one of its members is configured to admit clients without a certificate, and a member reports that authentication is
 /// disabled.
 pub(crate) fn is_open(state: &ClusterState<'_>) -> bool {
-    let mut members = state.nodes().filter_map(|key| state.member(key));
+    let mut members = state.statuses();
     // After a failed apply, members may have the mode although the state does not.
     let has_mode = |key: &NodeKey| {
         let text = state.configuration(key);

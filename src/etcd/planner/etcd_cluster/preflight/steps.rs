@@ -159,7 +159,7 @@ fn check_joins(state: &ClusterState<'_>, plan: &Plan, problems: &mut Problems) {
     if state.members().is_none() {
         return;
     }
-    let healthy = state.nodes().filter(|key| state.is_healthy(key));
+    let healthy = state.healthy_nodes();
     let newest = healthy.filter_map(|key| state.version(key)).max();
     let strict = newest.filter(needs_all_voters);
     let mut voters = state.voters().clone();

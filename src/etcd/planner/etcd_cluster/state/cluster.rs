@@ -178,6 +178,16 @@ impl<'a> ClusterState<'a> {
             .is_some_and(|member| member.is_healthy)
     }
 
+    /// The configured nodes whose members are healthy.
+    pub(crate) fn healthy_nodes(&self) -> impl Iterator<Item = &'a NodeKey> {
+        self.nodes().filter(|key| self.is_healthy(key))
+    }
+
+    /// Whether no member is known to serve.
+    pub(crate) fn is_unavailable(&self) -> bool {
+        self.healthy_nodes().next().is_none()
+    }
+
     /// Whether the host of a node was observed with the data of its member.
     pub(crate) fn has_data(&self, key: &NodeKey) -> bool {
         self.members.get(key).is_some_and(|member| member.has_data)

@@ -48,6 +48,11 @@ impl<'a> ClusterState<'a> {
         self.unit(key).is_some_and(UnitFact::is_up)
     }
 
+    /// The status of each configured member that is reachable.
+    pub(crate) fn statuses(&self) -> impl Iterator<Item = &EtcdFact> {
+        self.nodes().filter_map(|key| self.member(key))
+    }
+
     /// The result of querying a node's member, even if the query failed.
     pub(crate) fn response(&self, key: &NodeKey) -> Option<&EtcdFact> {
         self.host(key)?.etcd.as_ref()

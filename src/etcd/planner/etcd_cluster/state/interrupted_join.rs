@@ -75,13 +75,14 @@ pub(crate) fn as_added(state: &ClusterState<'_>, member: &MemberFact) -> Option<
     let mut manifests = state.observed_nodes().filter_map(|key| state.manifest(key));
     let key = manifests.find_map(|mut manifest| manifest.added.remove(peer_url))?;
     let (host, _) = peer_url.strip_prefix("https://")?.rsplit_once(':')?;
-    let mut hosts = state.hosts();
     Some(Former {
         key,
         host: host.to_owned(),
         peer_url: peer_url.clone(),
         client_url: format!("https://{host}:{}", state.desired.client_port),
-        is_live: hosts.any(|host| host.healthy_remote_voters.contains(&member.id)),
+        is_live: state
+            .hosts()
+            .any(|host| host.healthy_remote_voters.contains(&member.id)),
         is_unfinished: true,
     })
 }

@@ -38,8 +38,7 @@ pub(crate) fn drift(state: &ClusterState<'_>) -> Vec<String> {
 
 /// Whether another service listens on the port of a member now.
 pub(crate) fn is_port_taken(state: &ClusterState<'_>) -> bool {
-    let mut keys = state.nodes();
-    keys.any(|key| state.port_holder(key).is_some())
+    state.nodes().any(|key| state.port_holder(key).is_some())
 }
 
 /// Why no step may run: a member that is stopped or restarted could lose its ports to the other service.

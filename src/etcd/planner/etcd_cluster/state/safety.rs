@@ -18,11 +18,6 @@ use crate::{
     observation::facts::EtcdFact,
 };
 
-/// Whether no member is known to serve.
-pub(crate) fn is_unavailable(state: &ClusterState<'_>) -> bool {
-    !state.nodes().any(|key| state.is_healthy(key))
-}
-
 /// Whether the member of `node` may be disrupted: now, or once the members that earlier steps wait for are healthy. Such
 /// steps end their waves, so an apply always decides this on a fresh observation.
 ///
@@ -142,8 +137,7 @@ fn healthy_former<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = u64> 
 }
 
 fn healthy<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = &'a EtcdFact> {
-    let keys = state.nodes().filter(|key| state.is_healthy(key));
-    let own = keys.filter_map(|key| state.member(key));
+    let own = state.healthy_nodes().filter_map(|key| state.member(key));
     own.chain(state.serving_old_members())
 }
 
@@ -167,8 +161,10 @@ pub(crate) fn check_single_leader(state: &ClusterState<'_>) -> Result<(), Unsafe
     if views.len() > 1 {
         return Err(Unsafe::Split);
     }
-    let mut answers = state.nodes().filter_map(|key| state.member(key));
-    if answers.any(|etcd| etcd.alarms.iter().any(|(_, kind)| kind == "CORRUPT")) {
+    if state
+        .statuses()
+        .any(|etcd| etcd.alarms.iter().any(|(_, kind)| kind == "CORRUPT"))
+    {
         return Err(Unsafe::Corrupt);
     }
     Ok(())

@@ -27,7 +27,7 @@ pub(crate) fn split_brain(state: &ClusterState<'_>) -> Option<Split> {
 /// Detects members that belong to different quorums, for example after one was restored on its own. Both sides
 /// acknowledge writes, and planning from either member list would move the other side's data aside.
 fn both_serve(state: &ClusterState<'_>) -> Option<Split> {
-    let healthy = state.nodes().filter(|key| state.is_healthy(key));
+    let healthy = state.healthy_nodes();
     let healthy: Vec<(&NodeKey, &EtcdFact)> = healthy
         .filter_map(|key| Some((key, state.member(key)?)))
         .collect();

@@ -67,7 +67,7 @@ pub(crate) enum Unavailable {
 /// `None` if any member is healthy, which proves a quorum.
 pub(crate) fn unavailable(state: &ClusterState<'_>) -> Option<Unavailable> {
     let keys = || state.nodes();
-    if keys().any(|key| state.is_healthy(key)) || state.serving_old_members().next().is_some() {
+    if !state.is_unavailable() || state.serving_old_members().next().is_some() {
         return None;
     }
 
@@ -77,7 +77,7 @@ pub(crate) fn unavailable(state: &ClusterState<'_>) -> Option<Unavailable> {
     }
     let unreachable = keys().filter(|key| state.host(key).is_none()).count();
     let may_have_quorum = Quorum::of(state.desired.nodes.len()).is_met_by(unreachable)
-        && keys().all(|key| state.member(key).is_none());
+        && state.statuses().next().is_none();
     Some(if may_have_quorum {
         Unavailable::HostsUnreachable(unreachable)
     } else {
@@ -98,8 +98,10 @@ fn alarms(state: &ClusterState<'_>) -> Vec<String> {
 
 /// The active alarms by member ID, deduplicated because every member reports all of them.
 pub(crate) fn raised(state: &ClusterState<'_>) -> BTreeSet<(u64, String)> {
-    let known = state.nodes().filter_map(|key| state.member(key));
-    known.flat_map(|etcd| etcd.alarms.clone()).collect()
+    state
+        .statuses()
+        .flat_map(|etcd| etcd.alarms.clone())
+        .collect()
 }
 
 /// Names the member that raised an alarm.

@@ -20,11 +20,8 @@ use crate::{
         },
         spec::trust::Trust,
         state::{
-            cluster::ClusterState,
-            membership::label,
-            permission::denied,
-            safety::{check_single_leader, is_unavailable},
-            unobserved::unobserved_hosts,
+            cluster::ClusterState, membership::label, permission::denied,
+            safety::check_single_leader, unobserved::unobserved_hosts,
         },
         step::Step,
     },
@@ -124,7 +121,7 @@ fn obstacle(state: &ClusterState<'_>, operation: Operation) -> Option<Obstacle> 
         let unknown = state.unknown_members().into_iter().next().map(label);
         return unknown.map(|member| Obstacle::NotANode { member });
     }
-    if is_unavailable(state) {
+    if state.is_unavailable() {
         return Some(Obstacle::Unavailable);
     }
     check_single_leader(state).err().map(Obstacle::Unsafe)

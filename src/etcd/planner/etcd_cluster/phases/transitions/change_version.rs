@@ -12,7 +12,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         phases::transitions::stage::{Halt, Progress, Stage, Target, Task},
-        state::{cluster::ClusterState, safety::is_unavailable, unobserved::why_unobserved},
+        state::{cluster::ClusterState, unobserved::why_unobserved},
     },
     observation::facts::EtcdFact,
     release::version::{self, Line},
@@ -87,14 +87,13 @@ pub fn version_path(state: &ClusterState<'_>) -> Result<Vec<Version>, Problem> {
     } else {
         let mut path = up(lowest, highest, configured);
         // Only a serving member can provide the snapshot that a rollback needs.
-        if path[0].minor > highest.minor && is_unavailable(state) && !state.desired.gets_backup() {
+        if path[0].minor > highest.minor && state.is_unavailable() && !state.desired.gets_backup() {
             path.insert(0, highest.clone());
         }
         path
     };
     if highest.minor != configured.minor || lowest.minor != configured.minor {
-        let mut keys = state.nodes();
-        if let Some(why) = keys.find_map(|key| why_unobserved(state, key)) {
+        if let Some(why) = state.nodes().find_map(|key| why_unobserved(state, key)) {
             return Err(Problem::refusal(
                 format!("{why}, and the minor version changes only when all members are ready"),
                 "bring that host back first.",
@@ -111,7 +110,7 @@ fn is_whole(state: &ClusterState<'_>) -> bool {
 /// Whether this version can read the members' data: one of them runs it or an older one, or the downgrade to it has
 /// taken effect. A refresh and the following apply must get the same result.
 fn has_format_of(state: &ClusterState<'_>, next: &Version) -> bool {
-    let mut members = state.nodes().filter_map(|key| state.member(key));
+    let mut members = state.statuses();
     // A downgrade that has not taken effect yet does not while a member is down.
     let line = format!("3.{}", next.minor);
     let is_downgraded = members.any(|etcd| {

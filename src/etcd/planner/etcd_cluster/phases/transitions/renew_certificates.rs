@@ -17,8 +17,7 @@ const VERIFICATION_STEP: &str = "verify that every member presents its new certi
 
 /// The configuration that marks the current certificates for replacement, if this change reissues them.
 pub(crate) fn renewing(state: &ClusterState<'_>) -> Desired {
-    let hosts = state.hosts();
-    let certificates = hosts.flat_map(|host| host.certificates.values());
+    let certificates = state.hosts().flat_map(|host| host.certificates.values());
     let fingerprints = certificates
         .filter(|fact| state.desired.change.is_renewed && !fact.fingerprint.is_empty())
         .map(|fact| fact.fingerprint.clone());

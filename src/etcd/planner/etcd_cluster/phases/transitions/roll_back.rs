@@ -106,9 +106,8 @@ fn restore_version(progress: &Progress<'_>, state: &ClusterState<'_>) -> Result<
 
 /// The version to roll a member back to if it failed to start with a new one, while all others still run the old one.
 pub(crate) fn rollback_version(state: &ClusterState<'_>) -> Option<Version> {
-    let keys = state.nodes();
     let (healthy, sick): (Vec<&NodeKey>, Vec<&NodeKey>) =
-        keys.partition(|key| state.is_healthy(key));
+        state.nodes().partition(|key| state.is_healthy(key));
     let [sick] = sick.as_slice() else { return None };
     let others: BTreeSet<Version> = healthy
         .iter()

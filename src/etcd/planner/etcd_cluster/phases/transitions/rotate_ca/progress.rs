@@ -11,7 +11,7 @@ use crate::{
             ca_rotation::{BOTH, Overlap, QuorumExceptions},
         },
         findings::{Fitness, has_certificate},
-        state::{cluster::ClusterState, safety::is_unavailable},
+        state::cluster::ClusterState,
     },
     name::NodeKey,
     observation::facts::HostFacts,
@@ -88,8 +88,7 @@ pub(crate) fn trusted<'a>(state: &'a ClusterState<'_>, key: &NodeKey) -> &'a str
 /// Whether any member is configured to trust only the new CA.
 pub(super) fn trusts_only_next(state: &ClusterState<'_>) -> bool {
     let next = state.desired.issuer.root_path();
-    let mut keys = state.nodes();
-    keys.any(|key| trusted(state, key).contains(&next))
+    state.nodes().any(|key| trusted(state, key).contains(&next))
 }
 
 /// Whether a member trusts both CAs. Its configuration file alone is no proof, because etcd reads it only when it starts.
@@ -153,7 +152,9 @@ fn needs_full_restart(state: &ClusterState<'_>) -> bool {
     let quorum = Quorum::of(desired.nodes.len());
     // A single member has no peer to reject it, and an outage helps only if a quorum is reachable to end it.
     let is_only_way = quorum.voters() > 1 && quorum.is_met_by(facts);
-    facts > 0 && !quorum.is_met_by(of_former.max(of_next)) && (is_only_way || is_unavailable(state))
+    facts > 0
+        && !quorum.is_met_by(of_former.max(of_next))
+        && (is_only_way || state.is_unavailable())
 }
 
 /// Whether the members that have their data are a quorum only with one that is stranded and down. A member without data
