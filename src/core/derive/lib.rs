@@ -4,7 +4,7 @@ mod options;
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
-use syn::{Data, DeriveInput, Error, Field, ext::IdentExt as _, parse_macro_input};
+use syn::{Data, DeriveInput, Error, Field, Ident, ext::IdentExt as _, parse_macro_input};
 
 use crate::options::Options;
 
@@ -21,6 +21,8 @@ pub fn derive_model(input: proc_macro::TokenStream) -> proc_macro::TokenStream {
 #[derive(Default)]
 struct Parts {
     constant: TokenStream,
+    /// Implements `AsRef` and `AsMut` for a flattened model.
+    accessors: TokenStream,
     first: TokenStream,
     declare: TokenStream,
     decode: TokenStream,
@@ -33,7 +35,11 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
     let Data::Struct(data) = &input.data else {
         return Err(Error::new_spanned(input, "a model is a struct"));
     };
-    let fields: Vec<Parts> = data.fields.iter().map(parts).collect::<Result<_, _>>()?;
+    let fields: Vec<Parts> = data
+        .fields
+        .iter()
+        .map(|field| parts(&input.ident, field))
+        .collect::<Result<_, _>>()?;
     let Some(Parts { first, .. }) = fields.first() else {
         return Err(Error::new_spanned(input, "a model has at least one field"));
     };
@@ -46,10 +52,12 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
         all(|field| &field.unknown),
         all(|field| &field.mark_unknown),
     );
+    let accessors = all(|field| &field.accessors);
     let (name, description) = (&input.ident, Options::parse(&input.attrs)?.description);
     Ok(quote! {
         #[allow(dead_code, missing_docs, reason = "each field has a constant")]
         impl #name { #constants }
+        #accessors
 
         #[automatically_derived]
         impl ::model::Model for #name {
@@ -61,6 +69,7 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
                 block
             }
 
+            #[allow(clippy::disallowed_methods, reason = "the names come from the fields")]
             fn from_value(value: &::model::Value, problems: &mut ::model::Problems) -> Self {
                 Self { #decode }
             }
@@ -80,7 +89,7 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
     })
 }
 
-fn parts(field: &Field) -> syn::Result<Parts> {
+fn parts(owner: &Ident, field: &Field) -> syn::Result<Parts> {
     let Some(ident) = &field.ident else {
         return Err(Error::new_spanned(
             field,
@@ -92,6 +101,10 @@ fn parts(field: &Field) -> syn::Result<Parts> {
         let model = quote!(<#ty as ::model::Model>);
         let block = options.flattened.unwrap_or_else(|| quote!(#model::block()));
         return Ok(Parts {
+            accessors: quote! {
+                impl AsRef<#ty> for #owner { fn as_ref(&self) -> &#ty { &self.#ident } }
+                impl AsMut<#ty> for #owner { fn as_mut(&mut self) -> &mut #ty { &mut self.#ident } }
+            },
             first: quote!(#model::FIRST),
             declare: quote!(block.extend(#block);),
             decode: quote!(#ident: #model::from_value(value, problems),),
@@ -140,5 +153,6 @@ fn parts(field: &Field) -> syn::Result<Parts> {
             quote!(if !#as_field::is_wholly_known(&self.#ident) { names.push(Self::#constant); }),
         ),
         mark_unknown: when(is_computed, quote!(self.#ident = <#ty>::unknown();)),
+        ..Parts::default()
     })
 }

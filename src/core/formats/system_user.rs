@@ -1,7 +1,5 @@
 //! Names of system users and groups, as `useradd(8)` accepts them.
 
-use model::Problems;
-
 use crate::digest::sha256;
 
 /// The maximum length of a name.
@@ -23,22 +21,6 @@ pub fn shortened(name: String) -> String {
     let hash = &sha256(name.as_bytes())[..8];
     let beginning: String = name.chars().take(LONGEST - hash.len() - 1).collect();
     format!("{}-{hash}", beginning.trim_end_matches('-'))
-}
-
-/// Rejects invalid user names and root.
-pub fn check(user: &str, problems: &mut Problems) {
-    if !is_name(user) {
-        problems.error(
-            &["user"],
-            "Invalid user",
-            format!(
-                "\"{user}\" is not a valid system user name. Use 1 to {LONGEST} lowercase \
-                 letters, digits, hyphens and underscores, starting with a letter."
-            ),
-        );
-    } else if user == "root" {
-        problems.error(&["user"], "Members do not run as root", ROOT_RISK);
-    }
 }
 
 /// Explains why services must not run as root.

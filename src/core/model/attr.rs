@@ -72,6 +72,12 @@ impl<T: Clone> Attr<T> {
         self.known().cloned()
     }
 
+    /// The value or null, unless it is unknown.
+    #[allow(clippy::option_option, reason = "`?` removes the outer one")]
+    pub fn decided(&self) -> Option<Option<T>> {
+        (!self.is_unknown()).then(|| self.cloned())
+    }
+
     /// The value if it is known, and otherwise the type's default. That of a model has only null attributes.
     pub fn or_default(&self) -> T
     where

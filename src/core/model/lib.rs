@@ -3,6 +3,7 @@
 //! The crate is pure, so planners use it too. Only the plugin knows the wire format.
 
 #![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
+#![allow(clippy::disallowed_methods, reason = "works on values of any schema")]
 
 // The derive macro names this crate.
 #[cfg(test)]
@@ -19,7 +20,6 @@ mod schema;
 #[cfg(test)]
 mod tests;
 mod types;
-mod untyped;
 mod value;
 
 pub use attr::{Attr, List, Map};

@@ -23,7 +23,7 @@ use crate::{
 /// | `nested` | Appends the descriptions of an object's attributes. |
 /// | `may_be_unknown` | Steps can be planned without this argument. See [`Model::unknown_inputs`]. |
 /// | `block` | A nested block: one for `Attr<M>`, any number for `List<M>`, and labelled ones for `Map<M>`. |
-/// | `flatten`, `flatten = <block>` | The attributes of another model. The expression replaces that model's [`Model::block`]. |
+/// | `flatten`, `flatten = <block>` | The attributes of another model, which `AsRef` and `AsMut` return. The expression replaces that model's [`Model::block`]. |
 ///
 /// The default of a model has only null attributes.
 pub trait Model: Clone + Default + PartialEq + Send + Sync + 'static {
@@ -44,15 +44,30 @@ pub trait Model: Clone + Default + PartialEq + Send + Sync + 'static {
     fn mark_computed_unknown(&mut self);
 
     fn schema() -> Schema {
-        Schema {
-            version: 0,
-            block: Self::block(),
-        }
+        let mut block = Self::block();
+        // By convention, a reference page describes this block last.
+        block.blocks.sort_by_key(|nested| nested.name == "timeouts");
+        Schema { version: 0, block }
     }
 
     /// Decodes a value that has been validated before.
     fn of(value: &Value) -> Self {
         Self::from_value(value, &mut Problems::default())
+    }
+
+    /// Changes a value of a larger model, of which this one declares a part. Attributes that the value lacks stay absent.
+    fn edit(value: &mut Value, change: impl FnOnce(&mut Self)) {
+        let mut part = Self::of(value);
+        let before = part.to_value();
+        change(&mut part);
+        let (Value::Map(attributes), after) = (value, part.to_value()) else {
+            return;
+        };
+        for (name, attribute) in attributes {
+            if before.get(name) != after.get(name) {
+                attribute.clone_from(after.get(name));
+            }
+        }
     }
 
     fn to_value(&self) -> Value {

@@ -19,6 +19,8 @@ pub struct Path(Vec<Segment>);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Segment {
     Attribute(AttributeName),
+    /// An attribute that the plugin found in a value, without a model.
+    Name(String),
     Key(String),
     Index(usize),
 }
@@ -94,7 +96,7 @@ impl Path {
     pub fn dotted(&self) -> String {
         let text = |segment: &Segment| match segment {
             Segment::Attribute(name) => name.to_string(),
-            Segment::Key(key) => key.clone(),
+            Segment::Name(text) | Segment::Key(text) => text.clone(),
             Segment::Index(index) => index.to_string(),
         };
         self.0.iter().map(text).collect::<Vec<_>>().join(".")
@@ -120,6 +122,12 @@ impl Path {
     }
 }
 
+impl From<Segment> for Path {
+    fn from(segment: Segment) -> Self {
+        Self(vec![segment])
+    }
+}
+
 impl From<AttributeName> for Path {
     fn from(name: AttributeName) -> Self {
         Self(vec![Segment::Attribute(name)])
@@ -138,6 +146,7 @@ impl fmt::Display for Path {
             match segment {
                 Segment::Attribute(name) if position == 0 => name.fmt(formatter)?,
                 Segment::Attribute(name) => write!(formatter, ".{name}")?,
+                Segment::Name(name) => name.fmt(formatter)?,
                 Segment::Key(key) => write!(formatter, "[\"{key}\"]")?,
                 Segment::Index(index) => write!(formatter, "[{index}]")?,
             }

@@ -86,6 +86,10 @@ impl Attribute {
         Self::new(name, ty, Mode::Optional, description)
     }
 
+    #[allow(
+        clippy::needless_pass_by_value,
+        reason = "all constructors have the same signature"
+    )]
     pub fn computed(name: &'static str, ty: Type, description: &str) -> Self {
         Self::new(name, without_optional(&ty), Mode::Computed, description)
     }
@@ -121,24 +125,6 @@ impl Attribute {
         {
             let description = description.replace('\n', "\n  ");
             let _ = write!(self.description, "\n- `{name}` ({ty}): {description}");
-        }
-        self
-    }
-
-    /// Appends a list of the nested attributes to the description. A name is a path such as `nodes.host`, and follows its parent.
-    #[must_use]
-    pub fn with_nested(mut self, descriptions: &[(&str, &str)]) -> Self {
-        for (path, description) in descriptions {
-            let ty = path
-                .split('.')
-                .try_fold(&self.ty, |ty, name| ty.element_object()?.members.get(name))
-                .expect("the type has every described attribute");
-            let indent = "  ".repeat(path.matches('.').count());
-            let name = path.rsplit('.').next().unwrap_or(path);
-            let _ = write!(
-                self.description,
-                "\n{indent}- `{name}` ({ty}): {description}"
-            );
         }
         self
     }

@@ -272,7 +272,11 @@ mod tests {
                         Type::object([("host", Type::String)]),
                         "Where it is.",
                     )
-                    .with_nested(&[("host", "Its host.")]),
+                    .with_members(&[Attribute::required(
+                        "host",
+                        Type::String,
+                        "Its host.",
+                    )]),
                     Attribute::optional("word", Type::String, "A word.").sensitive(),
                 ],
                 blocks: vec![NestedBlock {
@@ -316,12 +320,19 @@ mod tests {
     fn finds_missing_descriptions_at_any_depth() {
         let node = Type::object([("name", Type::String), ("port", Type::Number)]);
         let ty = Type::object([("name", Type::String), ("nodes", Type::list(node))]);
-        let missing = |description, nested: &[(&str, &str)]| {
+        let missing = |description: &str, nested: &[(&str, &str)]| {
+            let item = |(path, text): &(&str, &str)| match path.split_once('.') {
+                Some((_, name)) => format!("\n  - `{name}` (string): {text}"),
+                None => format!("\n- `{path}` (string): {text}"),
+            };
+            let items: String = nested.iter().map(item).collect();
             let block = Block {
                 description: "A thing.".to_owned(),
-                attributes: vec![
-                    Attribute::computed("ca", ty.clone(), description).with_nested(nested),
-                ],
+                attributes: vec![Attribute::computed(
+                    "ca",
+                    ty.clone(),
+                    &(description.to_owned() + &items),
+                )],
                 blocks: Vec::new(),
             };
             undescribed(&block, "x")

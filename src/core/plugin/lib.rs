@@ -8,6 +8,7 @@
 //! handshake line to standard output.
 
 #![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
+#![allow(clippy::disallowed_methods, reason = "works on values of any schema")]
 
 mod cli;
 mod connection;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use model::{Problem, Problems, Schema, State, Type, Value};
+use model::{Model, Problem, Problems, Schema, State, Type, Value};
 use tokio::sync::mpsc;
 
 #[async_trait]
@@ -92,10 +92,19 @@ pub trait Resource<M: State = Value>: Send + Sync + 'static {
 pub struct Identity {
     pub version: i64,
     /// The name and description of each attribute. All are required for import.
-    pub attributes: Vec<(&'static str, &'static str)>,
+    pub attributes: Vec<(&'static str, String)>,
 }
 
 impl Identity {
+    /// The first version of an identity with the attributes of `M`.
+    pub fn of<M: Model>() -> Self {
+        let attributes = M::block().attributes.into_iter();
+        Self {
+            version: 0,
+            attributes: attributes.map(|one| (one.name, one.description)).collect(),
+        }
+    }
+
     /// The type of an identity value.
     pub fn ty(&self) -> Type {
         Type::Object(model::Object {

@@ -87,6 +87,7 @@ fn path(path: &Path) -> AttributePath {
     let steps = segments.iter().map(|segment| Step {
         selector: Some(match segment {
             Segment::Attribute(name) => Selector::AttributeName(name.to_string()),
+            Segment::Name(name) => Selector::AttributeName(name.clone()),
             Segment::Key(key) => Selector::ElementKeyString(key.clone()),
             Segment::Index(index) => {
                 Selector::ElementKeyInt((*index).try_into().unwrap_or(i64::MAX))

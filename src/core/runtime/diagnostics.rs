@@ -8,6 +8,7 @@ use std::{
 use formats::name::NodeKey;
 use host::{NodeError, proto::failure::Kind};
 use model::{Path, Problem};
+use planning::config::node::NODES;
 pub use store::chain;
 
 use crate::executor::{self, Retry};
@@ -103,7 +104,7 @@ impl HostError {
     /// The node's entry in `nodes`, if the error concerns one.
     fn path(&self) -> Path {
         match self {
-            Self::Connect { key, .. } => Path::attribute("nodes").key(key.as_str()),
+            Self::Connect { key, .. } => NODES.key(key.as_str()),
             _ => Path::NONE,
         }
     }

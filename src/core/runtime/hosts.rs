@@ -13,8 +13,8 @@ use host::{
     Client, Node, Target,
     proto::{Failure, ObserveRequest, ObserveResponse, failure::Kind},
 };
-use model::{Path, Problem, Problems};
-use planning::config::node::NodeConfig;
+use model::{Problem, Problems};
+use planning::config::node::{NODES, NodeConfig};
 use tokio::time::{Instant, timeout_at};
 
 use crate::{diagnostics::HostError, executor::Retry, session::Session};
@@ -97,7 +97,7 @@ impl<Context: Deref<Target = Session> + Send + Sync> Hosts<Context> {
                             format!("{} of node \"{key}\" cannot be used", bad.path),
                             bad.cause,
                         )
-                        .at(Path::attribute("nodes").key(key)),
+                        .at(NODES.key(key)),
                     );
                 }
             }

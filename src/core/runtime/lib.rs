@@ -3,7 +3,6 @@
 #![allow(missing_docs, reason = "some names need no explanation")]
 
 pub mod computed;
-pub mod config;
 pub mod diagnostics;
 pub mod executor;
 pub mod hosts;
@@ -11,4 +10,3 @@ pub mod mutex;
 pub mod session;
 pub mod setup;
 pub mod ssh;
-pub mod values;

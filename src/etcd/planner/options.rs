@@ -22,6 +22,7 @@ pub use self::{
     config::{OptionAttributes, OptionsConfig},
     page::page,
 };
+pub(crate) use chosen::attribute_of;
 
 /// One option of etcd.
 #[derive(Clone, Copy, Debug)]

@@ -78,7 +78,7 @@ async fn update(change: &Change<Config>) -> Result<Outcome<Config>, Problems> {
 
 async fn delete(current: &Current<Config>) -> Result<Problems, Problems> {
     let state = &current.state;
-    let refused = protected(&state.to_value(), "backup key");
+    let refused = protected(&state.deletion_protection, &state.arn, "backup key");
     if refused.has_errors() {
         return Err(refused);
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use model::{Attr, Map, Model, Problems, Schema, Value, field::Field};
+use model::{Attr, Map, Model, Problems, Schema, Value};
 use planner::{
     backup::{Compression, Destination, Encryption, LocalDirectory, SNAPSHOT_NAME, Storage},
     config::{
@@ -107,10 +107,7 @@ impl EtcdSnapshot {
         generated.map_err(|error| HostError::from(error).problem("Cannot take the snapshot"))?;
         let handle = &state.cluster;
         let nodes = if state.nodes.is_null() {
-            Nodes::decode(
-                &cluster_handle::nodes(&handle.encode()),
-                &mut Problems::new(),
-            )
+            cluster_handle::nodes(handle)
         } else {
             state.nodes.clone()
         };
@@ -308,6 +305,8 @@ impl Resource<Config> for EtcdSnapshot {
 
 #[cfg(test)]
 mod tests {
+    use model::field::Field as _;
+
     use planner::backup::S3Upload;
 
     use super::*;

@@ -79,17 +79,17 @@ impl Etcd {
         let shared = || Arc::clone(&self.shared);
         vec![
             WithSsh::wrap(
-                HostResource::<EtcdCluster>::new(shared()),
+                Typed::new(HostResource::<EtcdCluster>::new(shared())),
                 Role::Cluster,
                 &self.shared,
             ),
             WithSsh::wrap(
-                HostResource::<EtcdStepCa>::new(shared()),
+                Typed::new(HostResource::<EtcdStepCa>::new(shared())),
                 Role::Authority,
                 &self.shared,
             ),
             WithSsh::wrap(
-                HostResource::<EtcdBackupSchedule>::new(shared()),
+                Typed::new(HostResource::<EtcdBackupSchedule>::new(shared())),
                 Role::Dependent,
                 &self.shared,
             ),
@@ -99,7 +99,7 @@ impl Etcd {
                 &self.shared,
             ),
             WithSsh::wrap(
-                HostResource::<EtcdClientCertificate>::new(shared()),
+                Typed::new(HostResource::<EtcdClientCertificate>::new(shared())),
                 Role::Dependent,
                 &self.shared,
             ),

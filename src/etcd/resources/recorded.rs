@@ -3,17 +3,15 @@
 use std::collections::BTreeSet;
 
 use host::proto::OwnerFact;
-use model::{Problems, Schema, Value};
+use model::{Model as _, Schema, Value};
 use planner::{
+    config::{common::Common, issuer_handle::IssuerNode},
     etcd_backup_schedule, etcd_client_certificate, etcd_cluster, etcd_step_ca,
-    lifecycle::on_hosts::OnHosts as _, name::Name,
+    lifecycle::on_hosts::OnHosts as _,
+    name::Name,
 };
-use runtime::config::nodes;
 
-use crate::{
-    etcd_backup_schedule::EtcdBackupSchedule, etcd_client_certificate::EtcdClientCertificate,
-    etcd_cluster::EtcdCluster, etcd_step_ca::EtcdStepCa, lifecycle::import, on_hosts::Kind as _,
-};
+use crate::lifecycle::import;
 
 /// A resource with the user's arguments and the generated values.
 #[derive(Clone, Debug)]
@@ -30,10 +28,10 @@ pub(crate) struct Recorded {
 /// The schema of a resource on hosts.
 pub(crate) fn schema(kind: &str) -> Option<Schema> {
     match kind {
-        etcd_cluster::Desired::KIND => Some(EtcdCluster::schema()),
-        etcd_step_ca::Desired::KIND => Some(EtcdStepCa::schema()),
-        etcd_backup_schedule::Desired::KIND => Some(EtcdBackupSchedule::schema()),
-        etcd_client_certificate::Desired::KIND => Some(EtcdClientCertificate::schema()),
+        etcd_cluster::Desired::KIND => Some(etcd_cluster::Config::schema()),
+        etcd_step_ca::Desired::KIND => Some(etcd_step_ca::Config::schema()),
+        etcd_backup_schedule::Desired::KIND => Some(etcd_backup_schedule::Config::schema()),
+        etcd_client_certificate::Desired::KIND => Some(etcd_client_certificate::Config::schema()),
         _ => None,
     }
 }
@@ -45,7 +43,7 @@ impl Recorded {
         // Validate the name, because it ends up in generated configuration.
         let name = Name::parse(name).ok()?;
         let values = import::recorded(&schema(kind)?, &fact.id, &fact.manifest)?;
-        let nodes = nodes::read(values.get("nodes"), &mut Problems::new());
+        let nodes = Common::of(&values).nodes;
         let hosts = nodes.entries.into_values().map(|node| node.host);
         Some(Self {
             kind: kind.to_owned(),
@@ -74,7 +72,7 @@ pub(crate) fn hosts_in(value: &Value) -> BTreeSet<String> {
 }
 
 fn collect(value: &Value, hosts: &mut BTreeSet<String>) {
-    hosts.extend(value.get("host").as_str().map(str::to_owned));
+    hosts.extend(IssuerNode::of(value).host.cloned());
     match value.plain() {
         Value::List(elements) => elements.iter().for_each(|one| collect(one, hosts)),
         Value::Map(members) => members.values().for_each(|one| collect(one, hosts)),

@@ -10,13 +10,12 @@ use std::{
     time::Duration,
 };
 
-use model::Value;
-use planner::observation::{facts::Fact, observed::Facts};
+use planner::{
+    config::common::Common,
+    observation::{facts::Fact, observed::Facts},
+};
 use runtime::mutex::held;
 use tokio::{sync::watch, time::timeout};
-
-/// The attributes that decide whether an object may be deleted.
-const KEPT_DATA_NOTE: [&str; 3] = ["id", "name", "deletion_protection"];
 
 /// How long a planned removal waits for other removals that Core may be planning concurrently.
 const CONCURRENT_PLANS: Duration = Duration::from_secs(10);
@@ -25,17 +24,16 @@ const CONCURRENT_PLANS: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(crate) struct InState {
     /// The owner name and the state, by ID. Objects on different hosts can have the same name.
-    objects: Mutex<BTreeMap<String, (String, Value)>>,
+    objects: Mutex<BTreeMap<String, (String, Common)>>,
     /// The IDs of the objects whose removal is planned.
     leaving: watch::Sender<BTreeSet<String>>,
 }
 
 impl InState {
     /// Records an object that Core has in its state.
-    pub(crate) fn note(&self, owner: String, state: &Value) {
-        let kept = KEPT_DATA_NOTE.map(|name| (name, state.get(name).clone()));
-        if let Some(id) = state.get("id").as_str() {
-            held(&self.objects).insert(id.to_owned(), (owner, Value::object(kept)));
+    pub(crate) fn note(&self, owner: String, state: &Common) {
+        if let Some(id) = state.id.cloned() {
+            held(&self.objects).insert(id, (owner, state.clone()));
         }
     }
 
@@ -45,7 +43,7 @@ impl InState {
     }
 
     /// The object with this ID.
-    pub(crate) fn get(&self, id: &str) -> Option<Value> {
+    pub(crate) fn get(&self, id: &str) -> Option<Common> {
         Some(held(&self.objects).get(id)?.1.clone())
     }
 
@@ -71,7 +69,7 @@ impl InState {
     }
 
     /// The ID and state of the object with this owner name, if that same object is on these hosts.
-    pub(crate) fn on(&self, owner: &str, facts: &Facts) -> Option<(String, Value)> {
+    pub(crate) fn on(&self, owner: &str, facts: &Facts) -> Option<(String, Common)> {
         let objects = held(&self.objects);
         facts.values().filter_map(Fact::known).find_map(|host| {
             let (id, (name, state)) = objects.get_key_value(&host.owner.as_ref()?.id)?;
@@ -105,16 +103,15 @@ mod tests {
         };
         let owner = "etcd_cluster/k8s";
         assert_eq!(objects.on(owner, &with("1")), None);
-        let state = Value::object([
-            ("id", Value::string("1")),
-            ("deletion_protection", Value::Bool(false)),
-            ("members", Value::string("left out")),
-        ]);
+        let state = Common {
+            id: "1".into(),
+            deletion_protection: false.into(),
+            ..Common::default()
+        };
         objects.note(owner.to_owned(), &state);
         let (id, kept) = objects.on(owner, &with("1")).expect("it is there");
         assert_eq!(id, "1");
-        assert_eq!(kept.get("deletion_protection").as_bool(), Some(false));
-        assert!(kept.get("members").is_null());
+        assert_eq!(kept, state);
         assert_eq!(objects.on(owner, &with("2")), None);
         assert_eq!(objects.on("etcd_cluster/events", &with("1")), None);
         assert_eq!(objects.on(owner, &Facts::new()), None);
@@ -130,7 +127,10 @@ mod tests {
         assert_eq!(stay, ids(&["other"]));
         // The objects were removed from the configuration, and the other one is planned a moment
         // later.
-        let ca = Value::object([("id", Value::string("ca"))]);
+        let ca = Common {
+            id: "ca".into(),
+            ..Common::default()
+        };
         objects.note("etcd_step_ca/main".to_owned(), &ca);
         let later = async {
             tokio::time::sleep(Duration::from_secs(1)).await;

@@ -200,7 +200,7 @@ impl ArtifactError {
                 proxmox::Kind::Source { .. } => None,
                 _ => of_step(),
             },
-            Self::Registry(error) => registry_place(error, desired, step),
+            Self::Registry(error) => Some(registry_place(error, desired, step)),
             Self::Image(cache::Error::Checksum { .. }) => match desired.source {
                 Source::Copy(_) => Some(CopyConfig::SOURCE.into()),
                 _ => Some(Config::TALOS_VERSION.into()),
@@ -218,16 +218,16 @@ pub(super) fn storage() -> Path {
 
 /// The attribute that names the failing registry or tag. When an installer is copied, that registry
 /// may be the factory's.
-fn registry_place(error: &registry::Error, desired: &Desired, step: &Step) -> Option<Path> {
+fn registry_place(error: &registry::Error, desired: &Desired, step: &Step) -> Path {
     use registry::Error;
     if let (Source::Factory { url, .. }, Some(host)) = (&desired.source, error.host())
         && url.host() == host
     {
-        return Some(Config::FACTORY_URL.into());
+        return Config::FACTORY_URL.into();
     }
     let place = attribute_of_step(desired, step);
     if !place.is_in(Config::INSTALLER) {
-        return Some(place);
+        return place;
     }
     let is_tag = matches!(error, Error::OtherContent { .. } | Error::Immutable { .. });
     let member = if is_tag {
@@ -235,7 +235,7 @@ fn registry_place(error: &registry::Error, desired: &Desired, step: &Step) -> Op
     } else {
         InstallerConfig::REPOSITORY
     };
-    Some(Config::INSTALLER.member(member))
+    Config::INSTALLER.member(member)
 }
 
 /// `builder.host` for a problem with the host, and `builder.imager` for a failed build.

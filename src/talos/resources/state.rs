@@ -84,6 +84,7 @@ pub(super) fn set_observed(state: &mut impl Kind, desired: &Desired, observed: &
 }
 
 /// The first output whose applied value differs from its planned value.
+#[allow(clippy::disallowed_methods, reason = "the names come from the schema")]
 pub(super) fn changed_output<K: Kind>(planned: &K, applied: &K) -> Option<&'static str> {
     let (planned, applied, reports) = (planned.to_value(), applied.to_value(), Reports::block());
     let names = K::block().attributes.into_iter().map(|one| one.name);
@@ -93,6 +94,7 @@ pub(super) fn changed_output<K: Kind>(planned: &K, applied: &K) -> Option<&'stat
 }
 
 /// Whether `applied` equals `planned` wherever `planned` is known.
+#[allow(clippy::disallowed_methods, reason = "compares values of any type")]
 fn matches_plan(planned: &Value, applied: &Value) -> bool {
     match (planned.as_map(), applied.as_map()) {
         _ if planned.is_unknown() => true,

@@ -16,7 +16,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
+use model::{Attribute, AttributeName, Block, Problem, Problems, Schema, Type, Value};
 use tf_plugin::provider::{Action, DataSource, Function, ListResource, Provider, Resource};
 use tokio::sync::watch;
 
@@ -82,7 +82,7 @@ impl Provider for Sample {
     async fn validate(&self, config: &Value) -> Problems {
         match config.get("directory").as_str() {
             Some("") => Problem::error("No directory", "The name is empty.")
-                .at(Path::attribute("directory"))
+                .at(AttributeName::new("directory"))
                 .into(),
             _ => Problems::new(),
         }

@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
 use async_trait::async_trait;
 use model::{
-    Attribute, Block, NestedBlock, Nesting, Object, Path, Problem, Problems, Schema, Type, Value,
-    json,
+    Attribute, AttributeName, Block, NestedBlock, Nesting, Object, Path, Problem, Problems, Schema,
+    Type, Value, json,
 };
 use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
@@ -182,7 +182,7 @@ impl Resource for Thing {
     fn identity(&self) -> Option<Identity> {
         Some(Identity {
             version: 0,
-            attributes: vec![("name", "Name of the file.")],
+            attributes: vec![("name", "Name of the file.".to_owned())],
         })
     }
 
@@ -191,12 +191,12 @@ impl Resource for Thing {
         let mut diagnostics = Problems::new();
         if config.get("name").as_str() == Some("") {
             let error = Problem::error("No name", "The name is empty.");
-            diagnostics.push(error.at(Path::attribute("name")));
+            diagnostics.push(error.at(AttributeName::new("name")));
         }
         for (label, text) in config.get("labels").as_map().into_iter().flatten() {
             if text.as_str() == Some("") {
                 let error = Problem::error("No label", "The label is empty.");
-                diagnostics.push(error.at(Path::attribute("labels").key(label)));
+                diagnostics.push(error.at(AttributeName::new("labels").key(label)));
             }
         }
         diagnostics
@@ -260,7 +260,7 @@ impl Resource for Thing {
         let mut diagnostics = Problems::new();
         if change.config.get("act").as_str() == Some("refuse") {
             let error = Problem::error("Refused", "That is asked for.");
-            diagnostics.push(error.at(Path::attribute("act")));
+            diagnostics.push(error.at(AttributeName::new("act")));
         }
         let mut changed = planned.clone();
         if change.config.get("act").as_str() == Some("misspell") {
@@ -282,7 +282,7 @@ impl Resource for Thing {
         fault(&current.state, "plan_delete");
         let diagnostics = match current.state.get("act").as_str() {
             Some("keep") => Problem::error("Kept", "It is protected.")
-                .at(Path::attribute("act"))
+                .at(AttributeName::new("act"))
                 .into(),
             _ => Problems::new(),
         };

@@ -3,7 +3,7 @@
 use std::{fs, sync::Arc};
 
 use async_trait::async_trait;
-use model::{Attribute, Block, Path, Problem, Problems, Schema, Type, Value};
+use model::{Attribute, AttributeName, Block, Problem, Problems, Schema, Type, Value};
 use tf_plugin::provider::{Action, Progress};
 
 use crate::{Shared, fault};
@@ -36,7 +36,7 @@ impl Action for Touch {
     async fn validate(&self, config: &Value) -> Problems {
         match config.get("name").as_str() {
             Some("") => Problem::error("No name", "It is empty.")
-                .at(Path::attribute("name"))
+                .at(AttributeName::new("name"))
                 .into(),
             _ => Problems::new(),
         }

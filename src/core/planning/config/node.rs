@@ -3,9 +3,12 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use formats::name::NodeKey;
-use model::Problems;
+use model::{AttributeName, Path, Problems};
 
 use crate::config::address;
+
+/// The attribute that holds the nodes, in every resource.
+pub const NODES: AttributeName = AttributeName::new("nodes");
 
 /// A node as the user wrote it, with the types checked already.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,6 +31,21 @@ pub struct NodeConfig {
     pub server_sans: Vec<String>,
     /// An ID that changes when the machine is replaced.
     pub machine: Option<String>,
+}
+
+impl NodeConfig {
+    pub const HOST: AttributeName = AttributeName::new("host");
+    pub const ADDRESS: AttributeName = AttributeName::new("address");
+    pub const ADVERTISE: AttributeName = AttributeName::new("advertise");
+    pub const PORT: AttributeName = AttributeName::new("port");
+    pub const SSH_PROFILE: AttributeName = AttributeName::new("ssh_profile");
+    pub const HOST_KEY: AttributeName = AttributeName::new("host_key");
+    pub const SERVER_SANS: AttributeName = AttributeName::new("server_sans");
+
+    /// The path to an attribute of the node `key`.
+    pub fn path(key: &(impl ToString + ?Sized), attribute: AttributeName) -> Path {
+        NODES.key(key.to_string()).member(attribute)
+    }
 }
 
 /// A node with resolved addresses.
@@ -59,7 +77,7 @@ pub fn resolve(
             Ok(parsed) => parsed,
             Err(error) => {
                 problems.error(
-                    &["nodes", key],
+                    NODES.key(key),
                     "Invalid node key",
                     format!(
                         "{error}. The key is a permanent part of unit names and paths.{}",
@@ -75,7 +93,7 @@ pub fn resolve(
         };
         if let Some(other) = hosts.insert(address, key) {
             problems.error(
-                &["nodes", key, "host"],
+                NodeConfig::path(key, NodeConfig::HOST),
                 "Two nodes on one host",
                 format!(
                     "Nodes \"{other}\" and \"{key}\" both have address {address}. A host holds one \
@@ -87,7 +105,7 @@ pub fn resolve(
         let way = (&config.host, config.port.unwrap_or(22), &config.ssh_profile);
         if let Some(other) = ways.insert(way, key) {
             problems.error(
-                &["nodes", key, "host"],
+                NodeConfig::path(key, NodeConfig::HOST),
                 "Two nodes on one host",
                 format!(
                     "Nodes \"{other}\" and \"{key}\" both have host {}. A host holds one member of a \
@@ -104,7 +122,7 @@ pub fn resolve(
             .unwrap_or_else(|| address.to_string());
         if let Some(other) = advertised.insert(advertise.clone(), key) {
             problems.error(
-                &["nodes", key, "advertise"],
+                NodeConfig::path(key, NodeConfig::ADVERTISE),
                 "Two nodes under one name",
                 format!(
                     "Nodes \"{other}\" and \"{key}\" are both advertised as {advertise}. Each node needs its own advertised name."
@@ -125,14 +143,14 @@ pub fn resolve(
 
 fn address_of(key: &str, config: &NodeConfig, problems: &mut Problems) -> Option<IpAddr> {
     let (text, member) = match &config.address {
-        Some(address) => (address, "address"),
-        None => (&config.host, "host"),
+        Some(address) => (address, NodeConfig::ADDRESS),
+        None => (&config.host, NodeConfig::HOST),
     };
     let Ok(parsed) = text.parse::<IpAddr>() else {
         let is_number = text
             .chars()
             .all(|letter| letter.is_ascii_digit() || letter == '.');
-        let detail = if member == "address" {
+        let detail = if member == NodeConfig::ADDRESS {
             format!("\"{text}\" is not an IP address. etcd listens on addresses, not on names.")
         } else if is_number {
             format!(
@@ -144,12 +162,16 @@ fn address_of(key: &str, config: &NodeConfig, problems: &mut Problems) -> Option
                  address = \"…\" to node \"{key}\"."
             )
         };
-        problems.error(&["nodes", key, member], "An IP address is needed", detail);
+        problems.error(
+            NodeConfig::path(key, member),
+            "An IP address is needed",
+            detail,
+        );
         return None;
     };
     if let Some(why) = address::unusable(parsed) {
         problems.error(
-            &["nodes", key, member],
+            NodeConfig::path(key, member),
             "Members cannot reach this address",
             format!("{parsed} {why}. {}", unreachable_hint(config, member)),
         );
@@ -159,9 +181,9 @@ fn address_of(key: &str, config: &NodeConfig, problems: &mut Problems) -> Option
 }
 
 /// The hint for an address that members cannot reach.
-fn unreachable_hint(config: &NodeConfig, member: &str) -> String {
+fn unreachable_hint(config: &NodeConfig, member: AttributeName) -> String {
     let host = config.host.parse().ok();
-    if member == "address" && host.is_some_and(|host| address::unusable(host).is_none()) {
+    if member == NodeConfig::ADDRESS && host.is_some_and(|host| address::unusable(host).is_none()) {
         return format!(
             "Leave address out: etcd then listens on {}, and on the loopback address.",
             config.host
@@ -175,7 +197,7 @@ fn unreachable_hint(config: &NodeConfig, member: &str) -> String {
 fn check_names(key: &str, config: &NodeConfig, problems: &mut Problems) {
     if !address::is_name(&config.host) {
         problems.error(
-            &["nodes", key, "host"],
+            NodeConfig::path(key, NodeConfig::HOST),
             "Invalid host",
             format!(
                 "\"{}\" is neither a name nor an IP address. Set user and port as separate attributes.",
@@ -188,7 +210,7 @@ fn check_names(key: &str, config: &NodeConfig, problems: &mut Problems) {
         .is_some_and(|port| !(1..=65_535).contains(&port))
     {
         problems.error(
-            &["nodes", key, "port"],
+            NodeConfig::path(key, NodeConfig::PORT),
             "Invalid port",
             "The SSH port is a number from 1 to 65535.",
         );
@@ -197,31 +219,31 @@ fn check_names(key: &str, config: &NodeConfig, problems: &mut Problems) {
         let unusable = advertise.parse().ok().and_then(address::unusable);
         if !address::is_name(advertise) {
             problems.error(
-                &["nodes", key, "advertise"],
+                NodeConfig::path(key, NodeConfig::ADVERTISE),
                 "Invalid name",
                 format!("\"{advertise}\" is neither a name nor an IP address."),
             );
         } else if let Some(why) = unusable {
             problems.error(
-                &["nodes", key, "advertise"],
+                NodeConfig::path(key, NodeConfig::ADVERTISE),
                 "Members cannot reach this address",
                 format!("{advertise} {why}, and it is the advertised address."),
             );
         }
     }
     check_sans(
-        &["nodes", key, "server_sans"],
+        &NodeConfig::path(key, NodeConfig::SERVER_SANS),
         &config.server_sans,
         problems,
     );
 }
 
 /// Names for server certificates.
-pub fn check_sans(place: &[&str], sans: &[String], problems: &mut Problems) {
+pub fn check_sans(place: &Path, sans: &[String], problems: &mut Problems) {
     for san in sans {
         if !address::is_name(san.strip_prefix("*.").unwrap_or(san)) {
             problems.error(
-                place,
+                place.clone(),
                 "Invalid name for a certificate",
                 format!("\"{san}\" is neither a DNS name nor an IP address."),
             );

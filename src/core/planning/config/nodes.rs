@@ -1,12 +1,18 @@
 //! `nodes`: one dynamic attribute, validated here because Core silently drops attributes that an object type does not declare.
 
+#![allow(
+    clippy::disallowed_methods,
+    reason = "decodes a dynamic value, which has no model"
+)]
+
 use std::{
     collections::BTreeMap,
     ops::{Deref, DerefMut},
 };
 
-use model::{AttributeName, Path, Problem, Problems, Type, Value, field::Field};
+use model::{Path, Problem, Problems, Type, Value, field::Field};
 
+pub use super::node::NODES;
 use super::{
     node::{Node, NodeConfig},
     suggestion::nearest,
@@ -24,9 +30,6 @@ pub(super) const MEMBERS: [(&str, &str); 9] = [
     ("server_sans", "list of strings"),
     ("machine", "string"),
 ];
-
-/// The attribute that holds them, in every resource.
-pub const NODES: AttributeName = AttributeName::new("nodes");
 
 /// The value of `nodes`. It dereferences to its entries, which are parsed from the value and never written back to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -168,7 +171,7 @@ fn encode(node: &NodeConfig) -> Value {
 }
 
 /// Reads the attribute; what is wrong is reported at its place.
-pub fn read(value: &Value, diagnostics: &mut Problems) -> Nodes {
+fn read(value: &Value, diagnostics: &mut Problems) -> Nodes {
     let place = Path::from(NODES);
     let mut nodes = Nodes {
         value: value.clone(),
@@ -306,13 +309,7 @@ fn set(config: &mut NodeConfig, name: &str, value: &Value) -> bool {
     place.is_some()
 }
 
-/// The prior value if the new one means the same, so that form alone is never a change.
-pub fn normalize(prior: &Value, config: &Value) -> Value {
-    Nodes::of(config).normalize(&Nodes::of(prior)).value
-}
-
-/// Prior nodes whose machines may be replaced before the provider is asked: their identity is known only after that.
-pub fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
+fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
     let before = prior.as_map().into_iter().flatten();
     let is_uncertain = |(key, was): &(&String, &Value)| {
         let node = config.get(key);
@@ -333,6 +330,10 @@ pub fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn normalize(prior: &Value, config: &Value) -> Value {
+        Nodes::of(config).normalize(&Nodes::of(prior)).value
+    }
 
     fn one(members: Vec<(&str, Value)>) -> Value {
         Value::object([("1", Value::object(members))])

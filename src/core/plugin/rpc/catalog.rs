@@ -204,7 +204,7 @@ impl Catalog {
                         r#type: Type::String.to_json().to_string().into_bytes(),
                         required_for_import: true,
                         optional_for_import: false,
-                        description: (*description).to_owned(),
+                        description: description.clone(),
                     });
             Some((
                 name.clone(),

@@ -1,6 +1,6 @@
 //! The limit on the length of the collections in a configuration.
 
-use model::{Path, Problem, Problems, Value};
+use model::{Problem, Problems, Segment, Value};
 
 /// The most elements in one list, set or map, and the most blocks of one type.
 const MAX_ELEMENTS: usize = 10_000;
@@ -15,7 +15,7 @@ pub(super) fn check(config: &Value) -> Result<(), Problems> {
                  Check the expression that generates it."
             );
             let error = Problem::error("Too many elements", detail);
-            return Err(error.at(Path::attribute(name)).into());
+            return Err(error.at(Segment::Name(name.clone())).into());
         }
     }
     Ok(())

@@ -17,7 +17,7 @@ use host::{FirstUse, Target};
 use model::{Problem, Problems};
 use planning::config::node::NodeConfig;
 
-use self::{config::NamedProfile, settings::SSH_PROFILE};
+use self::config::NamedProfile;
 pub use self::{
     config::{Connection, JumpHostConfig, LoginConfig, SshConfig},
     settings::Settings,
@@ -110,7 +110,7 @@ impl Logins {
             };
             let cause =
                 format!("The provider has no ssh_profile named \"{name}\" (it has: {names}).");
-            Problem::refusal(cause, "").at(SSH_PROFILE)
+            Problem::refusal(cause, "").at(NodeConfig::SSH_PROFILE)
         })
     }
 

@@ -17,10 +17,6 @@ use super::{
 };
 
 // The attributes of a node at which problems point. `nodes` is dynamic, so no model defines them.
-const HOST: AttributeName = AttributeName::new("host");
-const PORT: AttributeName = AttributeName::new("port");
-const HOST_KEY: AttributeName = AttributeName::new("host_key");
-pub(super) const SSH_PROFILE: AttributeName = AttributeName::new("ssh_profile");
 
 const DEFAULT_USER: &str = "root";
 
@@ -142,13 +138,14 @@ impl Settings {
             .port
             .map(parse_port)
             .transpose()
-            .map_err(|why| bad(PORT, why))?;
+            .map_err(|why| bad(NodeConfig::PORT, why))?;
         let host_key = node
             .host_key
             .as_deref()
             .map(str::parse::<HostKey>)
             .transpose();
-        let host_key = host_key.map_err(|error| bad(HOST_KEY, format!("It is {error}.")))?;
+        let host_key =
+            host_key.map_err(|error| bad(NodeConfig::HOST_KEY, format!("It is {error}.")))?;
         let query = Query {
             host: node.host.clone(),
             user: node.user.clone().or_else(|| self.login.user.clone()),
@@ -156,14 +153,17 @@ impl Settings {
             default_user: Some(DEFAULT_USER),
             ignores_route: !self.jump_hosts.is_empty() || self.proxy_command.is_some(),
         };
-        let config = self.resolve(&query).map_err(|why| bad(HOST, why))?;
+        let config = self
+            .resolve(&query)
+            .map_err(|why| bad(NodeConfig::HOST, why))?;
         let route = if query.ignores_route {
             self.configured_route()
         } else {
             self.route_to(&config, 0)
         };
         let mut profile = Profile::new(&config.user);
-        (profile.bastion, profile.proxy_command) = route.map_err(|why| bad(HOST, why))?;
+        (profile.bastion, profile.proxy_command) =
+            route.map_err(|why| bad(NodeConfig::HOST, why))?;
         profile.identities = self.login.identities(&config);
         profile.known_hosts = self.login.known_hosts(&config);
         profile.host_key_alias = config.host_key_alias;
@@ -257,7 +257,7 @@ impl Login {
             .map(|file| Identity::KeyFile {
                 path: at_home(file),
                 passphrase: passphrase.clone(),
-                certificate_file: block.certificate_file.as_deref().map(|file| at_home(file)),
+                certificate_file: block.certificate_file.as_deref().map(at_home),
             });
         let inline = secret(&block.private_key).map(|pem| Identity::Key {
             pem,

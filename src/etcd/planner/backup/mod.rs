@@ -20,6 +20,6 @@ pub use access_key::{AccessKey, KmsDecryptKey, KmsEncryptKey, describe_kms_crede
 pub use formats::backup::*;
 pub use keys::{Keys, Passphrase};
 pub use kms_key::BackupKeyConfig;
-pub use restore::{CaRestore, RestoreConfig, RestoreSource};
+pub use restore::{CaRestore, RESTORE, RestoreConfig, RestoreSource};
 pub use s3::{S3Download, S3KeylessUpload, S3Place, S3Upload, ServerSideEncryption};
 pub use storage::{Destination, FinalSnapshot, LocalDirectory, Storage};

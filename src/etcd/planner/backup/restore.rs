@@ -1,7 +1,7 @@
 //! The `restore` blocks of a cluster and of a CA.
 
 use formats::backup::Credentials;
-use model::{Attr, List, Model, Number, Problems};
+use model::{Attr, AttributeName, List, Model, Number, Problems};
 use planning::config::descriptions::AWS_CREDENTIALS;
 
 use super::{
@@ -11,6 +11,9 @@ use super::{
 
 const KMS_ENDPOINT: &str =
     "Custom endpoint URL for the KMS API. Default: the AWS endpoint of the key's region.";
+
+/// The block that holds a restore, in every resource.
+pub const RESTORE: AttributeName = AttributeName::new("restore");
 
 /// Restores the cluster's data from a backup, when the cluster is created or when `trigger` changes. See [Backup
 /// and restore](../guides/backup-and-restore.md).

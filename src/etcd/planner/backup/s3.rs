@@ -125,7 +125,7 @@ impl S3Place {
         if let Some(url) = self.endpoint.known() {
             check_url(Self::ENDPOINT, url, problems);
         }
-        if self.region.known().or(self.endpoint.known()).is_none() {
+        if self.region.known().is_none() && self.endpoint.known().is_none() {
             let detail = "Set the bucket's region, for example region = \"eu-central-1\".";
             problems.error(Self::REGION, "Missing region", detail);
         }

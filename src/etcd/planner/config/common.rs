@@ -83,6 +83,7 @@ impl Common {
 }
 
 /// The arguments without blocks and secrets, as JSON. They are stored on the hosts so that an import can recover them.
+#[allow(clippy::disallowed_methods, reason = "the names come from the schema")]
 pub fn record<M: Model>(model: &M) -> String {
     let (values, attributes) = (model.to_value(), M::block().attributes.into_iter());
     let given = attributes

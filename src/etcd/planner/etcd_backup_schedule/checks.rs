@@ -71,7 +71,7 @@ fn check_hosts(configured: &Desired, observed: &Observed, problems: &mut Problem
             continue;
         };
         if let Some(path) = &configured.directory {
-            paths::check_root_only(Config::DIRECTORY.as_str(), path, &node.host, host, problems);
+            paths::check_root_only(Config::DIRECTORY, path, &node.host, host, problems);
         }
         for (place, zone) in time_zones(configured, key) {
             if time_zone::is_missing(&zone, host) {

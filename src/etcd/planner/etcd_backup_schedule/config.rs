@@ -5,7 +5,7 @@
     reason = "the doc comments of a model are the descriptions in its schema"
 )]
 
-use model::{Attr, Block, Model};
+use model::{Attr, Block, Model, Problems};
 
 use crate::{
     backup::{AccessKey, KmsDecryptKey, Storage, describe_kms_credentials},
@@ -203,4 +203,19 @@ fn common() -> Block {
         inherits_nodes: true,
         delete_data: "Has no effect on this resource: destroying a schedule never deletes its backups.",
     })
+}
+
+impl Config {
+    /// Checks the access key of every block that has one.
+    pub fn check_access_keys(&self) -> Problems {
+        let (mut problems, rehearsal) = (
+            self.storage.check_access_keys(),
+            self.rehearsal.or_default(),
+        );
+        problems.extend_in(Self::RETENTION, self.retention.or_default().key.check());
+        problems.extend_in(Self::REHEARSAL, rehearsal.key.check());
+        let kms = Self::REHEARSAL.member(RehearsalConfig::KMS_CREDENTIALS);
+        problems.extend_in(kms, rehearsal.kms_credentials.or_default().key.check());
+        problems
+    }
 }

@@ -146,7 +146,7 @@ impl Desired {
             .destination(config.directory.cloned(), problems);
         if let Some(path) = config.directory.known() {
             paths::check(
-                Config::DIRECTORY.as_str(),
+                Config::DIRECTORY,
                 path,
                 "Backups",
                 &format!("{HOME}/backups"),

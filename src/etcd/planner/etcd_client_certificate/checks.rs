@@ -116,7 +116,7 @@ fn check_parents_writable_only_by_root(view: &View, problems: &mut Problems) {
     for (key, node) in &view.desired.nodes {
         if let Some(host) = view.observed.host(key) {
             for (attribute, path) in view.desired.paths() {
-                paths::check_root_only(attribute.as_str(), path, &node.host, host, problems);
+                paths::check_root_only(attribute, path, &node.host, host, problems);
             }
         }
     }

@@ -158,7 +158,7 @@ impl Config {
             .entries()
             .filter_map(|(_, member)| member.client_url.as_deref());
         let flags = [
-            ("servers", Vec::from_iter(urls).join(",")),
+            ("servers", urls.collect::<Vec<_>>().join(",")),
             ("cafile", self.ca_file.or_default()),
             ("certfile", self.certificate_file.or_default()),
             ("keyfile", self.key_file.or_default()),

@@ -173,7 +173,7 @@ impl Desired {
 }
 
 fn check_sans(config: &Config, problems: &mut Problems) {
-    node::check_sans(&[Config::SANS.as_str()], &config.sans.to_vec(), problems);
+    node::check_sans(&Config::SANS.into(), &config.sans.to_vec(), problems);
     for san in config.sans.elements().filter(|san| is_reserved(san)) {
         problems.error(
             Config::SANS,
@@ -230,7 +230,7 @@ fn read_mode(text: Option<&str>, problems: &mut Problems) -> Option<u32> {
 fn check_paths(paths: &[(AttributeName, String)], problems: &mut Problems) {
     for (index, (attribute, path)) in paths.iter().enumerate() {
         let near = format!("{DIRECTORY}/{attribute}");
-        if !paths::check(attribute.as_str(), path, "Renewal", &near, problems) {
+        if !paths::check(*attribute, path, "Renewal", &near, problems) {
             continue;
         }
         if paths[..index].iter().any(|(_, other)| other == path) {

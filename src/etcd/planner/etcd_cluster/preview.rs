@@ -1,6 +1,6 @@
 //! Previews an apply, using the same tables as the apply itself.
 
-use model::Problem;
+use model::{Problem, Severity};
 
 use crate::{
     etcd_cluster::{
@@ -9,6 +9,7 @@ use crate::{
         forecast::Forecast,
         phases::table::SPLIT,
         preflight::unapplied::not_applied,
+        spec::config::Config,
         state::{cluster::ClusterState, root_certificate::reissued},
         step::Step,
     },
@@ -18,8 +19,11 @@ use crate::{
 pub(crate) fn outlook(view: &View<Desired>) -> Outlook {
     let mut outlook = Outlook::default();
     let before = view.before.as_ref();
-    if let Some((summary, detail)) = before.and_then(|before| reissued(before, &view.desired)) {
-        outlook.refusal = Some(("issuer", summary, detail));
+    if let Some(problem) = before.and_then(|before| reissued(before, &view.desired)) {
+        outlook.refusal = Some(Problem {
+            severity: Severity::Warning,
+            ..problem
+        });
         return outlook;
     }
     for update in (SPLIT.views)(view) {
@@ -29,8 +33,12 @@ pub(crate) fn outlook(view: &View<Desired>) -> Outlook {
         }) = forecast.no_version_path
         {
             let summary = format!("Cannot change to etcd {} now", view.desired.version);
-            let detail = format!("{why}. Nothing is changed until then.\nHint: {hint}");
-            outlook.refusal = Some(("version", summary, detail));
+            let detail = format!("{why}. Nothing is changed until then.");
+            outlook.refusal = Some(
+                Problem::warning(summary, detail)
+                    .at(Config::VERSION)
+                    .with_hint(hint),
+            );
             break;
         }
         outlook.steps.extend(forecast.lines);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
 use crate::{
     backup,
@@ -86,11 +86,8 @@ impl OnHosts for Desired {
         self.fingerprint()
     }
 
-    fn claimed_ports(&self) -> Vec<(&'static str, u16)> {
+    fn claimed_ports(&self) -> Vec<(AttributeName, u16)> {
         self.ports_by_attribute()
-            .into_iter()
-            .map(|(attribute, port)| (attribute.as_str(), port))
-            .collect()
     }
 
     fn succeeding(mut self, before: &Self) -> Self {

@@ -17,6 +17,9 @@ use crate::config::{
     timeouts::Timeouts,
 };
 
+/// The permissions of a role, each as a map of strings.
+type Permissions = List<BTreeMap<String, Attr<String>>>;
+
 const NODES: &str = "The hosts of the members, under the cluster's node keys. Default: the cluster's hosts, with their SSH settings.";
 
 /// Manages all users and roles of a cluster, and enables authentication. The changes are made from a member's host, so
@@ -38,7 +41,7 @@ pub struct Config {
     /// The permissions of each role, with the arguments of a `permission` block:
     /// `{ app = [{ prefix = "/app/", access = "read" }] }`.
     #[tf(optional)]
-    pub roles: Attr<BTreeMap<String, List<BTreeMap<String, Attr<String>>>>>,
+    pub roles: Attr<BTreeMap<String, Permissions>>,
     /// The roles of each user: `{ app = ["app"] }`.
     #[tf(optional)]
     pub users: Map<RoleNames>,

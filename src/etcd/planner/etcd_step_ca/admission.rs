@@ -4,7 +4,13 @@
 use model::Problems;
 
 use super::{config::Config, desired::Desired, names, observed::Observed, render, takeover};
-use crate::{host::{disk_space, unmanaged}, lifecycle::admission::{check_host, reachable, refuse_existing}, observation::facts::HostFacts, pki::issuer::root_path, config::common::Common};
+use crate::{
+    config::{common::Common, node::NodeConfig},
+    host::{disk_space, unmanaged},
+    lifecycle::admission::{check_host, reachable, refuse_existing},
+    observation::facts::HostFacts,
+    pki::issuer::root_path,
+};
 
 /// Collects the problems that prevent creating the CA on its hosts.
 pub(super) fn admit(
@@ -14,7 +20,7 @@ pub(super) fn admit(
     problems: &mut Problems,
 ) {
     for (key, node) in &desired.nodes {
-        let place = ["nodes", key.as_str(), "host"];
+        let place = NodeConfig::path(key.as_str(), NodeConfig::HOST);
         let fact = observed.hosts.get(key);
         let Some(host) = reachable(fact, &node.host, "yet", &place, problems) else {
             continue;
@@ -66,7 +72,7 @@ pub(super) fn admit(
             &node.host,
             host,
             |path| path == unit,
-            &[Config::INSTANCE.as_str()],
+            &Config::INSTANCE.into(),
             problems,
         );
     }

@@ -19,7 +19,7 @@ pub struct Answers {
 /// step-ca does not start if it may not certify its own names.
 pub(super) fn check_names(view: &View<Desired>, problems: &mut Problems) {
     for (attribute, certificate) in view.desired.origin.certificates() {
-        certificate.check_names(attribute.as_str(), &view.desired.dns_names(), problems);
+        certificate.check_names(attribute, &view.desired.dns_names(), problems);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
 use super::{
     checks::{View, check},
@@ -74,8 +74,8 @@ impl OnHosts for Desired {
         self.fingerprint()
     }
 
-    fn claimed_ports(&self) -> Vec<(&'static str, u16)> {
-        vec![(Config::PORT.as_str(), self.port)]
+    fn claimed_ports(&self) -> Vec<(AttributeName, u16)> {
+        vec![(Config::PORT, self.port)]
     }
 
     fn settings(&self) -> Self {

@@ -1,6 +1,6 @@
 //! Checks the free disk space on a host.
 
-use model::Problems;
+use model::{Path, Problems};
 
 use crate::observation::facts::HostFacts;
 
@@ -25,7 +25,7 @@ pub(crate) fn warn_if_full(what: &str, name: &str, host: &HostFacts, problems: &
         .map(|(path, space)| format!("{} MiB in {path}", space.free_bytes >> 20))
         .collect();
     if !full.is_empty() {
-        problems.warning(&[], format!("{what}: a disk of {name} is full"), format!("Free space: {}. A member exits when it cannot write, and an apply cannot repair that.", full.join(", "))).hint("Delete other \
+        problems.warning(Path::NONE, format!("{what}: a disk of {name} is full"), format!("Free space: {}. A member exits when it cannot write, and an apply cannot repair that.", full.join(", "))).hint("Delete other \
                  files or enlarge the disk, then apply.");
     }
 }
@@ -35,7 +35,7 @@ pub(crate) fn check(
     name: &str,
     host: &HostFacts,
     needs: &[(&str, u64)],
-    place: &[&str],
+    place: &Path,
     problems: &mut Problems,
 ) {
     for (path, bytes) in needs {
@@ -44,13 +44,13 @@ pub(crate) fn check(
         };
         if space.read_only {
             problems.error(
-                place,
+                place.clone(),
                 format!("{path} on {name} is read-only"),
                 "Mount it read-write. Nothing was changed.",
             );
         } else if space.free_bytes < *bytes {
             problems.error(
-                place,
+                place.clone(),
                 format!("Not enough free space in {path} on {name}"),
                 format!(
                     "{} MiB are free, but at least {} MiB are required. Free some space or mount \
@@ -62,7 +62,7 @@ pub(crate) fn check(
         }
         if space.noexec && *path == BINARIES.0 {
             problems.error(
-                place,
+                place.clone(),
                 format!("{path} on {name} is mounted noexec"),
                 "The provider installs its binaries there. Mount it without noexec. Nothing was \
                  changed.",
@@ -84,7 +84,7 @@ mod tests {
             "h",
             &host,
             &[BINARIES, DATA],
-            &["nodes", "1"],
+            &crate::config::node::NODES.key("1"),
             &mut problems,
         );
         problems

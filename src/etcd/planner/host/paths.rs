@@ -1,6 +1,6 @@
 //! Validates host paths that the user chooses for files that root writes.
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
 use crate::observation::facts::HostFacts;
 
@@ -13,7 +13,7 @@ const UNUSABLE: [&str; 7] = [
 /// Rejects paths that are not absolute and normalized, or that `who` cannot access. Returns whether
 /// the path is valid.
 pub(crate) fn check(
-    attribute: &str,
+    attribute: AttributeName,
     path: &str,
     who: &str,
     near: &str,
@@ -30,7 +30,7 @@ pub(crate) fn check(
             "\"{path}\" must be a normalized absolute path of letters, digits, dots, hyphens and \
              underscores."
         );
-        problems.error(&[attribute], "Invalid path", detail);
+        problems.error(attribute, "Invalid path", detail);
         return false;
     }
     let is_below = |directory: &&&str| {
@@ -39,7 +39,7 @@ pub(crate) fn check(
     };
     if let Some(place) = UNUSABLE.iter().find(is_below) {
         let detail = format!("{who} cannot use {place}. Choose a path such as {near}.");
-        problems.error(&[attribute], "Unusable directory", detail);
+        problems.error(attribute, "Unusable directory", detail);
         return false;
     }
     true
@@ -48,7 +48,7 @@ pub(crate) fn check(
 /// Rejects a path with a parent directory that other users can write to, because root writes to it
 /// by name.
 pub(crate) fn check_root_only(
-    attribute: &str,
+    attribute: AttributeName,
     path: &str,
     name: &str,
     host: &HostFacts,
@@ -60,7 +60,7 @@ pub(crate) fn check_root_only(
     });
     if let Some(directory) = open {
         problems.error(
-            &[attribute],
+            attribute,
             format!("{directory} on {name} is writable by users other than root"),
             format!(
                 "Any user with write access to it could replace {path}. Choose a path whose \

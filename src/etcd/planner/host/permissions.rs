@@ -58,7 +58,7 @@ pub(crate) fn directory_drift(path: &str, fact: &FileFact, mode: u32) -> Option<
 pub(crate) fn check_symlinks(
     name: &str,
     host: &HostFacts,
-    place: &[&str],
+    place: &model::Path,
     problems: &mut Problems,
 ) {
     for path in ABOVE_BINARIES {
@@ -68,7 +68,7 @@ pub(crate) fn check_symlinks(
             .filter(|fact| fact.kind == FileKind::Link);
         if let Some(detail) = link.and_then(|link| unusable_symlink(path, link)) {
             problems.error(
-                place,
+                place.clone(),
                 format!("Cannot install binaries in {path} on {name}"),
                 detail,
             );

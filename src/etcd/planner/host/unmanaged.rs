@@ -1,6 +1,6 @@
 //! Finds files of other tools at the paths of binaries and units. The helper never replaces them, so an apply would fail.
 
-use model::Problems;
+use model::{Path, Problems};
 use semver::Version;
 
 use super::permissions::ABOVE_BINARIES;
@@ -26,12 +26,7 @@ fn version_after(path: &str, prefix: &str) -> Option<Version> {
 }
 
 /// Refuses unmanaged files where the binaries of a release, or the link that units start, would be installed.
-pub(crate) fn check_binaries(
-    name: &str,
-    host: &HostFacts,
-    place: &[&str],
-    problems: &mut Problems,
-) {
+pub(crate) fn check_binaries(name: &str, host: &HostFacts, place: &Path, problems: &mut Problems) {
     for (path, file) in unmanaged(host) {
         let mut projects = PROJECTS.into_iter();
         let project = projects.find(|(parent, _)| version_after(path, parent).is_some());
@@ -45,7 +40,7 @@ pub(crate) fn check_binaries(
             if is_complete {
                 // The plan has no hashes of the binaries in an archive.
                 problems.warning(
-                    place,
+                    place.clone(),
                     format!("{path} on {name} has binaries that this provider did not install"),
                     "The apply uses them if they are identical to those of the release archive, and fails before it \
                      starts a service if they differ. It never replaces or removes them.",
@@ -67,7 +62,7 @@ pub(crate) fn check_units(
     name: &str,
     host: &HostFacts,
     is_needed: impl Fn(&str) -> bool,
-    place: &[&str],
+    place: &Path,
     problems: &mut Problems,
 ) {
     let mut paths = unmanaged(host).map(|(path, _)| path);
@@ -78,8 +73,8 @@ pub(crate) fn check_units(
 }
 
 /// Reports a path that the provider needs and that something else occupies.
-pub(crate) fn refuse(name: &str, path: &str, place: &[&str], problems: &mut Problems) {
-    problems.error(place, format!("{path} on {name} is not managed by this provider"), "The provider needs this path, and never replaces the files of another tool. Nothing was changed.").hint("Choose another name or version if the path contains one. Otherwise, change whatever uses the path so that it \
+pub(crate) fn refuse(name: &str, path: &str, place: &Path, problems: &mut Problems) {
+    problems.error(place.clone(), format!("{path} on {name} is not managed by this provider"), "The provider needs this path, and never replaces the files of another tool. Nothing was changed.").hint("Choose another name or version if the path contains one. Otherwise, change whatever uses the path so that it \
          works from another one, and move it there.");
 }
 
@@ -106,13 +101,15 @@ mod tests {
     /// Whether each problem is an error.
     fn problems(host: &HostFacts) -> Vec<bool> {
         let mut problems = Problems::default();
-        check_binaries("a", host, &[], &mut problems);
-        check_units("a", host, |path| path.contains("k8s"), &[], &mut problems);
-        problems
-            .0
-            .iter()
-            .map(|problem| problem.is_error())
-            .collect()
+        check_binaries("a", host, &Path::NONE, &mut problems);
+        check_units(
+            "a",
+            host,
+            |path| path.contains("k8s"),
+            &Path::NONE,
+            &mut problems,
+        );
+        problems.0.iter().map(model::Problem::is_error).collect()
     }
 
     #[test]

@@ -1,8 +1,9 @@
 //! Checks that apply to the creation of any resource on hosts.
 
-use model::Problems;
+use model::{Path, Problems};
 
 use crate::{
+    config::{common::Common, node::NodeConfig},
     host::{permissions, unmanaged},
     lifecycle::on_hosts::{OnHosts, View},
     name::Name,
@@ -16,13 +17,13 @@ pub(crate) const OLDEST_SYSTEMD: u32 = 239;
 pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
     let desired = &view.desired;
     for (key, node) in desired.nodes() {
-        let place = ["nodes", key.as_str(), "host"];
+        let place = NodeConfig::path(key.as_str(), NodeConfig::HOST);
         let host = match view.observed.hosts.get(key) {
             None => continue,
             Some(Fact::Known(host)) => host,
             Some(Fact::Unknown(_)) => {
                 problems.warning(
-                    &place,
+                    place.clone(),
                     format!("Host {} cannot be checked yet", node.host),
                     "This is expected if the same apply creates the host.",
                 );
@@ -42,7 +43,7 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
 pub(crate) fn admit_joining<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
     for key in &view.joining {
         if let Some(host) = view.observed.host(key) {
-            let place = ["nodes", key.as_str(), "host"];
+            let place = NodeConfig::path(key.as_str(), NodeConfig::HOST);
             let name = &view.desired.nodes()[key].host;
             check_host(name, host, &place, problems);
             unmanaged::check_units(name, host, |_| true, &place, problems);
@@ -56,10 +57,10 @@ fn capitalize(what: &str) -> String {
 }
 
 /// Rejects hosts that the provider does not support.
-pub(crate) fn check_host(name: &str, host: &HostFacts, place: &[&str], problems: &mut Problems) {
+pub(crate) fn check_host(name: &str, host: &HostFacts, place: &Path, problems: &mut Problems) {
     if host.init != "systemd" {
         problems.error(
-            place,
+            place.clone(),
             format!("Host {name} does not run systemd"),
             format!(
                 "Process 1 is \"{}\". The provider runs its services as systemd units.",
@@ -68,7 +69,7 @@ pub(crate) fn check_host(name: &str, host: &HostFacts, place: &[&str], problems:
         );
     } else if host.systemd_version != 0 && host.systemd_version < OLDEST_SYSTEMD {
         problems.error(
-            place,
+            place.clone(),
             format!("systemd on {name} is too old"),
             format!(
                 "The host has systemd {}, but {OLDEST_SYSTEMD} or later is required.",
@@ -80,7 +81,7 @@ pub(crate) fn check_host(name: &str, host: &HostFacts, place: &[&str], problems:
     unmanaged::check_binaries(name, host, place, problems);
     if !matches!(host.architecture.as_str(), "x86_64" | "aarch64") {
         problems.error(
-            place,
+            place.clone(),
             format!("Host {name} has an unsupported architecture"),
             format!(
                 "Its architecture is {}. Only x86_64 and aarch64 are supported.",
@@ -95,13 +96,13 @@ pub(crate) fn reachable<'a>(
     fact: Option<&'a Fact<HostFacts>>,
     name: &str,
     when: &str,
-    place: &[&str],
+    place: &Path,
     problems: &mut Problems,
 ) -> Option<&'a HostFacts> {
     if let Fact::Unknown(why) = fact? {
         let cause = format!("{why}. This is expected if the same apply creates the host.");
         problems.warning(
-            place,
+            place.clone(),
             format!("Host {name} cannot be checked {when}"),
             cause,
         );
@@ -116,5 +117,5 @@ pub(crate) fn refuse_existing(what: &str, name: &Name, host: &str, problems: &mu
         "Import it with the ID {name}@{host}. If you have only renamed the resource, add a `moved` block instead."
     );
     let summary = format!("{what} {name} already exists on {host}");
-    problems.error(&["name"], summary, cause).hint(hint);
+    problems.error(Common::NAME, summary, cause).hint(hint);
 }

@@ -5,7 +5,9 @@ use std::ops::RangeInclusive;
 
 use model::Problems;
 
-use crate::{lifecycle::on_hosts::OnHosts, observation::observed::Observed};
+use crate::{
+    config::node::NodeConfig, lifecycle::on_hosts::OnHosts, observation::observed::Observed,
+};
 
 /// step-ca backdates certificates by a minute. Two hosts within this limit are less than a minute apart.
 const MAX_SKEW_S: i64 = 30;
@@ -24,7 +26,7 @@ pub fn warn<D: OnHosts>(
         };
         problems
             .warning(
-                &["nodes", key.as_str(), "host"],
+                NodeConfig::path(key.as_str(), NodeConfig::HOST),
                 format!(
                     "The clock of {} is {skew} this machine's",
                     desired.label(key)

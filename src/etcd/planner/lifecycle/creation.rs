@@ -2,9 +2,10 @@
 
 use std::{collections::BTreeMap, fmt::Display};
 
-use model::Problems;
+use model::{Path, Problems};
 
 use crate::{
+    config::common::Common,
     name::NodeKey,
     observation::facts::{Fact, HostFacts, JournalFact},
 };
@@ -35,7 +36,7 @@ pub(crate) fn warn_about_resumption(
     let journal = unfinished(hosts).filter(|journal| journal.fingerprint == fingerprint);
     if let Some(journal) = journal {
         problems.warning(
-            &["name"],
+            Common::NAME,
             format!("Resuming an unfinished creation of {what} {name}"),
             format!(
                 "An apply by {} started to create it but never recorded it in a state. This apply \
@@ -52,7 +53,7 @@ pub(crate) fn warn_about_resumption(
 pub(crate) fn forgotten(what: &str, host: &str, fallback: &str, problems: &mut Problems) {
     problems
         .error(
-            &[],
+            Path::NONE,
             format!("{what} is missing from the ledger on {host}"),
             "Its files are on the host, but without a ledger entry the provider does not treat \
              them as its own. Nothing was changed.",

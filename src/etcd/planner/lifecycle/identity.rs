@@ -143,7 +143,7 @@ pub fn refuse_unidentified<D: OnHosts>(view: &View<D>, keys: &[NodeKey], problem
             && NodeIdentity::of(key, &view.observed) == NodeIdentity::Same
             && view.observed.host(key).is_some_and(is_own)
         {
-            problems.error(&["nodes", key.as_str(), "host"], format!("Host {host} answered too late to be identified"), format!("It is the machine of node \"{key}\", or a copy of it. The node was not changed.")).hint("Apply again.");
+            problems.error(NodeConfig::path(key.as_str(), NodeConfig::HOST), format!("Host {host} answered too late to be identified"), format!("It is the machine of node \"{key}\", or a copy of it. The node was not changed.")).hint("Apply again.");
         }
     }
 }
@@ -155,7 +155,7 @@ pub fn refuse_clones<D: OnHosts>(view: &View<D>, new_hosts: &Observed) -> Proble
     for key in new_hosts.hosts.keys() {
         if let NodeIdentity::Cloned(original) = NodeIdentity::of(key, &observed) {
             let (desired, what) = (&view.desired, D::WHAT);
-            problems.error(&["nodes", key.as_str(), "host"], format!("Host {} is a clone of the machine of node \"{original}\"", desired.nodes()[key].host), "It has a copy of that node's keys and files. Nothing was changed.").hint(format!("Create the machine from an image \
+            problems.error(NodeConfig::path(key.as_str(), NodeConfig::HOST), format!("Host {} is a clone of the machine of node \"{original}\"", desired.nodes()[key].host), "It has a copy of that node's keys and files. Nothing was changed.").hint(format!("Create the machine from an image \
                      without the {what}. Or give the clone its own /etc/machine-id, and run this on it:\n  {}", leave_command(&desired.owner(), desired.id())));
         }
     }

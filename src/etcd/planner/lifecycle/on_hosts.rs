@@ -5,10 +5,11 @@ use std::{
     fmt::Debug,
 };
 
-use model::Problems;
+use model::{AttributeName, Path, Problem, Problems};
 
 use crate::{
-    config::node::Node,
+    backup::{RESTORE, RestoreConfig},
+    config::node::{NODES, Node, NodeConfig},
     consent::Consent,
     lifecycle::{
         check::Stage,
@@ -101,7 +102,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn creation_fingerprint(&self) -> String;
 
     /// The ports that it uses on each host, with the attribute that sets each.
-    fn claimed_ports(&self) -> Vec<(&'static str, u16)> {
+    fn claimed_ports(&self) -> Vec<(AttributeName, u16)> {
         Vec::new()
     }
 
@@ -278,7 +279,7 @@ pub(crate) fn refuse_different_id<D: OnHosts>(view: &View<D>, problems: &mut Pro
         };
         problems
             .error(
-                &[],
+                Path::NONE,
                 format!(
                     "A different {} named {} is on {}",
                     D::WHAT,
@@ -310,7 +311,7 @@ pub(crate) fn refuse_unreachable_new_hosts<D: OnHosts>(view: &View<D>, problems:
         if let Some(Fact::Unknown(why)) = view.observed.hosts.get(key) {
             problems
                 .error(
-                    &["nodes", key.as_str(), "host"],
+                    NodeConfig::path(key.as_str(), NodeConfig::HOST),
                     format!("The new host of {} is unreachable", view.desired.label(key)),
                     format!(
                         "The connection failed: {why}. Nothing was changed, and {} stays in \
@@ -336,7 +337,7 @@ pub fn check_departures<D: OnHosts>(view: &View<D>) -> Problems {
         if let Some(Fact::Unknown(why)) = view.known.hosts.get(&key) {
             problems
                 .error(
-                    &["nodes"],
+                    NODES,
                     format!("Cannot remove the {} from {}", D::WHAT, before.label(&key)),
                     format!("The host could not be observed: {why}. Nothing was changed."),
                 )
@@ -364,7 +365,7 @@ pub(crate) fn survivors<D: OnHosts>(before: &D, observed: &Observed) -> Vec<Stri
 pub fn refuse_survivors<D: OnHosts>(before: &D, observed: &Observed) -> Problems {
     let (survivors, mut problems) = (survivors(before, observed), Problems::default());
     if !survivors.is_empty() {
-        problems.error(&["restore", "gone_nodes"], format!("Not all hosts of {} {} are lost", D::WHAT, before.name()), format!("It is still on {}, which could serve clients beside the restored data. Nothing was changed.", survivors.join(", "))).hint("Recover from \
+        problems.error(RESTORE.member(RestoreConfig::GONE_NODES), format!("Not all hosts of {} {} are lost", D::WHAT, before.name()), format!("It is still on {}, which could serve clients beside the restored data. Nothing was changed.", survivors.join(", "))).hint("Recover from \
                  that data with restore.from = \"member:<key>\", which loses fewer writes. Or power those hosts off permanently.");
     }
     problems
@@ -409,7 +410,7 @@ pub struct Outlook {
     pub blocked: Vec<String>,
     /// The attribute, summary and detail of the error with which the apply will fail. The plan only
     /// warns, because a destroy also starts with a plan.
-    pub refusal: Option<(&'static str, String, String)>,
+    pub refusal: Option<Problem>,
 }
 
 impl Outlook {

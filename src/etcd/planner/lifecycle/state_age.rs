@@ -1,6 +1,6 @@
 //! Whether a state is current, and what one that is behind may do (ADR 33).
 
-use model::Problems;
+use model::{Path, Problems};
 
 use crate::observation::{generation::Generation, observed::Observed};
 
@@ -65,7 +65,7 @@ impl StateAge {
             );
             problems
                 .error(
-                    &[],
+                    Path::NONE,
                     format!("{what}: the state is behind the hosts"),
                     detail,
                 )

@@ -234,7 +234,7 @@ impl Options {
 }
 
 /// Panics unless the option has its own attribute.
-fn attribute_of(name: &str) -> AttributeName {
+pub(crate) fn attribute_of(name: &str) -> AttributeName {
     let found = attributes().find(|(_, option)| option.name == name);
     found.expect("an option with an attribute").0
 }

@@ -56,6 +56,7 @@ impl Model for OptionAttributes {
         block
     }
 
+    #[allow(clippy::disallowed_methods, reason = "the names come from the table")]
     fn from_value(value: &Value, problems: &mut Problems) -> Self {
         let given = attributes().map(|(name, option)| {
             let value = value.get(name.as_str());

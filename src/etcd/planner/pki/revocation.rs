@@ -118,7 +118,7 @@ mod tests {
         let hosts = ["a", "b", "c"].map(str::to_owned);
         let cluster = Name::parse("k8s").expect("a name");
         let problems = judge(&cluster, 1, &hosts.into_iter().zip(deliveries).collect());
-        problems.0.iter().map(|found| found.is_error()).collect()
+        problems.0.iter().map(model::Problem::is_error).collect()
     }
 
     #[test]

@@ -7,7 +7,7 @@ use host::{
         BackUpRequest, EtcdQuery, ReadSnapshotRequest, SnapshotSource, read_snapshot_response::Part,
     },
 };
-use model::{Attr, Problems, field::Field as _};
+use model::{Attr, Problems};
 use planner::{
     backup::{
         BackupName, Compression, Destination, Encryption, Listed, LocalDirectory, Manifest,
@@ -110,7 +110,7 @@ pub(crate) async fn take(
 ) -> Result<Taken, HostError> {
     let refused =
         |why: &str| HostError::refused(why.to_owned(), "Run an apply with -refresh-only first.");
-    let cluster = cluster_handle::identify(&handle.encode(), &mut Problems::new())
+    let cluster = cluster_handle::identify(handle, &mut Problems::new())
         .ok_or_else(|| refused("the state does not identify the cluster"))?;
     let store = Store::open(to, credentials, &cluster).await?;
     let mut unreachable = None;
@@ -158,7 +158,7 @@ pub(crate) async fn take_on_host(
     encryption: Encryption,
     compression: Compression,
 ) -> Result<Taken, HostError> {
-    let cluster = cluster_handle::identify(&handle.encode(), &mut Problems::new());
+    let cluster = cluster_handle::identify(handle, &mut Problems::new());
     let job = cluster.and_then(|cluster| once(&cluster, node, encryption, compression));
     let job = job.ok_or_else(|| {
         HostError::refused(

@@ -1,90 +1,93 @@
-//! The `cluster` argument of resources that belong to a cluster.
+//! Parses the `cluster` argument of resources that belong to a cluster.
 
 use std::collections::BTreeMap;
 
-use model::{Path, Problem, Problems, Value};
+use model::{Attr, Problem, Problems};
 use planner::{
     backup::Tls,
+    config::{
+        cluster_handle::{ClusterHandle, MemberHandle},
+        node::NodeConfig,
+        nodes::Nodes,
+    },
     etcd_backup_schedule::{Cluster, Member},
     name::{Name, NodeKey},
 };
-use runtime::values::text;
 
 use crate::config::issuer_handle::{self, Handle};
 
 /// Parses the cluster's CA. Returns `None` if it is unknown or invalid.
-pub(crate) fn read_issuer(cluster: &Value, diagnostics: &mut Problems) -> Option<Handle> {
-    let mut issuer_diagnostics = Problems::new();
-    let issuer = match cluster.get("issuer") {
-        _ if cluster.is_unknown() => None,
-        issuer => issuer_handle::read(issuer, &mut issuer_diagnostics),
-    };
-    if issuer_diagnostics.has_errors() {
+pub(crate) fn read_issuer(
+    cluster: &Attr<ClusterHandle>,
+    diagnostics: &mut Problems,
+) -> Option<Handle> {
+    let mut found = Problems::new();
+    let issuer = issuer_handle::read(&cluster.member(|cluster| &cluster.issuer), &mut found);
+    if found.has_errors() {
         diagnostics.push(invalid_cluster());
     }
     issuer
 }
 
 /// Parses a `cluster` value, which must be wholly known.
-pub(crate) fn identify(cluster: &Value, diagnostics: &mut Problems) -> Option<Cluster> {
-    let text = |name| text(cluster, name).filter(|text| !text.is_empty());
-    let name = text("name").and_then(|name| Name::parse(&name).ok());
-    let known = name.zip(text("id")).zip(text("client_name"));
-    let Some(((name, id), client_name)) = known else {
+pub(crate) fn identify(
+    cluster: &Attr<ClusterHandle>,
+    diagnostics: &mut Problems,
+) -> Option<Cluster> {
+    let text = |text: &Attr<String>| text.cloned().filter(|text| !text.is_empty());
+    let identified = cluster.known().and_then(|cluster| {
+        Some(Cluster {
+            name: Name::parse(cluster.name.as_deref()?).ok()?,
+            id: text(&cluster.id)?,
+            client_name: text(&cluster.client_name)?,
+            members: members(cluster),
+            ca_directory: None,
+        })
+    });
+    if identified.is_none() {
         diagnostics.push(invalid_cluster());
-        return None;
-    };
-    Some(Cluster {
-        name,
-        id,
-        client_name,
-        members: members(cluster),
-        ca_directory: None,
-    })
+    }
+    identified
 }
 
-/// The members' hosts in the form of a `nodes` attribute. Unknown until all of them are known.
-pub(crate) fn nodes(cluster: &Value) -> Value {
-    let members = cluster.get("members").as_map();
-    let host = |member: &Value| member.get("host").clone();
-    match members {
-        Some(members)
-            if members
-                .values()
-                .all(|member| host(member).is_wholly_known()) =>
-        {
-            let node = |(key, member): (&String, &Value)| {
-                (key.clone(), Value::object([("host", host(member))]))
-            };
-            Value::Map(members.iter().map(node).collect())
-        }
-        _ => Value::unknown(),
-    }
+/// The members' hosts, without SSH settings. Unknown until all of them are known.
+pub(crate) fn nodes(cluster: &Attr<ClusterHandle>) -> Nodes {
+    let node = |(key, member): (&String, &Attr<MemberHandle>)| {
+        let host = member.known()?.host.cloned()?;
+        Some((
+            key.clone(),
+            NodeConfig {
+                host,
+                ..NodeConfig::default()
+            },
+        ))
+    };
+    let members = cluster.known().and_then(|cluster| cluster.members.known());
+    let nodes = members.and_then(|members| members.iter().map(node).collect());
+    nodes.unwrap_or_else(Nodes::unknown)
 }
 
 /// The members, with what a client on each member's host needs to connect.
-fn members(cluster: &Value) -> BTreeMap<NodeKey, Member> {
-    let members = cluster.get("members").as_map().into_iter().flatten();
-    let member = |(key, member): (&String, &Value)| {
-        let files = member.get("client_certificate");
-        let file = |name| text(files, name).unwrap_or_default();
+fn members(cluster: &ClusterHandle) -> BTreeMap<NodeKey, Member> {
+    let member = |(key, member): (&String, &MemberHandle)| {
+        let files = member.client_certificate.or_default();
         let member = Member {
-            url: text(member, "client_url")?,
+            url: member.client_url.cloned()?,
             tls: Tls {
-                ca_file: file("ca_file"),
-                certificate_file: file("certificate_file"),
-                key_file: file("key_file"),
+                ca_file: files.ca_file.or_default(),
+                certificate_file: files.certificate_file.or_default(),
+                key_file: files.key_file.or_default(),
             },
-            configuration_file: text(member, "configuration_file")?,
+            configuration_file: member.configuration_file.cloned()?,
         };
         Some((NodeKey::parse(key).ok()?, member))
     };
-    members.filter_map(member).collect()
+    cluster.members.entries().filter_map(member).collect()
 }
 
 fn invalid_cluster() -> Problem {
     let detail = "Set cluster to the cluster attribute of an etcd_cluster, such as \
          etcd_cluster.k8s.cluster. If it already is, an older provider version wrote the value: \
          run an apply with -refresh-only first.";
-    Problem::error("Invalid cluster reference", detail).at(Path::attribute("cluster"))
+    Problem::error("Invalid cluster reference", detail).at(ClusterHandle::ATTRIBUTE)
 }

@@ -1,6 +1,5 @@
 //! Blocks and attributes that the provider block or several resources share.
 
 pub(crate) mod cluster_handle;
-pub(crate) mod cluster_type;
 pub(crate) mod issuer_handle;
 pub(crate) mod ssh;

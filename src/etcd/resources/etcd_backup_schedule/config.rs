@@ -3,10 +3,7 @@
 use model::{Attr, AttributeName, Model as _, Problems, field::Field, json};
 use planner::{
     backup::{Proxy, Secrets, Storage},
-    config::{
-        common::{Common, record},
-        nodes::Nodes,
-    },
+    config::common::{Common, record},
     etcd_backup_schedule::{
         Cluster, Config, Desired, RehearsalConfig, RetentionConfig, check_schedule,
     },
@@ -35,11 +32,10 @@ pub(super) fn complete(config: &Config, planned: &mut Config) {
     if !config.common.nodes.is_null() {
         return;
     }
-    let nodes = match &planned.issuer {
-        Attr::Null => cluster_handle::nodes(&planned.cluster.encode()),
-        issuer => issuer_handle::nodes(&issuer.encode()),
+    planned.common.nodes = match &planned.issuer {
+        Attr::Null => cluster_handle::nodes(&planned.cluster),
+        issuer => issuer_handle::nodes(issuer),
     };
-    planned.common.nodes = Nodes::decode(&nodes, &mut Problems::new());
 }
 
 /// The validation that the planner does not perform.
@@ -198,10 +194,10 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
         // `check` reports that both are missing.
         Attr::Null if cluster.is_null() => None,
         Attr::Null => {
-            cluster_handle::read_issuer(&cluster.encode(), diagnostics);
+            cluster_handle::read_issuer(cluster, diagnostics);
             None
         }
-        ca => issuer_handle::read(&ca.encode(), diagnostics),
+        ca => issuer_handle::read(ca, diagnostics),
     };
     let is_invalid = diagnostics.has_errors();
     let source = match ca {
@@ -211,7 +207,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
             Cluster::of_ca(&ca.issuer, keys)
         }
         None if cluster.is_null() => None,
-        None => cluster_handle::identify(&cluster.encode(), diagnostics),
+        None => cluster_handle::identify(cluster, diagnostics),
     };
     let desired = source.and_then(|of_cluster| {
         let mut problems = Problems::default();
@@ -234,6 +230,7 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
 
 /// The record for an import: the arguments and blocks. It contains no secrets, because no state
 /// does.
+#[allow(clippy::disallowed_methods, reason = "the names come from the model")]
 fn record_of(config: &Config) -> String {
     let mut record: serde_json::Value = serde_json::from_str(&record(config)).unwrap_or_default();
     let values = config.to_value();

@@ -5,7 +5,7 @@ mod work;
 
 use async_trait::async_trait;
 use host::proto::{FileQuery, ObserveRequest};
-use model::{AttributeName, Model as _, Path, Problems, Schema, Value};
+use model::{Attr, Path, Problems};
 use planner::{
     backup::{delta::progress_file, record_file},
     etcd_backup_schedule::{
@@ -23,53 +23,49 @@ use runtime::{
 use tf_plugin::provider::Change;
 
 use crate::on_hosts::{
-    Job, Kind, Read, RunResult, Steps, Target, check_joining, observe::probe, run_steps,
+    Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, observe::probe, run_steps,
 };
 
 pub(crate) struct EtcdBackupSchedule;
 
+impl Hosted for Config {}
+
 #[async_trait]
 impl Kind for EtcdBackupSchedule {
+    type Config = Config;
     type Desired = Desired;
-
-    const DERIVED: &'static [&'static str] = &[Config::LOCATION.as_str()];
 
     const POSSIBLE_EFFECT: &'static str = "take a backup";
 
     // Otherwise its timer and credentials would stay on hosts, in no state.
     const ROLLS_BACK_CREATION: bool = true;
 
-    fn schema() -> Schema {
-        Config::schema()
+    fn read(values: &Config, _archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
+        config::read(values, diagnostics)
     }
 
-    fn read(values: &Value, _archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
-        config::read(&Config::from_value(values, diagnostics), diagnostics)
+    fn complete(change: &Change<Config>, planned: &mut Config, _archives: &Archives) {
+        config::complete(&change.config, planned);
     }
 
-    fn unknown(values: &Value) -> Vec<&'static str> {
-        let unknown = Config::of(values).unknown_inputs().into_iter();
-        unknown.map(AttributeName::as_str).collect()
+    fn check(values: &Config, _archives: &Archives) -> Problems {
+        config::check(values)
     }
 
-    fn complete(change: &Change, planned: &mut Value, _archives: &Archives) {
-        let mut config = Config::of(planned);
-        config::complete(&Config::of(&change.config), &mut config);
-        *planned = config.to_value();
+    fn check_write_only(config: &Config) -> Problems {
+        config::check_write_only(config)
     }
 
-    fn check(values: &Value, _archives: &Archives) -> Problems {
-        config::check(&Config::of(values))
+    fn check_configuration(config: &Config) -> Problems {
+        config.check_access_keys()
     }
 
-    fn check_write_only(config: &Value) -> Problems {
-        config::check_write_only(&Config::of(config))
+    fn set_derived(state: &mut Config, desired: &Desired) {
+        state.location = desired.location().into();
     }
 
-    fn set_derived(state: &mut Value, desired: &Desired) {
-        let mut config = Config::of(state);
-        config.location = desired.location().into();
-        *state = config.to_value();
+    fn mark_derived_unknown(planned: &mut Config) {
+        planned.location = Attr::unknown();
     }
 
     fn request(desired: &Desired, key: &NodeKey, _stage: Stage) -> ObserveRequest {
@@ -92,7 +88,7 @@ impl Kind for EtcdBackupSchedule {
         target: &Target<Desired>,
         stage: Stage,
         view: &mut View,
-        _config: &Value,
+        _config: &Config,
         diagnostics: &mut Problems,
     ) {
         check_joining::<Self>(target, view, diagnostics).await;
@@ -115,7 +111,7 @@ impl Kind for EtcdBackupSchedule {
         }
     }
 
-    async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
+    async fn run(job: Job<'_, Self>, limits: Limits) -> RunResult {
         run_steps::<Self>(job, limits).await
     }
 
@@ -150,9 +146,9 @@ impl Steps for EtcdBackupSchedule {
         matches!(step, Step::ClaimCreation { .. })
     }
 
-    async fn take(job: &Job<'_, Desired>, step: &Step) -> Result<Ensure, HostError> {
+    async fn take(job: &Job<'_, Self>, step: &Step) -> Result<Ensure, HostError> {
         match step {
-            Step::Install { node } => work::install(job, &Config::of(job.config), node).await,
+            Step::Install { node } => work::install(job, node).await,
             Step::TakeBackup { node } => work::run(job, node, &service(&job.desired.name)).await,
             Step::SaveDelta { node } => {
                 work::run(job, node, &delta_service(&job.desired.name)).await

@@ -5,7 +5,7 @@ use std::time::Duration;
 use host::proto::{Absent, EnsureRequest, File, Item, control_unit_request::Verb, item};
 use planner::{
     backup::{Encryption, secrets_file},
-    etcd_backup_schedule::{Config, Desired, Manifest, installed, timers},
+    etcd_backup_schedule::{Manifest, installed, timers},
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
@@ -13,6 +13,7 @@ use runtime::{diagnostics::HostError, executor::Ensure};
 
 use super::config;
 use crate::{
+    etcd_backup_schedule::EtcdBackupSchedule,
     on_hosts::Job,
     remote::requests::{self, control, control_within, ensure},
 };
@@ -23,8 +24,7 @@ const BACKUP_TIMEOUT: Duration = Duration::from_mins(14);
 
 /// Writes the job, the secrets and the timers.
 pub(super) async fn install(
-    job: &Job<'_, Desired>,
-    config: &Config,
+    job: &Job<'_, EtcdBackupSchedule>,
     key: &NodeKey,
 ) -> Result<Ensure, HostError> {
     let (hosts, desired) = (&job.target.hosts, job.desired);
@@ -36,7 +36,7 @@ pub(super) async fn install(
         record: desired.record.clone(),
     };
     let owner = desired.owner();
-    let mut items = vec![secrets(job, config, key).await?];
+    let mut items = vec![secrets(job, key).await?];
     items.splice(0..0, requests::items(installed(desired, key)));
     let request = EnsureRequest {
         owner: owner.clone(),
@@ -62,11 +62,8 @@ pub(super) async fn install(
 }
 
 /// The secrets file. Only the configuration of the current apply has its content.
-async fn secrets(
-    job: &Job<'_, Desired>,
-    config: &Config,
-    key: &NodeKey,
-) -> Result<Item, HostError> {
+async fn secrets(job: &Job<'_, EtcdBackupSchedule>, key: &NodeKey) -> Result<Item, HostError> {
+    let config = job.config;
     let path = secrets_file(&job.desired.name);
     if job.desired.secrets_version.is_none() {
         let item = Some(item::Item::Absent(Absent { path }));
@@ -112,7 +109,7 @@ async fn secrets(
 
 /// Starts the service of a timer and waits for its result.
 pub(super) async fn run(
-    job: &Job<'_, Desired>,
+    job: &Job<'_, EtcdBackupSchedule>,
     key: &NodeKey,
     service: &str,
 ) -> Result<Ensure, HostError> {

@@ -1,6 +1,6 @@
 //! Validates a configuration or a state, as far as the planner cannot.
 
-use model::{Model as _, Problem, Problems, field::Field as _};
+use model::{Model as _, Problem, Problems};
 use planner::{
     config::common::{Common, record},
     etcd_client_certificate::{Cluster, Config, Desired},
@@ -41,7 +41,7 @@ pub(super) fn reserve_paths(context: &Context, planned: &Config) -> Problems {
 pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired> {
     let nodes = config.common.nodes.clone();
     diagnostics.extend(nodes.check());
-    let cluster = &config.cluster.encode();
+    let cluster = &config.cluster;
     let issuer = cluster_handle::read_issuer(cluster, diagnostics);
     let is_invalid = diagnostics.has_errors();
     let is_known = !nodes.is_unknown && config.unknown_inputs().is_empty();
@@ -61,7 +61,8 @@ pub(super) fn read(config: &Config, diagnostics: &mut Problems) -> Read<Desired>
     }
     let desired = known.and_then(|(cluster, issuer)| {
         let mut problems = Problems::default();
-        let roots = root_certificate::trusted(&config.to_value(), diagnostics);
+        let roots =
+            root_certificate::trusted(&config.trusted_roots, Config::TRUSTED_ROOTS, diagnostics);
         let desired = Desired::read(config, cluster, issuer.issuer.clone(), roots, &mut problems);
         if is_invalid {
             problems.leave_out(&[Common::NODES]);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::{Consumer, SignRequest};
-use model::{Attr, Model, Problem, Problems, Schema, field::Field as _};
+use model::{Attr, Model, Problem, Problems, Schema};
 use planner::{
     config::{cluster_handle::ClusterHandle, descriptions::CLUSTER_REFERENCE, duration},
     pki::common_name,
@@ -84,7 +84,7 @@ impl DataSource<Config> for EphemeralCertificate {
 impl EphemeralCertificate {
     async fn issue(&self, config: &mut Config) -> Result<(), Problems> {
         let mut diagnostics = Problems::new();
-        let given = &config.cluster.encode();
+        let given = &config.cluster;
         let read = cluster_handle::identify(given, &mut diagnostics).and_then(|cluster| {
             Some((
                 cluster,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
-use model::{AttributeName, Model as _, Problems, Schema, Value};
+use model::{Attr, Problems};
 use planner::{
     etcd_client_certificate::{
         Config, Desired, Step, View, observed_paths, plan, reloaded, renewing, units,
@@ -26,7 +26,7 @@ use tf_plugin::provider::Change;
 
 use crate::{
     context::Context,
-    on_hosts::{Job, Kind, Read, RunResult, Steps, Target, check_joining, run_steps},
+    on_hosts::{Hosted, Job, Kind, Read, RunResult, Steps, Target, check_joining, run_steps},
     pki::revocation,
 };
 
@@ -34,35 +34,25 @@ pub(crate) use ephemeral::EphemeralCertificate;
 
 pub(crate) struct EtcdClientCertificate;
 
+impl Hosted for Config {}
+
 #[async_trait]
 impl Kind for EtcdClientCertificate {
+    type Config = Config;
     type Desired = Desired;
-
-    const DERIVED: &'static [&'static str] = &[Config::APISERVER_FLAGS.as_str()];
 
     const POSSIBLE_EFFECT: &'static str = "reissue certificates";
 
-    fn schema() -> Schema {
-        Config::schema()
+    fn read(values: &Config, _archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
+        config::read(values, diagnostics)
     }
 
-    fn read(values: &Value, _archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
-        config::read(&Config::from_value(values, diagnostics), diagnostics)
+    fn complete(change: &Change<Config>, planned: &mut Config, _archives: &Archives) {
+        planned.complete(&change.config);
     }
 
-    fn unknown(values: &Value) -> Vec<&'static str> {
-        let names = Config::of(values).unknown_inputs();
-        names.into_iter().map(AttributeName::as_str).collect()
-    }
-
-    fn complete(change: &Change, planned: &mut Value, _archives: &Archives) {
-        let mut config = Config::of(planned);
-        config.complete(&Config::of(&change.config));
-        *planned = config.to_value();
-    }
-
-    fn check(values: &Value, _archives: &Archives) -> Problems {
-        let config = Config::of(values);
+    fn check(values: &Config, _archives: &Archives) -> Problems {
+        let config = values;
         let mut diagnostics = config.check_cluster();
         diagnostics.extend(revocation::check_cluster(
             &config.revoke_on_destroy,
@@ -71,14 +61,16 @@ impl Kind for EtcdClientCertificate {
         diagnostics
     }
 
-    fn reserve(context: &Context, planned: &Value, _read: &Read<Desired>) -> Problems {
-        config::reserve_paths(context, &Config::of(planned))
+    fn reserve(context: &Context, planned: &Config, _read: &Read<Desired>) -> Problems {
+        config::reserve_paths(context, planned)
     }
 
-    fn set_derived(state: &mut Value, _desired: &Desired) {
-        let mut config = Config::of(state);
-        config.set_apiserver_flags();
-        *state = config.to_value();
+    fn set_derived(state: &mut Config, _desired: &Desired) {
+        state.set_apiserver_flags();
+    }
+
+    fn mark_derived_unknown(planned: &mut Config) {
+        planned.apiserver_flags = Attr::unknown();
     }
 
     fn request(desired: &Desired, _key: &NodeKey, _stage: Stage) -> ObserveRequest {
@@ -113,16 +105,16 @@ impl Kind for EtcdClientCertificate {
         target: &Target<Desired>,
         stage: Stage,
         view: &mut View,
-        config: &Value,
+        config: &Config,
         diagnostics: &mut Problems,
     ) {
         if stage == Stage::PlanCreation {
-            diagnostics.extend(config::check_password(&view.desired, &Config::of(config)));
+            diagnostics.extend(config::check_password(&view.desired, config));
         }
         check_joining::<Self>(target, view, diagnostics).await;
     }
 
-    async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
+    async fn run(job: Job<'_, Self>, limits: Limits) -> RunResult {
         let desired = &Desired {
             replaced: renewing(&job.view).replaced,
             ..job.desired.clone()
@@ -149,8 +141,7 @@ impl Kind for EtcdClientCertificate {
         ran
     }
 
-    fn check_removal(state: &Value) -> Problems {
-        let state = Config::of(state);
+    fn check_removal(state: &Config) -> Problems {
         revocation::announce(&state.revoke_on_destroy, &state.cluster)
     }
 
@@ -158,9 +149,8 @@ impl Kind for EtcdClientCertificate {
     async fn before_removal(
         context: &Arc<Context>,
         _target: &Target<Desired>,
-        state: &Value,
+        state: &Config,
     ) -> Result<Problems, Problems> {
-        let state = Config::of(state);
         revocation::revoke(
             context,
             &state.revoke_on_destroy,
@@ -170,8 +160,8 @@ impl Kind for EtcdClientCertificate {
         .await
     }
 
-    fn after_failed_removal(state: &Value) -> Problems {
-        revocation::warn_already_revoked(&Config::of(state).revoke_on_destroy)
+    fn after_failed_removal(state: &Config) -> Problems {
+        revocation::warn_already_revoked(&state.revoke_on_destroy)
     }
 }
 
@@ -191,10 +181,10 @@ impl Steps for EtcdClientCertificate {
         matches!(step, Step::ClaimCreation { .. })
     }
 
-    async fn take(job: &Job<'_, Desired>, step: &Step) -> Result<Ensure, HostError> {
+    async fn take(job: &Job<'_, Self>, step: &Step) -> Result<Ensure, HostError> {
         match step {
             Step::Install { node } => work::install(job, node).await,
-            Step::Issue { node } => work::issue(job, &Config::of(job.config), node).await,
+            Step::Issue { node } => work::issue(job, node).await,
             Step::ClaimCreation { node } => job.claim(node).await,
         }
     }

@@ -2,13 +2,14 @@
 
 use host::proto::{Consumer, EnsureRequest, control_unit_request::Verb};
 use planner::{
-    etcd_client_certificate::{Config, Desired, Manifest, installed, reload_stem, subject, units},
+    etcd_client_certificate::{Desired, Manifest, installed, reload_stem, subject, units},
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
 };
 use runtime::{diagnostics::HostError, executor::Ensure};
 
 use crate::{
+    etcd_client_certificate::EtcdClientCertificate,
     on_hosts::{Job, Target},
     pki::{
         external::Provisioner,
@@ -21,7 +22,10 @@ use crate::{
 };
 
 /// Writes the root certificates and the renewal units.
-pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensure, HostError> {
+pub(super) async fn install(
+    job: &Job<'_, EtcdClientCertificate>,
+    key: &NodeKey,
+) -> Result<Ensure, HostError> {
     let (Target { hosts, ca, .. }, desired) = (job.target, job.desired);
     let issuer = &desired.issuer;
     // Prefer a copy on the hosts, because the CA may be down and is needed only for signing.
@@ -54,10 +58,10 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
 
 /// Generates the key and has the CA sign the certificate.
 pub(super) async fn issue(
-    job: &Job<'_, Desired>,
-    config: &Config,
+    job: &Job<'_, EtcdClientCertificate>,
     key: &NodeKey,
 ) -> Result<Ensure, HostError> {
+    let config = job.config;
     let desired = job.desired;
     let order = Order {
         owner: (desired.owner(), &desired.id),

@@ -5,7 +5,10 @@ use std::sync::Arc;
 
 use host::proto::Consumer;
 use model::{Model as _, Path, Problems, json};
-use planner::{config::timeouts::Operation, etcd_cluster::{self, Config, Desired, Observed, names, ClusterState}};
+use planner::{
+    config::timeouts::Operation,
+    etcd_cluster::{self, ClusterState, Config, Desired, Observed, names},
+};
 
 use super::{EtcdCluster, certify, observe};
 use crate::{
@@ -23,7 +26,7 @@ fn registered(context: &Arc<Context>, consumer: &Consumer) -> Option<(Config, Ta
     import::reset_ssh_settings(&mut state);
     let mut state = Config::of(&state);
     state.common.id = consumer.id.as_str().into();
-    let target = Target::read::<EtcdCluster>(context, &state.to_value()).ok()?;
+    let target = Target::read::<EtcdCluster>(context, &state).ok()?;
     Some((state, target))
 }
 
@@ -67,8 +70,8 @@ pub(crate) async fn remove_unfinished(
         locked.release().await;
         return None;
     }
-    let limit = state.common.timeouts.limit(Operation::Delete);
-    let mut diagnostics = deletion::remove(hosts, &state.to_value(), &owner, limit, "").await;
+
+    let mut diagnostics = deletion::remove(hosts, &state.common, &owner, "").await;
     locked.release().await;
     if !diagnostics.has_errors() {
         diagnostics.extend(certify::forget(ca, desired).await);

@@ -1,6 +1,6 @@
 //! Converts a configuration or state to the planner's desired state.
 
-use model::{Model as _, Problems, field::Field as _};
+use model::{Model as _, Problems};
 use planner::{
     config::common::{Common, record},
     etcd_cluster::{Config, Desired},
@@ -19,7 +19,7 @@ pub(super) fn read(
     let of_nodes = nodes.check();
     let has_bad_nodes = of_nodes.has_errors();
     diagnostics.extend(of_nodes);
-    let issuer = issuer_handle::read(&config.issuer.encode(), diagnostics);
+    let issuer = issuer_handle::read(&config.issuer, diagnostics);
     let is_unknown = (nodes.is_unknown && !has_bad_nodes)
         || config
             .unknown_inputs()
@@ -32,7 +32,8 @@ pub(super) fn read(
             desired: None,
         };
     }
-    let roots = root_certificate::trusted(&config.to_value(), diagnostics);
+    let roots =
+        root_certificate::trusted(&config.trusted_roots, Config::TRUSTED_ROOTS, diagnostics);
     let is_complete = issuer.is_some() && !diagnostics.has_errors();
     let mut problems = Problems::default();
     // Everything else can be validated before the issuer is known.
@@ -80,6 +81,7 @@ mod tests {
     }
 
     /// The problems of a configuration with values that a model cannot hold.
+    #[allow(clippy::disallowed_methods, reason = "no model can hold these values")]
     fn messages(changes: &[(&str, Value)]) -> Vec<String> {
         let mut values = config().to_value();
         for (name, value) in changes {

@@ -1,13 +1,14 @@
 //! The `final_snapshot` block: a last backup before a cluster is destroyed.
 
-use model::{Attr, AttributeName, Path, Problems, Severity, Value, field::Field as _};
+use model::{Attr, AttributeName, Path, Problems, Severity, field::Field as _};
 use planner::{
     backup::{Destination, FINAL_NAME, FinalSnapshot, Keys, instant},
-    etcd_cluster::{Desired, earlier_final_snapshot, needs_new_final_snapshot},
+    config::timeouts::Operation,
+    etcd_cluster::{Config, Desired, earlier_final_snapshot, needs_new_final_snapshot},
     lifecycle::on_hosts::OnHosts as _,
     observation::observed::Observed,
 };
-use runtime::{config::timeouts, diagnostics::ToProblem};
+use runtime::diagnostics::ToProblem;
 
 use super::observe;
 use crate::{
@@ -20,7 +21,7 @@ use crate::{
     on_hosts::Target,
 };
 
-const NAME: AttributeName = AttributeName::new("final_snapshot");
+const NAME: AttributeName = Config::FINAL_SNAPSHOT;
 
 /// Validates the block, if it is fully known.
 pub(super) fn check(block: &Attr<FinalSnapshot>) -> Problems {
@@ -61,20 +62,13 @@ pub(super) fn check_removal(block: &Attr<FinalSnapshot>) -> Problems {
 ///
 /// # Errors
 /// The snapshot failed, so the cluster must not be removed.
-pub(super) async fn take(
-    target: &Target<Desired>,
-    block: &Attr<FinalSnapshot>,
-    state: &Value,
-) -> Result<Problems, Problems> {
+pub(super) async fn take(target: &Target<Desired>, state: &Config) -> Result<Problems, Problems> {
     let mut diagnostics = Problems::new();
-    let Some(block) = block.known() else {
+    let Some(block) = state.final_snapshot.known() else {
         return Ok(diagnostics);
     };
     let to = snapshot::destination(&block.storage(), &block.local)?;
-    let (handle, name) = (
-        &Attr::decode(state.get("cluster"), &mut Problems::new()),
-        target.desired.name(),
-    );
+    let (handle, name) = (&state.cluster, target.desired.name());
     let taken = snapshot::take(&target.hosts, handle, &to, None, None, FINAL_NAME).await;
     let location = match taken {
         Ok(taken) => taken.location,
@@ -96,13 +90,13 @@ pub(super) async fn take(
 }
 
 /// The location of the snapshot of an interrupted destroy, if the planner accepts one.
-async fn earlier(target: &Target<Desired>, to: &Destination, state: &Value) -> Option<String> {
-    let limit = timeouts::limit(state, "read");
+async fn earlier(target: &Target<Desired>, to: &Destination, state: &Config) -> Option<String> {
+    let limit = state.common.timeouts.limit(Operation::Read);
     let (facts, _) = observe::all(&target.hosts, &target.desired, limit, false).await;
     if needs_new_final_snapshot(&Observed::of(facts)) {
         return None;
     }
-    let cluster = cluster_handle::identify(state.get("cluster"), &mut Problems::new())?;
+    let cluster = cluster_handle::identify(&state.cluster, &mut Problems::new())?;
     let store = Store::open(to, None, &cluster).await.ok()?;
     let files = store.list().await.ok()?;
     let name = earlier_final_snapshot(&files, &cluster.id, now_ms() / 1000)?;

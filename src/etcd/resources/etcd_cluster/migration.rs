@@ -2,16 +2,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use model::{Model as _, Path, Problems};
+use model::{Path, Problems};
 use planner::{
     config::{cluster_handle::ClusterHandle, timeouts::Operation},
     etcd_cluster::{Config, Desired, Observed, Plan, View, plan},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
 };
-use runtime::{
-    config::timeouts,
-    diagnostics::{self, ToProblem},
-};
+use runtime::diagnostics::{self, ToProblem};
 
 use super::{observe, work};
 use crate::{
@@ -120,11 +117,11 @@ pub(super) async fn withdraw(
         desired: &desired,
         locked: &locked,
         view: View::of(desired.clone(), observed),
-        config: &state.to_value(),
+        config: state,
         announced: Some(plan.consent()),
         is_partial: false,
     };
-    let limits = timeouts::limits(context, &state.to_value(), "delete");
+    let limits = context.limits(state.common.timeouts.limit(Operation::Delete));
     let result = Box::pin(work::converge_once(&job, limits)).await;
     locked.release().await;
     result.map_err(|error| diagnostics::run(&what, &error, NOTHING_DESTROYED))?;

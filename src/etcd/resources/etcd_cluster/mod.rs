@@ -17,11 +17,11 @@ mod takeover;
 pub(crate) mod unused;
 mod work;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
-use model::{Attr, AttributeName, Model as _, Problems, Schema, Value, field::Field as _};
+use model::{Attr, AttributeName, Problems};
 use planner::{
     etcd_cluster::{Answers, Config, Desired, View, names},
     lifecycle::{check::Stage, on_hosts::OnHosts as _},
@@ -37,94 +37,92 @@ pub(crate) use abandoned::{has_left, is_abandoned, remove_unfinished};
 use crate::{
     config::issuer_handle,
     context::Context,
-    on_hosts::{Job, Kind, Read, RunResult, Target},
+    on_hosts::{Hosted, Job, Kind, Read, RunResult, Target},
     remote::{facts::Facts, hosts::Hosts},
     restore,
 };
 
 pub(crate) struct EtcdCluster;
 
-fn edit(values: &mut Value, change: impl FnOnce(&mut Config)) {
-    let mut config = Config::of(values);
-    change(&mut config);
-    *values = config.to_value();
+impl Hosted for Config {
+    fn copy_settings(&mut self, from: &Self) {
+        self.common.copy_settings(&from.common);
+        self.final_snapshot.clone_from(&from.final_snapshot);
+    }
 }
 
 #[async_trait]
 impl Kind for EtcdCluster {
+    type Config = Config;
     type Desired = Desired;
-
-    const DERIVED: &'static [&'static str] = &[
-        Config::MEMBERS.as_str(),
-        Config::ENDPOINTS.as_str(),
-        Config::ENDPOINTS_JOINED.as_str(),
-        Config::CLIENT_CERTIFICATE.as_str(),
-        Config::CLUSTER.as_str(),
-    ];
 
     const POSSIBLE_EFFECT: &'static str = "restart the members, one at a time";
 
-    fn schema() -> Schema {
-        Config::schema()
+    fn read(values: &Config, archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
+        config::read(values, archives, diagnostics)
     }
 
-    fn read(values: &Value, archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
-        config::read(
-            &Config::from_value(values, diagnostics),
-            archives,
-            diagnostics,
-        )
+    fn complete(change: &Change<Config>, planned: &mut Config, archives: &Archives) {
+        planned.complete(&change.prior, &change.config, archives);
     }
 
-    fn unknown(values: &Value) -> Vec<&'static str> {
-        Config::of(values)
-            .unknown()
-            .into_iter()
-            .map(AttributeName::as_str)
-            .collect()
-    }
-
-    fn complete(change: &Change, planned: &mut Value, archives: &Archives) {
-        let (prior, config) = (Config::of(&change.prior), Config::of(&change.config));
-        edit(planned, |planned| {
-            planned.complete(&prior, &config, archives)
-        });
-    }
-
-    fn check(values: &Value, archives: &Archives) -> Problems {
-        let config = Config::of(values);
+    fn check(values: &Config, archives: &Archives) -> Problems {
+        let config = values;
         let mut problems = config.check_pins(archives);
         problems.extend(final_snapshot::check(&config.final_snapshot));
         problems.extend(restore::point_in_time::check(&config.restore.or_default()));
         problems
     }
 
-    fn check_change(prior: &Value, planned: &Value) -> Problems {
-        restore::check_change(
-            &Config::of(prior).restore.or_default(),
-            &Config::of(planned).restore.or_default(),
-        )
+    fn check_change(prior: &Config, planned: &Config) -> Problems {
+        restore::check_change(&prior.restore.or_default(), &planned.restore.or_default())
     }
 
-    fn reserve(context: &Context, planned: &Value, _read: &Read<Desired>) -> Problems {
-        let planned = &Config::of(planned);
+    fn reserve(context: &Context, planned: &Config, _read: &Read<Desired>) -> Problems {
         unused::note(context, planned);
         restored::note(context, planned);
         Problems::new()
     }
 
-    fn set_derived(state: &mut Value, desired: &Desired) {
-        edit(state, |state| state::set_derived(state, desired));
+    fn check_configuration(config: &Config) -> Problems {
+        let mut problems = Problems::new();
+        problems.extend_in(
+            Config::RESTORE,
+            config.restore.or_default().source.check_access_keys(),
+        );
+        problems
     }
 
-    fn drop_outdated(state: &mut Value) {
-        if state::is_outdated(&Config::of(state)) {
-            edit(state, |state| state.cluster = Attr::Null);
+    fn unknown(values: &Config) -> Vec<AttributeName> {
+        values.unknown()
+    }
+
+    fn set_installed(state: &mut Config, archives: BTreeMap<String, String>) {
+        if state.release_sha256.is_unknown() {
+            state.release_sha256 = archives.into_iter().collect();
         }
     }
 
-    fn set_observed(state: &mut Value, desired: &Desired, observed: &Observed) {
-        edit(state, |state| state::set_observed(state, desired, observed));
+    fn set_derived(state: &mut Config, desired: &Desired) {
+        state::set_derived(state, desired);
+    }
+
+    fn drop_outdated(state: &mut Config) {
+        if state::is_outdated(state) {
+            state.cluster = Attr::Null;
+        }
+    }
+
+    fn set_observed(state: &mut Config, desired: &Desired, observed: &Observed) {
+        state::set_observed(state, desired, observed);
+    }
+
+    fn mark_derived_unknown(planned: &mut Config) {
+        planned.members = Attr::unknown();
+        planned.endpoints = Attr::unknown();
+        planned.endpoints_joined = Attr::unknown();
+        planned.client_certificate = Attr::unknown();
+        planned.cluster = Attr::unknown();
     }
 
     fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
@@ -159,10 +157,9 @@ impl Kind for EtcdCluster {
         target: &Target<Desired>,
         stage: Stage,
         view: &mut View,
-        config: &Value,
+        config: &Config,
         diagnostics: &mut Problems,
     ) {
-        let config = &Config::of(config);
         questions::query(target, stage, view, diagnostics).await;
         takeover::query(target, stage, view).await;
         migration::query(target, stage, view).await;
@@ -178,17 +175,15 @@ impl Kind for EtcdCluster {
         }
     }
 
-    fn set_answered(planned: &mut Value, view: &View) {
+    fn set_answered(planned: &mut Config, view: &View) {
         if let Some((name, _)) = &view.answers.backup
             && !view.answers.is_backup_moving
         {
-            edit(planned, |planned| {
-                planned.restored_from = name.as_str().into()
-            });
+            planned.restored_from = name.as_str().into();
         }
     }
 
-    async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
+    async fn run(job: Job<'_, Self>, limits: Limits) -> RunResult {
         work::run(job, limits, None).await
     }
 
@@ -225,8 +220,8 @@ impl Kind for EtcdCluster {
         }
     }
 
-    fn check_removal(state: &Value) -> Problems {
-        final_snapshot::check_removal(&Config::of(state).final_snapshot)
+    fn check_removal(state: &Config) -> Problems {
+        final_snapshot::check_removal(&state.final_snapshot)
     }
 
     async fn plan_removal(_context: &Arc<Context>, target: &Target<Desired>) -> Problems {
@@ -239,13 +234,13 @@ impl Kind for EtcdCluster {
     async fn before_removal(
         context: &Arc<Context>,
         target: &Target<Desired>,
-        state: &Value,
+        state: &Config,
     ) -> Result<Problems, Problems> {
         if target.desired.is_migrating() {
             // The old members keep the data, so no final snapshot is needed.
-            return migration::withdraw(context, target, &Config::of(state)).await;
+            return migration::withdraw(context, target, state).await;
         }
-        final_snapshot::take(target, &Config::of(state).final_snapshot, state).await
+        final_snapshot::take(target, state).await
     }
 
     /// A previous CA must forget the cluster's name. A CA on new hosts may have been restored from a backup that lacks
@@ -253,11 +248,9 @@ impl Kind for EtcdCluster {
     async fn after_change(
         context: &Arc<Context>,
         target: &Target<Desired>,
-        prior: &Value,
+        prior: &Config,
     ) -> Problems {
-        let Some(handle) =
-            issuer_handle::read(&Config::of(prior).issuer.encode(), &mut Problems::new())
-        else {
+        let Some(handle) = issuer_handle::read(&prior.issuer, &mut Problems::new()) else {
             return Problems::new();
         };
         if handle.issuer == target.desired.issuer {

@@ -5,7 +5,15 @@ use std::time::Duration;
 use futures::future::join_all;
 use host::proto::ObserveRequest;
 use model::{Problem, Problems};
-use planner::{etcd_cluster as cluster, etcd_cluster::{Answers, Config, Desired, Observed, Registered, View, leftovers, names, ClusterState}, lifecycle::{check::Stage, on_hosts::OnHosts as _}, name::NodeKey, observation::facts::Fact};
+use planner::{
+    etcd_cluster as cluster,
+    etcd_cluster::{
+        Answers, ClusterState, Config, Desired, Observed, Registered, View, leftovers, names,
+    },
+    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    name::NodeKey,
+    observation::facts::Fact,
+};
 use runtime::diagnostics;
 use semver::Version;
 

@@ -1,7 +1,15 @@
 //! Finds the backup that a plan restores, and describes what it returns.
 
 use model::{Problem, Problems};
-use planner::{backup::RestoreConfig, etcd_cluster::{Config, RestoredAccess, View, backup_in_progress, is_restore_pending, scope_of, ClusterState}, lifecycle::check::Stage, timestamp::rfc3339};
+use planner::{
+    backup::RestoreConfig,
+    etcd_cluster::{
+        ClusterState, Config, RestoredAccess, View, backup_in_progress, is_restore_pending,
+        scope_of,
+    },
+    lifecycle::check::Stage,
+    timestamp::rfc3339,
+};
 
 use crate::restore::{self, Backup, Subject, point_in_time::is_moving};
 

@@ -6,11 +6,12 @@ use host::{
     Target,
     proto::{CaQuery, CertificateQuery, ObserveRequest},
 };
-use model::Value;
+use model::Model as _;
 use planner::{
-    config::{address, node::NodeConfig},
+    config::{address, common::Common, node::NodeConfig},
     etcd_cluster::Config,
     etcd_discovery::{UnmanagedCa, UnmanagedMember},
+    etcd_step_ca,
 };
 
 use crate::{etcd_status::HostAccess, recorded::Recorded, remote::facts};
@@ -153,33 +154,30 @@ impl Adoption<'_> {
     /// Whether a resource takes this CA over already, for another cluster or since an earlier apply.
     pub(super) fn is_done_by(&self, resource: &Recorded) -> bool {
         let active = self.nodes[0];
-        resource.values.get("take_over_unit").as_str() == Some(active.unit.as_str())
+        etcd_step_ca::Config::of(&resource.values)
+            .take_over_unit
+            .as_deref()
+            == Some(active.unit.as_str())
             && resource.hosts.contains(&active.host)
     }
 
     /// Adds the arguments with which the cluster's clients keep working after the members get new certificates.
-    pub(super) fn keep_clients(&self, cluster: &mut Value) {
-        cluster.set("verify_client_name", Value::Bool(false));
+    pub(super) fn keep_clients(&self, cluster: &mut Config) {
+        cluster.verify_client_name = false.into();
         if !self.server_sans.is_empty() {
-            cluster.set(
-                "server_sans",
-                Value::strings(self.server_sans.iter().map(String::as_str)),
-            );
+            cluster.server_sans = self.server_sans.iter().cloned().collect();
         }
-        let mut nodes = cluster.get("nodes").clone();
+        let mut nodes = cluster.common.nodes.entries.clone();
         for (key, names) in &self.node_sans {
-            let own: Vec<&String> = names.difference(&self.server_sans).collect();
-            if !own.is_empty() {
-                let mut node = nodes.get(key).clone();
-                node.set("server_sans", Value::strings(own));
-                nodes.set(key, node);
+            if let Some(node) = nodes.get_mut(key) {
+                node.server_sans = names.difference(&self.server_sans).cloned().collect();
             }
         }
-        cluster.set("nodes", nodes);
+        cluster.common.nodes = nodes.into();
     }
 
-    /// The arguments of the CA. A host that also runs a member has the same node key in both resources.
-    pub(super) fn values(&self, name: &str, config: &Config) -> Value {
+    /// The arguments of the CA, except its name. A host that also runs a member has the same node key in both resources.
+    pub(super) fn config(&self, config: &Config) -> etcd_step_ca::Config {
         let mut unused = (1_u32..).map(|number| format!("ca{number}"));
         let mut key_of = |ca: &UnmanagedCa| {
             let member = config
@@ -194,26 +192,25 @@ impl Adoption<'_> {
         let keys: Vec<String> = self.nodes.iter().copied().map(&mut key_of).collect();
         let nodes = keys.iter().zip(&self.nodes).map(|(key, ca)| {
             let member = config.common.nodes.get(key);
-            let address = member.and_then(|node| node.address.as_deref());
-            let node = [
-                ("host", Value::string(&ca.host)),
-                ("address", Value::optional_string(address)),
-            ];
-            (key.as_str(), Value::object(node))
+            let node = NodeConfig {
+                host: ca.host.clone(),
+                address: member.and_then(|node| node.address.clone()),
+                ..NodeConfig::default()
+            };
+            (key.clone(), node)
         });
         let active = self.nodes[0];
-        Value::object([
-            ("name", Value::string(name)),
-            ("instance", Value::string(name)),
-            ("port", Value::integer(i64::from(active.facts.port))),
-            ("nodes", Value::object(nodes)),
-            ("active_node", Value::string(&keys[0])),
-            (
-                "provisioner_name",
-                Value::string(active.unused_provisioner()),
-            ),
-            ("take_over_unit", Value::string(&active.unit)),
-        ])
+        etcd_step_ca::Config {
+            common: Common {
+                nodes: nodes.collect(),
+                ..Common::default()
+            },
+            port: i64::from(active.facts.port).into(),
+            active_node: keys[0].clone().into(),
+            provisioner_name: active.unused_provisioner().into(),
+            take_over_unit: active.unit.clone().into(),
+            ..etcd_step_ca::Config::default()
+        }
     }
 }
 

@@ -1,6 +1,13 @@
 //! Generates the provider, resource and import blocks for discovered resources.
 
-use model::{Attribute, Mode, Value};
+#![allow(clippy::disallowed_methods, reason = "prints values of any schema")]
+
+use model::{Attribute, AttributeName, Mode, Model as _, Value};
+use planner::{
+    config::{cluster_handle::ClusterHandle, common::Common, issuer_handle::IssuerHandle},
+    etcd_cluster, etcd_step_ca,
+    lifecycle::on_hosts::OnHosts as _,
+};
 
 use super::hcl::{Body, literal, quoted};
 use crate::recorded::{Recorded, hosts_in, schema};
@@ -13,7 +20,18 @@ pub(super) fn resources(all: &[Recorded]) -> String {
 
 fn block(resource: &Recorded, all: &[Recorded]) -> String {
     let address = format!("{}.{}", resource.kind, label(resource, all));
-    let schema = schema(&resource.kind).unwrap_or_default();
+    let mut schema = schema(&resource.kind).unwrap_or_default();
+    // The name comes first, and the settings for a destroy come last.
+    let (common, leading) = (
+        Common::block(),
+        [Common::NAME, Common::NODES].map(AttributeName::as_str),
+    );
+    schema.block.attributes.sort_by_key(|attribute| {
+        (
+            !leading.contains(&attribute.name),
+            common.attribute(attribute.name).is_some(),
+        )
+    });
     let mut body = Body::default();
     for attribute in &schema.block.attributes {
         let value = resource.values.get(attribute.name);
@@ -74,22 +92,20 @@ fn is_configurable(attribute: &Attribute) -> bool {
 
 /// A reference to the attribute of another discovered resource, if the value came from resource.
 fn reference(name: &str, value: &Value, all: &[Recorded]) -> Option<String> {
-    let (kind, is_source): (_, fn(&Recorded, &Value) -> bool) = match name {
-        "issuer" => ("etcd_step_ca", |resource, value| {
-            let shares_host = hosts_in(value)
-                .iter()
-                .any(|host| resource.hosts.contains(host));
-            shares_host && value.get("name").as_str() == Some(&*resource.name)
-        }),
-        "cluster" => ("etcd_cluster", |resource, value| {
-            value.get("id").as_str() == Some(&*resource.id)
-        }),
-        _ => return None,
+    let of_kind = |kind| all.iter().filter(move |resource| resource.kind == kind);
+    let resource = if name == IssuerHandle::ATTRIBUTE.as_str() {
+        let (issuer, hosts) = (IssuerHandle::of(value), hosts_in(value));
+        of_kind(etcd_step_ca::Desired::KIND).find(|ca| {
+            issuer.name.known() == Some(&ca.name)
+                && ca.hosts.iter().any(|host| hosts.contains(host))
+        })?
+    } else if name == ClusterHandle::ATTRIBUTE.as_str() {
+        let id = ClusterHandle::of(value).id;
+        of_kind(etcd_cluster::Desired::KIND).find(|cluster| id.known() == Some(&cluster.id))?
+    } else {
+        return None;
     };
-    let resource = all
-        .iter()
-        .find(|resource| resource.kind == kind && is_source(resource, value))?;
-    Some(format!("{kind}.{}.{name}", label(resource, all)))
+    Some(format!("{}.{}.{name}", resource.kind, label(resource, all)))
 }
 
 /// The `terraform` and `provider` blocks, with this `ssh` block.
@@ -104,8 +120,16 @@ pub(crate) fn provider_configuration(settings: &Value) -> String {
         body
     };
     let mut ssh = attributes(settings).text(2);
-    for hop in settings.get("jump_host").as_list().unwrap_or_default() {
-        ssh.extend(["\n    jump_host {\n", &attributes(hop).text(3), "    }\n"]);
+    for (name, blocks) in settings.as_map().into_iter().flatten() {
+        for block in blocks.as_list().unwrap_or_default() {
+            ssh.extend([
+                "\n    ",
+                name,
+                " {\n",
+                &attributes(block).text(3),
+                "    }\n",
+            ]);
+        }
     }
     format!(
         "terraform {{\n  required_providers {{\n    etcd = {{\n      source = \"etcd-fleet/etcd\"\n    }}\n  }}\n}}\n\n\
@@ -115,7 +139,11 @@ pub(crate) fn provider_configuration(settings: &Value) -> String {
 
 #[cfg(test)]
 mod tests {
+    use model::Attr;
+    use planner::config::{common::Common, issuer_handle::IssuerNode};
+
     use super::*;
+    use crate::etcd_discovery::node_for_host;
 
     fn recorded(kind: &str, name: &str, values: Value) -> Recorded {
         Recorded {
@@ -127,36 +155,45 @@ mod tests {
         }
     }
 
+    fn common(name: &str, hosts: &[&str]) -> Common {
+        let node =
+            |(key, host): (usize, &&str)| (key.to_string(), node_for_host((*host).to_owned()));
+        Common {
+            name: name.into(),
+            nodes: hosts.iter().enumerate().map(node).collect(),
+            ..Common::default()
+        }
+    }
+
+    fn issuer(host: &str) -> Attr<IssuerHandle> {
+        let node = IssuerNode {
+            host: host.into(),
+            ..IssuerNode::default()
+        };
+        Attr::Known(IssuerHandle {
+            name: "main".into(),
+            nodes: [node].into_iter().collect(),
+            ..IssuerHandle::default()
+        })
+    }
+
     #[test]
     fn a_cluster_refers_to_its_ca() {
-        let nodes = |keys: &[&str]| {
-            let host = |key: &&str| {
-                let host = format!("10.0.1.1{key}");
-                (
-                    (*key).to_owned(),
-                    Value::object([("host", Value::string(host))]),
-                )
-            };
-            Value::object(keys.iter().map(host))
+        let ca = etcd_step_ca::Config {
+            common: common("main", &["10.0.1.10"]),
+            active_node: "0".into(),
+            ..etcd_step_ca::Config::default()
         };
-        let ca = Value::object([
-            ("name", Value::string("main")),
-            ("nodes", nodes(&["0"])),
-            ("active_node", Value::string("0")),
-        ]);
-        let cluster = Value::object([
-            ("name", Value::string("3-a")),
-            ("version", Value::string("3.5.35")),
-            ("issuer", ca.clone()),
-            ("nodes", nodes(&["0", "1"])),
-            (
-                "extra_options",
-                Value::object([("log-level", Value::string("${x}"))]),
-            ),
-        ]);
+        let mut cluster = etcd_cluster::Config {
+            common: common("3-a", &["10.0.1.10", "10.0.1.11"]),
+            version: "3.5.35".into(),
+            issuer: issuer("10.0.1.10"),
+            ..etcd_cluster::Config::default()
+        };
+        cluster.options.extra_options = [("log-level", "${x}")].into_iter().collect();
         let all = [
-            recorded("etcd_step_ca", "main", ca),
-            recorded("etcd_cluster", "3-a", cluster),
+            recorded("etcd_step_ca", "main", ca.to_value()),
+            recorded("etcd_cluster", "3-a", cluster.to_value()),
         ];
         let expected = r#"import {
   to = etcd_step_ca.main
@@ -195,15 +232,17 @@ resource "etcd_cluster" "_3-a" {
     #[test]
     fn resources_with_the_same_name_get_distinct_labels_and_references() {
         let all = ["a", "b"].map(|host| {
-            let node = Value::object([("host", Value::string(host))]);
-            let ca = Value::object([
-                ("name", Value::string("main")),
-                ("nodes", Value::object([("1", node)])),
-            ]);
-            let cluster = Value::object([("issuer", ca.clone())]);
+            let ca = etcd_step_ca::Config {
+                common: common("main", &[host]),
+                ..etcd_step_ca::Config::default()
+            };
+            let cluster = etcd_cluster::Config {
+                issuer: issuer(host),
+                ..etcd_cluster::Config::default()
+            };
             [
-                recorded("etcd_step_ca", "main", ca),
-                recorded("etcd_cluster", "k8s", cluster),
+                recorded("etcd_step_ca", "main", ca.to_value()),
+                recorded("etcd_cluster", "k8s", cluster.to_value()),
             ]
             .map(|resource| Recorded {
                 hosts: vec![host.to_owned()],

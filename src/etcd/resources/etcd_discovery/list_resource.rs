@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use model::{Attr, AttributeName, List, Model, Path, Problem, Problems, Schema, Value};
 use planner::{
-    config::{address, node::NodeConfig},
+    config::{address, common::Common, node::NodeConfig},
     etcd_cluster, etcd_step_ca,
     lifecycle::on_hosts::OnHosts as _,
 };
@@ -156,7 +156,7 @@ impl ListResource for ListOnHosts {
             })
             .map(|resource| Listed {
                 display_name: resource.name,
-                identity: identity::of(&resource.values),
+                identity: identity::of(&Common::of(&resource.values)),
                 state: resource.values,
             });
         (listed.collect(), diagnostics)

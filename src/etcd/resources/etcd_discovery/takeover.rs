@@ -1,10 +1,18 @@
 //! Generates the resources that take over an unmanaged cluster. They have no ID and need no import block.
 
 use model::{Model as _, Value};
-use planner::{config::node::NodeConfig, etcd_cluster::Config};
+use planner::{
+    config::{
+        common::Common,
+        issuer_handle::{IssuerHandle, IssuerNode},
+    },
+    etcd_cluster::{Config, Desired},
+    etcd_step_ca,
+    lifecycle::on_hosts::OnHosts as _,
+};
 
 use super::authorities::Adoption;
-use crate::recorded::{Recorded, hosts_in};
+use crate::recorded::Recorded;
 
 /// Adds the cluster and its CA: the one that it has, or else a new one. A new CA is not shared because, while the members still use the certificates of the
 /// previous tool, they accept every certificate that it issues.
@@ -30,62 +38,71 @@ pub(super) fn add_resources(
         number += 1;
         name = format!("{}-{number}", config.common.name.or_default());
     }
-    // The previous tool may run step-ca on this host, with the default unit name and port.
-    let mut port = 9001;
-    while all
-        .iter()
-        .any(|other| *other.values.get("port") == Value::integer(port))
-    {
-        port += 1;
-    }
-    let existing = all
-        .iter()
-        .find(|resource| is_its_ca(resource))
-        .map(|ca| ca.values.clone());
-    let is_new = existing.is_none();
-    let adopted = existing.or_else(|| Some(adoption?.values(&name, config)));
-    let ca = adopted.unwrap_or_else(|| {
-        Value::object([
-            ("name", Value::string(&name)),
-            ("instance", Value::string(&name)),
-            ("port", Value::integer(port)),
-            ("nodes", Value::object([(key.as_str(), node(first))])),
-            ("active_node", Value::string(key)),
-        ])
+    let ca = all.iter().find(|resource| is_its_ca(resource)).cloned();
+    let ca = ca.unwrap_or_else(|| {
+        let mut ca = match adoption {
+            Some(adoption) => adoption.config(config),
+            None => etcd_step_ca::Config {
+                common: Common {
+                    nodes: [(key.clone(), first.clone())].into_iter().collect(),
+                    ..Common::default()
+                },
+                port: unused_port(all).into(),
+                active_node: key.clone().into(),
+                ..etcd_step_ca::Config::default()
+            },
+        };
+        ca.common.name = name.clone().into();
+        ca.instance = name.clone().into();
+        let ca = generated(etcd_step_ca::Desired::KIND, &ca.common, ca.to_value());
+        all.push(ca.clone());
+        ca
     });
-    let mut named = config.clone();
-    named.common.name = name.as_str().into();
-    let mut cluster = named.to_value();
-    // The CA's arguments stand in for its handle, and become a reference to it.
-    cluster.set(Config::ISSUER.as_str(), ca.clone());
+    let mut cluster = config.clone();
+    cluster.common.name = name.into();
+    cluster.issuer = handle(&ca).into();
     if let Some(adoption) = adoption {
         adoption.keep_clients(&mut cluster);
     }
-    let hosts = config
-        .common
-        .nodes
-        .values()
-        .map(|node| node.host.clone())
-        .collect();
-    let ca = is_new.then(|| ("etcd_step_ca", Vec::from_iter(hosts_in(&ca)), ca));
-    for (kind, hosts, values) in ca.into_iter().chain([("etcd_cluster", hosts, cluster)]) {
-        all.push(Recorded {
-            kind: kind.to_owned(),
-            name: name.clone(),
-            id: String::new(),
-            hosts,
-            values,
-        });
+    all.push(generated(
+        Desired::KIND,
+        &cluster.common,
+        cluster.to_value(),
+    ));
+}
+
+/// The previous tool may run step-ca on the same host, with the default unit name and port.
+fn unused_port(all: &[Recorded]) -> Option<i64> {
+    let ports = all
+        .iter()
+        .map(|other| etcd_step_ca::Config::of(&other.values).port.cloned());
+    let used: Vec<i64> = ports.flatten().collect();
+    (9001..=65535).find(|port| !used.contains(port))
+}
+
+/// Enough of the CA's `issuer` for the generated configuration to refer to it.
+fn handle(ca: &Recorded) -> IssuerHandle {
+    let node = |host: &String| IssuerNode {
+        host: host.clone().into(),
+        ..IssuerNode::default()
+    };
+    IssuerHandle {
+        name: ca.name.clone().into(),
+        nodes: ca.hosts.iter().map(node).collect(),
+        ..IssuerHandle::default()
     }
 }
 
-fn node(node: &NodeConfig) -> Value {
-    Value::object([
-        ("host", Value::string(&node.host)),
-        ("address", Value::optional_string(node.address.as_deref())),
-        (
-            "advertise",
-            Value::optional_string(node.advertise.as_deref()),
-        ),
-    ])
+fn generated(kind: &str, common: &Common, values: Value) -> Recorded {
+    Recorded {
+        kind: kind.to_owned(),
+        name: common.name.or_default(),
+        id: String::new(),
+        hosts: common
+            .nodes
+            .values()
+            .map(|node| node.host.clone())
+            .collect(),
+        values,
+    }
 }

@@ -3,7 +3,7 @@
 use std::{fmt, mem, sync::Mutex, time::Duration};
 
 use async_trait::async_trait;
-use model::{Problem, Problems, field::Field as _};
+use model::{Problem, Problems};
 use planner::{
     etcd_rbac::{
         Config, Desired, Rules, Step, check_announced, check_cluster_version, needs_all_members,
@@ -203,7 +203,10 @@ impl Run<'_> {
         if !problems.has_errors() {
             return Ok(());
         }
-        if !is_cutover_planned(self.members.hosts.context(), &self.config.cluster.or_default()) {
+        if !is_cutover_planned(
+            self.members.hosts.context(),
+            &self.config.cluster.or_default(),
+        ) {
             return Err(Failure::Permanent(problems));
         }
         // The cluster version rises a few seconds after the last old member has left.

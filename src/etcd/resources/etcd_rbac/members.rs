@@ -6,7 +6,7 @@ use host::proto::{
     CertificateQuery, ChangeRbacRequest, EtcdPermission, EtcdQuery, FileQuery, ObserveRequest,
     ReadRbacRequest, ReadRbacResponse, change_rbac_request::Action, etcd_permission,
 };
-use model::{Problems, field::Field as _};
+use model::Problems;
 use planner::{
     etcd_backup_schedule::Cluster,
     etcd_cluster::server_name,
@@ -42,7 +42,7 @@ impl Members {
     /// From a plan or state whose `cluster` and `nodes` are known.
     pub(super) fn of(context: &Arc<Context>, values: &Config) -> Result<Self, Problems> {
         let mut diagnostics = values.nodes.check();
-        match cluster_handle::identify(&values.cluster.encode(), &mut diagnostics) {
+        match cluster_handle::identify(&values.cluster, &mut diagnostics) {
             Some(cluster) if !diagnostics.has_errors() => Ok(Self {
                 hosts: Hosts::new(context, &values.nodes)?,
                 cluster,

@@ -16,8 +16,7 @@ use planner::{
     },
 };
 use runtime::{
-    computed::report,
-    config::change_plan,
+    computed::{self, report},
     diagnostics,
     setup::{not_read, ready},
 };
@@ -145,7 +144,7 @@ impl Resource<Config> for EtcdRbac {
         }
         let mut diagnostics = problems;
         if !change.is_creation() {
-            change_plan::list_steps(&what, &steps, &mut diagnostics);
+            computed::list_steps(&what, &steps, &mut diagnostics);
         }
         Plan {
             planned,
@@ -290,7 +289,7 @@ impl EtcdRbac {
         let found = HostResource::<EtcdCluster>::new(Arc::clone(&self.0))
             .import(target)
             .await;
-        let (mut cluster, mut diagnostics) = (found.state, found.diagnostics);
+        let (mut cluster, mut diagnostics) = (found.state.unwrap_or_default(), found.diagnostics);
         if diagnostics.has_errors() {
             return Err(diagnostics);
         }
@@ -304,10 +303,10 @@ impl EtcdRbac {
             return Err(diagnostics);
         };
         EtcdCluster::set_derived(&mut cluster, &desired);
-        let Config { cluster, nodes, .. } = Config::of(&cluster);
+
         let mut state = Config {
-            cluster,
-            nodes,
+            cluster: cluster.cluster,
+            nodes: cluster.common.nodes,
             ..Config::default()
         };
         state.reports.change_plan = Attr::Known(Vec::new());

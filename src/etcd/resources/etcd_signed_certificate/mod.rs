@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::SignRequest;
-use model::{Model as _, Problem, Problems, Schema, Value, field::Field as _};
+use model::{Model as _, Problem, Problems, Schema, Value};
 use planner::{
     etcd_signed_certificate::{Config, Issued, READY, Schedule},
     name::Name,
@@ -34,7 +34,7 @@ struct Order {
 
 /// Reads a configuration, which must be known.
 fn order(config: &Config) -> Result<Order, Problems> {
-    let (handle, mut found) = (&config.cluster.encode(), Problems::new());
+    let (handle, mut found) = (&config.cluster, Problems::new());
     let cluster = cluster_handle::identify(handle, &mut found);
     let read = cluster
         .and_then(|cluster| Some((cluster, cluster_handle::read_issuer(handle, &mut found)?)));

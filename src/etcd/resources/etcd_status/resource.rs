@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use host::proto::ObserveRequest;
-use model::{Problems, Value};
+use model::{Model as _, Problems, Value};
 use planner::{
     config::node::NodeConfig,
     etcd_backup_schedule, etcd_client_certificate, etcd_cluster,
@@ -45,7 +45,11 @@ pub(crate) enum Desired {
 
 fn read_as<K: Kind>(values: &Value, wrap: fn(Box<K::Desired>) -> Desired) -> Option<Resource> {
     // The provider block's checksums are not in the state, so binaries are not compared with them here.
-    let read = K::read(values, &Archives::default(), &mut Problems::new());
+    let read = K::read(
+        &K::Config::of(values),
+        &Archives::default(),
+        &mut Problems::new(),
+    );
     Some(Resource {
         desired: wrap(Box::new(read.desired?)),
         nodes: read.nodes.entries,

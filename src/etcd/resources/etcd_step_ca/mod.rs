@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
-use model::{AttributeName, Model as _, Problem, Problems, Schema, Value};
+use model::{Attr, Problem, Problems};
 use planner::{
     etcd_step_ca::{Config, Desired},
     lifecycle::{check::Stage, on_hosts::View},
@@ -26,55 +26,53 @@ use runtime::executor::Limits;
 use crate::{
     clock,
     context::Context,
-    on_hosts::{Job, Kind, Read, RunResult, Target, check_joining, resume_or_abandon},
+    on_hosts::{Hosted, Job, Kind, Read, RunResult, Target, check_joining, resume_or_abandon},
     pki::authorities,
 };
 
 pub(crate) struct EtcdStepCa;
 
+impl Hosted for Config {}
+
 #[async_trait]
 impl Kind for EtcdStepCa {
+    type Config = Config;
     type Desired = Desired;
-
-    const DERIVED: &'static [&'static str] = &[Config::ISSUER.as_str(), Config::URLS.as_str()];
 
     const POSSIBLE_EFFECT: &'static str = "restart step-ca";
 
     const KEPT_DATA_NOTE: &'static str = " It contains the root's private key, which gives access to everything that still trusts \
          this CA.";
 
-    fn schema() -> Schema {
-        Config::schema()
+    fn read(values: &Config, archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
+        config::read(values, archives, diagnostics)
     }
 
-    fn read(values: &Value, archives: &Archives, diagnostics: &mut Problems) -> Read<Desired> {
-        config::read(
-            &Config::from_value(values, diagnostics),
-            archives,
-            diagnostics,
-        )
-    }
-
-    fn unknown(values: &Value) -> Vec<&'static str> {
-        let unknown = Config::of(values).unknown_inputs().into_iter();
-        unknown.map(AttributeName::as_str).collect()
-    }
-
-    fn check_change(prior: &Value, planned: &Value) -> Problems {
-        let restore = |values| Config::of(values).restore.or_default().into();
+    fn check_change(prior: &Config, planned: &Config) -> Problems {
+        let restore = |values: &Config| values.restore.or_default().into();
         crate::restore::check_change(&restore(prior), &restore(planned))
     }
 
-    fn set_derived(state: &mut Value, desired: &Desired) {
-        let mut config = Config::of(state);
-        state::set_derived(&mut config, desired);
-        *state = config.to_value();
+    fn check_configuration(config: &Config) -> Problems {
+        let mut problems = Problems::new();
+        problems.extend_in(
+            Config::RESTORE,
+            config.restore.or_default().source.check_access_keys(),
+        );
+        problems
     }
 
-    fn set_observed(state: &mut Value, desired: &Desired, observed: &Observed) {
-        let mut config = Config::of(state);
-        state::set_observed(&mut config, desired, observed);
-        *state = config.to_value();
+    fn set_derived(state: &mut Config, desired: &Desired) {
+        state::set_derived(state, desired);
+    }
+
+    fn set_observed(state: &mut Config, desired: &Desired, observed: &Observed) {
+        state::set_observed(state, desired, observed);
+    }
+
+    fn mark_derived_unknown(planned: &mut Config) {
+        planned.issuer = Attr::unknown();
+        planned.urls = Attr::unknown();
     }
 
     fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
@@ -89,10 +87,9 @@ impl Kind for EtcdStepCa {
         target: &Target<Desired>,
         stage: Stage,
         view: &mut View<Desired>,
-        config: &Value,
+        config: &Config,
         diagnostics: &mut Problems,
     ) {
-        let config = &Config::of(config);
         authorities::note(target.hosts.context(), &view.desired);
         view.answers.now_ms = Some(clock::now_ms());
         if stage == Stage::PlanCreation {
@@ -108,9 +105,8 @@ impl Kind for EtcdStepCa {
         }
     }
 
-    async fn run(job: Job<'_, Desired>, limits: Limits) -> RunResult {
-        let config = Config::of(job.config);
-        work::run(job, &config, limits).await
+    async fn run(job: Job<'_, Self>, limits: Limits) -> RunResult {
+        work::run(job, limits).await
     }
 
     fn failed_creation_hint(desired: &Desired) -> String {
@@ -126,8 +122,8 @@ impl Kind for EtcdStepCa {
         )
     }
 
-    fn check_removal(state: &Value) -> Problems {
-        let Some(unit) = Config::of(state).take_over_unit.cloned() else {
+    fn check_removal(state: &Config) -> Problems {
+        let Some(unit) = state.take_over_unit.cloned() else {
             return Problems::new();
         };
         let detail = format!(
@@ -153,7 +149,7 @@ impl Kind for EtcdStepCa {
     async fn before_removal(
         context: &Arc<Context>,
         target: &Target<Desired>,
-        _state: &Value,
+        _state: &Config,
     ) -> Result<Problems, Problems> {
         consumers::release(context, target).await
     }

@@ -68,7 +68,7 @@ pub(super) fn check_import(view: &View, config: &Config) -> Problems {
             if let Some((found, now_ms)) = found {
                 check_usable(Config::IMPORT_CERTIFICATE_FILE, &found, &mut problems);
                 found.check_names(
-                    Config::IMPORT_CERTIFICATE_FILE.as_str(),
+                    Config::IMPORT_CERTIFICATE_FILE,
                     &view.desired.dns_names(),
                     &mut problems,
                 );

@@ -1,8 +1,6 @@
 //! Writes a CA's computed attributes to the state.
 
-use model::Model as _;
 use planner::{
-    config::issuer_handle::IssuerHandle,
     etcd_step_ca::{Config, Desired, Observed},
     lifecycle::on_hosts::OnHosts as _,
 };
@@ -16,7 +14,7 @@ pub(super) fn set_derived(state: &mut Config, desired: &Desired) {
     let handle = desired.issuer();
     state.urls = handle.urls.iter().cloned().collect();
     let issuer = issuer_handle::value(&handle, &desired.provisioner, &state.common.nodes);
-    state.issuer = IssuerHandle::of(&issuer).into();
+    state.issuer = issuer.into();
 }
 
 /// Sets the observed attributes. Values that were not observed are kept, and a different root is

@@ -1,6 +1,10 @@
 //! Performs a CA's steps through the helper on each host.
 
-use std::{collections::BTreeSet, sync::Mutex, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Mutex,
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use futures::future::join_all;
@@ -26,6 +30,7 @@ use tokio::time::{Instant, timeout};
 use super::{observe, origin, restore};
 use crate::{
     download::Project,
+    etcd_step_ca::EtcdStepCa,
     on_hosts::{self, Job, RunResult},
     remote::{
         binaries,
@@ -63,7 +68,8 @@ struct CaWork<'a> {
 }
 
 /// Runs the CA's steps until none is left.
-pub(super) async fn run(job: Job<'_, Desired>, config: &Config, limits: Limits) -> RunResult {
+pub(super) async fn run(job: Job<'_, EtcdStepCa>, limits: Limits) -> RunResult {
+    let config = job.config;
     let work = CaWork {
         hosts: &job.target.hosts,
         locked: job.locked,
@@ -80,7 +86,8 @@ pub(super) async fn run(job: Job<'_, Desired>, config: &Config, limits: Limits) 
         observed: work.last.into_inner().unwrap_or_default(),
         // It has issued no certificate yet.
         exists: false,
-        found: Vec::new(),
+        archives: BTreeMap::new(),
+        generation: None,
     }
 }
 

@@ -1,8 +1,9 @@
 //! The start of a creation on hosts: reserving its name and ports, and detecting what it replaces
 //! or resumes.
 
-use model::{Path, Problem, Problems, Value};
+use model::{AttributeName, Path, Problem, Problems};
 use planner::{
+    config::common::Common,
     lifecycle::on_hosts::{self, OnHosts},
     name::Name,
     observation::{facts::Fact, observed::Observed},
@@ -10,7 +11,6 @@ use planner::{
 use runtime::{
     diagnostics::{HostError, ToProblem},
     setup::ready,
-    values::text,
 };
 
 use crate::{
@@ -21,8 +21,8 @@ use crate::{
 
 /// Records an object in the state, so that a later creation with its name is recognized as a
 /// replacement.
-pub(crate) fn note<D: OnHosts>(setup: &Setup, state: &Value) {
-    let name = text(state, "name").and_then(|name| Name::parse(&name).ok());
+pub(crate) fn note<D: OnHosts>(setup: &Setup, state: &Common) {
+    let name = state.name.known().and_then(|name| Name::parse(name).ok());
     if let (Ok(context), Some(name)) = (ready(setup), name) {
         context.in_state.note(on_hosts::owner::<D>(&name), state);
     }
@@ -39,7 +39,9 @@ pub(crate) fn check_replacement<D: OnHosts>(setup: &Setup, private: &[u8]) -> Pr
     let replaced = ready(setup)
         .ok()
         .and_then(|context| owners.find_map(|owner| context.in_state.get(&owner.id)));
-    replaced.map_or_else(Problems::new, |state| protected(&state, D::WHAT))
+    replaced.map_or_else(Problems::new, |state| {
+        protected(&state.deletion_protection, &state.name, D::WHAT)
+    })
 }
 
 /// Reserves the name of a planned creation, and returns the ID of the object that it replaces.
@@ -62,7 +64,11 @@ pub(crate) fn plan(
 
 /// Reserves the ports of a planned creation. The hosts cannot detect a conflict between two
 /// creations in the same plan.
-pub(crate) fn take_ports(hosts: &Hosts, ports: &[(&str, u16)], diagnostics: &mut Problems) {
+pub(crate) fn take_ports(
+    hosts: &Hosts,
+    ports: &[(AttributeName, u16)],
+    diagnostics: &mut Problems,
+) {
     for (attribute, port) in ports {
         let names = hosts.keys().map(|key| hosts.target(key).host.as_str());
         let claim = format!("port {port}");
@@ -73,7 +79,7 @@ pub(crate) fn take_ports(hosts: &Hosts, ports: &[(&str, u16)], diagnostics: &mut
                  hosts.",
             )
             .with_hint("Give each resource its own ports.");
-            diagnostics.push(error.at(Path::attribute(*attribute)));
+            diagnostics.push(error.at(*attribute));
         }
     }
 }
@@ -109,7 +115,7 @@ fn duplicate_name(owner: &str) -> Problem {
         "Give each resource a unique name, such as name = each.key with \
          for_each.",
     )
-    .at(Path::attribute("name"))
+    .at(Common::NAME)
 }
 
 /// The ID of the object in the state that a creation replaces, if any. Fails if that object is
@@ -124,11 +130,11 @@ fn replaced(
     let Some((id, state)) = context.in_state.on(owner, facts) else {
         return Ok(None);
     };
-    let protected = protected(&state, what);
+    let protected = protected(&state.deletion_protection, &state.name, what);
     if protected.has_errors() {
         return Err(protected);
     }
-    let name = state.get("name").as_str().unwrap_or_default();
+    let name = state.name.or_default();
     diagnostics.warning(
         Path::NONE,
         format!("The {what} {name} exists on its hosts and would be recreated"),

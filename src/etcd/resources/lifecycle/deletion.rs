@@ -1,45 +1,45 @@
 //! Deletion protection, and the removal of a resource from its hosts.
 
-use std::time::Duration;
-
 use futures::future::join_all;
 use host::proto::RemoveRequest;
-use model::{Path, Problem, Problems, Value};
-use planner::etcd_cluster::names;
+use model::{Attr, Path, Problem, Problems};
+use planner::{
+    config::{common::Common, timeouts::Operation},
+    etcd_cluster::names,
+};
 use runtime::diagnostics::ToProblem;
 
 use crate::{clock::now_ms, remote::hosts::Hosts};
 
 /// Returns an error if `deletion_protection` is enabled.
-pub(crate) fn protected(state: &Value, what: &str) -> Problems {
-    if state.get("deletion_protection").as_bool() == Some(false) {
+pub(crate) fn protected(protection: &Attr<bool>, name: &Attr<String>, what: &str) -> Problems {
+    if *protection == false.into() {
         return Problems::new();
     }
-    let name = state.get("name").as_str().unwrap_or_default();
+    let name = name.or_default();
     Problem::error(
         format!("The {what} {name} is protected from deletion"),
-        "Nothing was changed.\nHint: To destroy it, set deletion_protection = false, apply, and \
+        "Nothing was changed.",
+    )
+    .with_hint(
+        "To destroy it, set deletion_protection = false, apply, and \
          then destroy. If the plan replaces it unexpectedly, remove the -replace option, or run \
          the `untaint` command on the resource. If you have renamed it, add a `moved` block \
-         from its previous address to the new one."
-            .to_string(),
+         from its previous address to the new one.",
     )
-    .at(Path::attribute("deletion_protection"))
+    .at(Common::DELETION_PROTECTION)
     .into()
 }
 
 /// Removes a resource from all of its hosts. After an error, calling it again resumes the removal.
 /// `holds` is added to the warning about retained data.
-pub(crate) async fn remove(
-    hosts: &Hosts,
-    state: &Value,
-    owner: &str,
-    limit: Duration,
-    holds: &str,
-) -> Problems {
-    let id = state.get("id").as_str().unwrap_or_default();
-    let delete_data = state.get("delete_data").as_bool() == Some(true);
-    let forget = state.get("forget_unreachable").as_bool() == Some(true);
+pub(crate) async fn remove(hosts: &Hosts, state: &Common, owner: &str, holds: &str) -> Problems {
+    let (id, limit) = (
+        state.id.as_deref().unwrap_or_default(),
+        state.timeouts.limit(Operation::Delete),
+    );
+    let delete_data = state.delete_data.is_true();
+    let forget = state.forget_unreachable.is_true();
     let removals = hosts.keys().map(|key| {
         let request = RemoveRequest {
             owner: owner.to_owned(),

@@ -1,35 +1,30 @@
 //! The identity by which Terraform Core imports and lists a resource on hosts.
 
-use model::{Problems, Value};
-use runtime::config::nodes;
-use tf_plugin::provider::Identity;
+use model::{Attr, Model, Value};
+use planner::config::common::Common;
 
-/// The identity schema of a resource on hosts.
-pub(crate) fn schema() -> Identity {
-    Identity {
-        version: 0,
-        attributes: vec![
-            ("name", "Name of the resource."),
-            (
-                "hosts",
-                "Comma-separated hosts of the resource's nodes, ordered by node key.",
-            ),
-        ],
-    }
+#[derive(Clone, Debug, Default, PartialEq, Model)]
+pub(crate) struct Identity {
+    /// Name of the resource.
+    pub(crate) name: Attr<String>,
+    /// Comma-separated hosts of the resource's nodes, ordered by node key.
+    pub(crate) hosts: Attr<String>,
 }
 
-pub(crate) fn of(state: &Value) -> Value {
-    let read = nodes::read(state.get("nodes"), &mut Problems::new());
-    let hosts: Vec<&str> = read
-        .entries
+pub(crate) fn hosts(state: &Common) -> String {
+    let hosts: Vec<&str> = state
+        .nodes
         .values()
-        .map(|config| config.host.as_str())
+        .map(|node| node.host.as_str())
         .collect();
-    if read.is_unknown {
+    hosts.join(",")
+}
+
+/// Null while a node is unknown.
+pub(crate) fn of(state: &Common) -> Value {
+    if state.nodes.is_unknown {
         return Value::Null;
     }
-    Value::object([
-        ("name", state.get("name").clone()),
-        ("hosts", Value::string(hosts.join(","))),
-    ])
+    let (name, hosts) = (state.name.clone(), hosts(state).into());
+    Identity { name, hosts }.to_value()
 }

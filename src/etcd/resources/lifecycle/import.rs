@@ -4,23 +4,30 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use host::proto::ObserveRequest;
-use model::{Problem, Problems, Schema, Value, json};
-use planner::config::node::NodeConfig;
+use model::{AttributeName, Model, Problem, Problems, Schema, Value, json};
+use planner::{
+    config::{common::Common, issuer_handle::IssuerNode, node::NodeConfig},
+    etcd_cluster::Config,
+};
 use runtime::{diagnostics::ToProblem, setup::ready};
 use tf_plugin::provider::{Import, Outcome};
 
 use crate::{
     context::{Context, Setup},
-    lifecycle::outcome::present,
+    lifecycle::{identity::Identity, outcome::present},
     remote::hosts::{Hosts, observe_hosts},
     x509::ca_certificate,
 };
 
 /// The label that a cluster's creation generates for the names in its certificates.
-const SCOPE: &str = "certificate_scope";
+const SCOPE: AttributeName = Config::CERTIFICATE_SCOPE;
 
 /// The attributes of a node that select SSH credentials and trust.
-const LOGIN: [&str; 3] = ["user", "ssh_profile", "host_key"];
+const LOGIN: [AttributeName; 3] = [
+    IssuerNode::USER,
+    IssuerNode::SSH_PROFILE,
+    IssuerNode::HOST_KEY,
+];
 
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -30,10 +37,10 @@ pub(super) fn split(target: &Import) -> Option<(String, Vec<String>)> {
         Import::Id(id) => id
             .split_once('@')
             .map(|(name, hosts)| (name.to_owned(), hosts.to_owned()))?,
-        Import::Identity(identity) => (
-            identity.get("name").as_str()?.to_owned(),
-            identity.get("hosts").as_str()?.to_owned(),
-        ),
+        Import::Identity(identity) => {
+            let identity = Identity::of(identity);
+            identity.name.cloned().zip(identity.hosts.cloned())?
+        }
     };
     let hosts: Vec<String> = hosts
         .split(',')
@@ -44,13 +51,17 @@ pub(super) fn split(target: &Import) -> Option<(String, Vec<String>)> {
 }
 
 /// Imports an object of the resource type `kind`.
-pub(crate) async fn import(setup: &Setup, kind: &str, schema: &Schema, target: &Import) -> Outcome {
+pub(crate) async fn import<M: Model + AsRef<Common>>(
+    setup: &Setup,
+    kind: &str,
+    target: &Import,
+) -> Outcome<M> {
     let found = async {
         let context = ready(setup)?;
-        find(&context, kind, schema, target).await
+        find(&context, kind, &M::schema(), target).await
     };
     match found.await {
-        Ok(state) => present(state, Vec::new(), Problems::new()),
+        Ok(state) => present(M::of(&state), Vec::new(), Problems::new()),
         Err(diagnostics) => Outcome::failed(diagnostics),
     }
 }
@@ -142,11 +153,11 @@ pub(crate) fn recorded(schema: &Schema, id: &str, manifest: &str) -> Option<Valu
     let mut record: serde_json::Value = serde_json::from_str(manifest["record"].as_str()?).ok()?;
     make_printable(&mut record);
     let mut state = json::from_json(&record, &schema.block.ty()).ok()?;
-    state.set("id", Value::string(id));
+    Common::edit(&mut state, |state| state.id = id.into());
     reset_ssh_settings(&mut state);
     // Generated values are stored beside the record.
-    if let Some(scope) = manifest[SCOPE].as_str() {
-        state.set(SCOPE, Value::string(scope));
+    if let Some(scope) = manifest[SCOPE.as_str()].as_str() {
+        Config::edit(&mut state, |state| state.certificate_scope = scope.into());
     }
     Some(state)
 }
@@ -173,9 +184,9 @@ pub(crate) fn reset_ssh_settings(value: &mut Value) {
         Value::Dynamic(inner) => reset_ssh_settings(&mut inner.1),
         Value::List(values) => values.iter_mut().for_each(reset_ssh_settings),
         Value::Map(members) => {
-            if members.contains_key("host") {
+            if members.contains_key(IssuerNode::HOST.as_str()) {
                 for name in LOGIN {
-                    if let Some(login) = members.get_mut(name) {
+                    if let Some(login) = members.get_mut(name.as_str()) {
                         *login = Value::Null;
                     }
                 }
@@ -207,15 +218,18 @@ mod tests {
         let nodes = Value::Dynamic(Box::new((Type::Dynamic, nodes)));
         let mut state = Value::object([("nodes", nodes), ("issuer", issuer)]);
         reset_ssh_settings(&mut state);
-        let of_ca = state.get("issuer").get("nodes").as_list();
-        let of_ca = of_ca.and_then(<[Value]>::first).expect("a node");
-        for node in [state.get("nodes").get("1"), of_ca] {
-            assert_eq!(node.get("host").as_str(), Some("10.0.1.11"));
-            assert!(
-                LOGIN.iter().all(|name| node.get(name).is_null()),
-                "{node:?}"
-            );
-        }
+        let state = Config::of(&state);
+
+        let expected = NodeConfig {
+            host: "10.0.1.11".to_owned(),
+            ..NodeConfig::default()
+        };
+        assert_eq!(state.common.nodes["1"], expected);
+        let expected = IssuerNode {
+            host: "10.0.1.11".into(),
+            ..IssuerNode::default()
+        };
+        assert_eq!(state.issuer.or_default().nodes.to_vec(), [expected]);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use model::Value;
 use property::check_mutations;
 use tf_plugin::provider::Import;
 
-use super::import::split;
+use super::{identity::Identity, import::split};
 
 #[test]
 fn an_import_id_and_its_identity_name_the_same_resource() {
@@ -14,8 +14,8 @@ fn an_import_id_and_its_identity_name_the_same_resource() {
         };
         assert!(!name.is_empty() && hosts.iter().all(|host| !host.is_empty()));
         let identity = Value::object([
-            ("name", Value::String(name.clone())),
-            ("hosts", Value::String(hosts.join(","))),
+            (Identity::NAME.as_str(), Value::String(name.clone())),
+            (Identity::HOSTS.as_str(), Value::String(hosts.join(","))),
         ]);
         assert_eq!(split(&Import::Identity(identity)), Some((name, hosts)));
         true

@@ -1,25 +1,22 @@
 //! Creates a resource, or resumes an interrupted creation.
 
 use futures::future::join;
-use model::{Problem, Problems, Value};
+use model::{Problem, Problems};
 use planner::{
+    config::{common::Common, timeouts::Operation},
     lifecycle::{
         check::Stage,
         on_hosts::{OnHosts, View, refuse_survivors},
     },
     observation::{facts::Fact, observed::Observed},
 };
-use runtime::{
-    config::timeouts::{self, limits},
-    diagnostics,
-    executor::Error,
-    setup::ready,
-};
+use runtime::{diagnostics, executor::Error, setup::ready};
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
     Job, Kind, Target, generation,
     observe::{PROBE_TIMEOUT, observe},
+    settings::Hosted as _,
     stored,
 };
 use crate::{
@@ -31,15 +28,18 @@ use crate::{
     },
 };
 
-pub(super) async fn create<K: Kind>(setup: &Setup, change: Change) -> Outcome {
+pub(super) async fn create<K: Kind>(
+    setup: &Setup,
+    change: Change<K::Config>,
+) -> Outcome<K::Config> {
     created(try_create::<K>(setup, &change).await)
 }
 
 /// Creates a resource again under its ID, if the change declares all of its machines lost. Otherwise returns `None`.
 pub(super) async fn recreate<K: Kind>(
     setup: &Setup,
-    change: &Change,
-) -> Option<Result<Outcome, Problems>> {
+    change: &Change<K::Config>,
+) -> Option<Result<Outcome<K::Config>, Problems>> {
     let (context, ignored) = (ready(setup).ok()?, &mut Problems::new());
     let [mut stored, planned] =
         [&change.prior, &change.planned].map(|values| K::read(values, &context.archives, ignored));
@@ -76,7 +76,10 @@ pub(super) async fn recreate<K: Kind>(
     Some(Box::pin(recreated).await)
 }
 
-async fn try_create<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, Problems> {
+async fn try_create<K: Kind>(
+    setup: &Setup,
+    change: &Change<K::Config>,
+) -> Result<Outcome<K::Config>, Problems> {
     let context = ready(setup)?;
     let target = Target::read::<K>(&context, &change.planned)?;
     let owner = target.desired.owner();
@@ -94,10 +97,10 @@ async fn try_create<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, 
 /// Observes the hosts, and fails if anything prevents the creation.
 async fn admitted<K: Kind>(
     target: &Target<K::Desired>,
-    change: &Change,
+    change: &Change<K::Config>,
 ) -> Result<View<K::Desired>, Problems> {
     let Target { hosts, desired, .. } = target;
-    let limit = timeouts::limit(&change.planned, "read");
+    let limit = change.planned.common().timeouts.limit(Operation::Read);
     let request = |key: &_| K::request(desired, key, Stage::Creation);
     let owner = desired.owner();
     let early = K::query_early(target, Stage::Creation);
@@ -106,7 +109,7 @@ async fn admitted<K: Kind>(
     session::drop_finished(&mut facts);
     let mut view = View::of(desired.clone(), Observed::of(facts));
     view.answers = answers;
-    if let (false, Ok(Some(known))) = (change.prior.is_null(), Observed::load(&change.private)) {
+    if let (false, Ok(Some(known))) = (change.is_creation(), Observed::load(&change.private)) {
         view.observed = view.observed.with_revoked(&known.revoked());
     }
     let mut found = Problems::new();
@@ -129,8 +132,8 @@ async fn create_locked<K: Kind>(
     context: &Context,
     target: &Target<K::Desired>,
     locked: &Locked<'_>,
-    change: &Change,
-) -> Result<Outcome, Problems> {
+    change: &Change<K::Config>,
+) -> Result<Outcome<K::Config>, Problems> {
     // The lock's previous holder may have created the resource meanwhile.
     let view = admitted::<K>(target, change).await?;
     let hosts = &target.hosts;
@@ -139,7 +142,7 @@ async fn create_locked<K: Kind>(
     let id = session::settle_id(hosts, &view.observed.hosts, &owner, &fingerprint)
         .await
         .map_err(start_failed)?;
-    let desired = if change.prior.is_null() {
+    let desired = if change.is_creation() {
         view.desired.identified(&view.observed, id)
     } else {
         view.desired.clone()
@@ -160,11 +163,15 @@ async fn create_locked<K: Kind>(
         announced: None,
         is_partial: false,
     };
-    let mut ran = K::run(job, limits(context, &change.planned, "create")).await;
-    if !change.prior.is_null() && (ran.result.is_ok() || ran.exists) {
-        let number = generation::age(&change.prior, &ran.observed).next();
+    let mut ran = K::run(
+        job,
+        context.limits(change.planned.common().timeouts.limit(Operation::Create)),
+    )
+    .await;
+    if !change.is_creation() && (ran.result.is_ok() || ran.exists) {
+        let number = generation::age(change.prior.common(), &ran.observed).next();
         generation::record::<K>(target, &change.config, &ran.observed, number).await;
-        ran.found.push((generation::NAME, Value::integer(number)));
+        ran.generation = Some(number);
     }
     let what = format!("Creation of {} {}", K::Desired::WHAT, desired.name());
     let outcome = match std::mem::replace(&mut ran.result, Ok(())) {
@@ -175,14 +182,18 @@ async fn create_locked<K: Kind>(
             let diagnostic = incomplete(&desired, &ran.observed, &failure);
             let reason = format!("incomplete: {}", diagnostics::chain(&error));
             let mut outcome = stored::<K>(change, &desired, ran, diagnostic.into());
-            outcome.state.set("status", Value::string(reason));
+            if let Some(state) = &mut outcome.state {
+                state.common_mut().reports.status = reason.into();
+            }
             outcome
         }
         Err(error) => {
             let is_cancelled = matches!(error, Error::Cancelled(_));
             // Another apply that took over the locks resumes the same creation.
             let may_roll_back = rolls_back && !is_cancelled && locked.keep().await.is_ok();
-            let next = if may_roll_back && roll_back(target, &desired, change).await {
+            let next = if may_roll_back
+                && roll_back(target, &desired, change.planned.common()).await
+            {
                 format!(
                     "The {} and its credentials were removed from its hosts. The next apply starts over.",
                     K::Desired::WHAT
@@ -221,9 +232,12 @@ fn incomplete<D: OnHosts>(desired: &D, observed: &Observed, failure: &Problem) -
 }
 
 /// Removes a failed creation from its hosts, whose locks are held. Returns whether it is gone from all of them.
-async fn roll_back<D: OnHosts>(target: &Target<D>, desired: &D, change: &Change) -> bool {
-    let state = Value::object([("id", Value::string(desired.id()))]);
-    let limit = timeouts::limit(&change.planned, "delete");
-    let removal = deletion::remove(&target.hosts, &state, &desired.owner(), limit, "").await;
+async fn roll_back<D: OnHosts>(target: &Target<D>, desired: &D, planned: &Common) -> bool {
+    let state = Common {
+        id: desired.id().into(),
+        timeouts: planned.timeouts.clone(),
+        ..Common::default()
+    };
+    let removal = deletion::remove(&target.hosts, &state, &desired.owner(), "").await;
     !removal.has_errors()
 }

@@ -1,17 +1,18 @@
 //! Removes a resource from its hosts.
 
-use model::{Problems, Value};
+use model::Problems;
 use planner::{
+    config::timeouts::Operation,
     lifecycle::{
         check::Stage,
         on_hosts::{OnHosts, View},
     },
     observation::observed::Observed,
 };
-use runtime::{config::timeouts, diagnostics::ToProblem, setup::ready, values};
+use runtime::{diagnostics::ToProblem, setup::ready};
 use tf_plugin::provider::{Current, Outcome};
 
-use super::{Kind, Target, generation};
+use super::{Kind, Target, generation, settings::Hosted as _};
 use crate::{
     context::Setup,
     lifecycle::{deletion, outcome::deleted},
@@ -19,7 +20,7 @@ use crate::{
 };
 
 /// Checks a planned removal.
-pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current) -> Problems {
+pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current<K::Config>) -> Problems {
     let (state, known) = (
         &current.state,
         Observed::load(&current.private)
@@ -31,7 +32,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current) -> Problems 
     diagnostics.extend(generation::check::<K>(
         state,
         None,
-        &generation::age(state, &known),
+        &generation::age(state.common(), &known),
     ));
     let Ok(context) = ready(setup) else {
         return diagnostics;
@@ -39,8 +40,8 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current) -> Problems 
     if diagnostics.has_errors() {
         return diagnostics;
     }
-    if let Some(id) = values::text(state, "id") {
-        context.in_state.leaves(&id);
+    if let Some(id) = state.common().id.known() {
+        context.in_state.leaves(id);
     }
     // The removal itself reports problems with the hosts.
     if let Ok(target) = Target::read::<K>(&context, state) {
@@ -50,18 +51,26 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, current: &Current) -> Problems 
 }
 
 /// Checks that need no host. They run again at apply: Core does not plan the removal that is part of a replacement.
-fn check<K: Kind>(state: &Value) -> Problems {
-    let mut diagnostics = deletion::protected(state, K::Desired::WHAT);
+fn check<K: Kind>(state: &K::Config) -> Problems {
+    let common = state.common();
+    let mut diagnostics =
+        deletion::protected(&common.deletion_protection, &common.name, K::Desired::WHAT);
     diagnostics.extend(K::check_removal(state));
     diagnostics
 }
 
-pub(super) async fn delete<K: Kind>(setup: &Setup, current: Current) -> Outcome {
+pub(super) async fn delete<K: Kind>(
+    setup: &Setup,
+    current: Current<K::Config>,
+) -> Outcome<K::Config> {
     let result = try_delete::<K>(setup, &current).await;
     deleted(current, result)
 }
 
-async fn try_delete<K: Kind>(setup: &Setup, current: &Current) -> Result<Problems, Problems> {
+async fn try_delete<K: Kind>(
+    setup: &Setup,
+    current: &Current<K::Config>,
+) -> Result<Problems, Problems> {
     let state = &current.state;
     let checked = check::<K>(state);
     if checked.has_errors() {
@@ -92,10 +101,10 @@ async fn try_delete<K: Kind>(setup: &Setup, current: &Current) -> Result<Problem
 /// The removal failed on a host.
 pub(super) async fn remove_from_hosts<K: Kind>(
     target: &Target<K::Desired>,
-    state: &Value,
+    state: &K::Config,
 ) -> Result<Problems, Problems> {
     let Target { hosts, desired, .. } = target;
-    let limit = timeouts::limit(state, "read");
+    let limit = state.common().timeouts.limit(Operation::Read);
     let (facts, _) = K::observe(target, Stage::Removal, limit).await;
     // Without its ledger, a host would remove what other resources need and leave this one running.
     let view = View::of(desired.clone(), Observed::of(facts));
@@ -113,8 +122,8 @@ pub(super) async fn remove_from_hosts<K: Kind>(
                 desired.name()
             ))
         })?;
-    let limit = timeouts::limit(state, "delete");
-    diagnostics.extend(deletion::remove(hosts, state, &owner, limit, K::KEPT_DATA_NOTE).await);
+
+    diagnostics.extend(deletion::remove(hosts, state.common(), &owner, K::KEPT_DATA_NOTE).await);
     locked.release().await;
     if diagnostics.has_errors() {
         return Err(diagnostics);

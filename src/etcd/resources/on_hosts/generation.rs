@@ -2,47 +2,44 @@
 
 use futures::future::join_all;
 use host::proto::{EnsureRequest, File, Item, ObserveRequest, item};
-use model::{Attribute, Problems, Type, Value, json::to_json};
+use model::{Attr, Model as _, Problems, field::Field as _, json::to_json};
 use planner::{
+    backup::{RESTORE, RestoreConfig},
+    config::common::Common,
     host::rendered_file::sha256,
     lifecycle::{on_hosts::OnHosts as _, state_age::StateAge},
     observation::{generation::Generation, observed::Observed},
 };
-use runtime::{config::settings::SETTINGS, values::text};
 use serde_json::Value as Json;
-use tf_plugin::provider::Change;
 
-use super::{Kind, OBSERVE_TIMEOUT, Target, titled};
+use super::{
+    Kind, OBSERVE_TIMEOUT, Target,
+    settings::{Hosted, with_settings, without_hosts},
+    titled,
+};
 use crate::{
-    lifecycle::{identity, outcome::without_hosts},
+    lifecycle::identity,
     remote::{hosts::observe_hosts, requests::ensure},
 };
 
-pub(super) const NAME: &str = "generation";
-
-pub(super) fn attribute() -> Attribute {
-    let description = "Increases with each completed apply that reaches the hosts, which record it too. A \
-        [state that is behind them](../guides/change-members.md#when-a-state-is-out-of-date) cannot change or destroy the \
-        resource. After an import, it is null until the next such apply.";
-    Attribute::computed(NAME, Type::Number, description)
-}
-
-pub(super) fn age(state: &Value, observed: &Observed) -> StateAge {
+pub(super) fn age(state: &Common, observed: &Observed) -> StateAge {
     let own = state
-        .get(NAME)
-        .as_i64()
+        .generation
+        .cloned()
         .and_then(|number| number.try_into().ok());
-    StateAge::of(state.get("id").as_str().unwrap_or_default(), own, observed)
+    StateAge::of(state.id.as_deref().unwrap_or_default(), own, observed)
 }
 
 /// Leaves out secrets, and the arguments that can change without an apply on the hosts.
-fn digest<K: Kind>(config: &Value) -> String {
-    let mut config = config.clone();
-    K::schema().block.nullify_write_only(&mut config);
-    config.set("restore", config.get("restore").get("trigger").clone());
-    for name in SETTINGS {
-        config.set(name, Value::Null);
-    }
+#[allow(
+    clippy::disallowed_methods,
+    reason = "the digest is a stored format, in which the trigger stands for its block"
+)]
+fn digest<K: Kind>(config: &K::Config) -> String {
+    let mut config = with_settings(config, &K::Config::default()).to_value();
+    K::Config::block().nullify_write_only(&mut config);
+    let restore = RestoreConfig::of(config.get(RESTORE.as_str()));
+    config.set(RESTORE.as_str(), restore.trigger.encode());
     let mut arguments = to_json(&config);
     drop_unset(&mut arguments);
     sha256(arguments.to_string().as_bytes())
@@ -57,47 +54,50 @@ fn drop_unset(value: &mut Json) {
 }
 
 /// Refuses a state that is behind, unless `config` lets it catch up. A destroy has none.
-pub(super) fn check<K: Kind>(state: &Value, config: Option<&Value>, age: &StateAge) -> Problems {
+pub(super) fn check<K: Kind>(
+    state: &K::Config,
+    config: Option<&K::Config>,
+    age: &StateAge,
+) -> Problems {
     if age.missed().is_none() {
         return Problems::new();
     }
-    let name = text(state, "name").unwrap_or_default();
-    let hosts = text(&identity::of(state), "hosts").unwrap_or_default();
+    let (name, hosts) = (
+        state.common().name.or_default(),
+        identity::hosts(state.common()),
+    );
     let (what, digest) = (titled::<K::Desired>(&name), config.map(digest::<K>));
     age.check(&what, &format!("{name}@{hosts}"), digest.as_deref())
 }
 
 /// Like [`check`] for a destroy, with fresh facts.
-pub(super) async fn check_removal<K: Kind>(target: &Target<K::Desired>, state: &Value) -> Problems {
+pub(super) async fn check_removal<K: Kind>(
+    target: &Target<K::Desired>,
+    state: &K::Config,
+) -> Problems {
     let owner = target.desired.owner();
     let request = |_: &_| ObserveRequest {
         owners: vec![owner.clone()],
         ..ObserveRequest::default()
     };
     let (facts, _) = observe_hosts(&target.hosts, &owner, OBSERVE_TIMEOUT, request).await;
-    check::<K>(state, None, &age(state, &Observed::of(facts)))
+    check::<K>(state, None, &age(state.common(), &Observed::of(facts)))
 }
 
 /// Plans a new generation if the state has to catch up, or if the update reaches the hosts anyway.
-pub(super) fn plan(change: &Change, age: &StateAge, planned: &mut Value) {
+pub(super) fn plan<M: Hosted>(prior: &M, age: &StateAge, planned: &mut M) {
     if age.missed().is_some() {
-        planned.set("status", Value::unknown());
-    } else if *planned == change.prior
-        || without_hosts(&Change {
-            planned: planned.clone(),
-            ..change.clone()
-        })
-        .is_some()
-    {
+        planned.common_mut().reports.status = Attr::unknown();
+    } else if planned == prior || without_hosts(prior, planned).is_some() {
         return;
     }
-    planned.set(NAME, Value::unknown());
+    planned.common_mut().generation = Attr::unknown();
 }
 
 /// Records a completed update on the hosts that have the resource. One host with the record is enough, so a failure is only logged.
 pub(super) async fn record<K: Kind>(
     target: &Target<K::Desired>,
-    config: &Value,
+    config: &K::Config,
     observed: &Observed,
     number: u32,
 ) {

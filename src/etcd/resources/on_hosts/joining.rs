@@ -1,8 +1,9 @@
 //! Plan-time checks of the hosts that a change adds to a resource.
 
 use futures::future::join_all;
-use model::{Path, Problem, Problems};
+use model::{Problem, Problems};
 use planner::{
+    config::nodes::NODES,
     lifecycle::{
         check::Stage,
         clock,
@@ -60,7 +61,7 @@ pub(crate) async fn check_joining<K: Kind>(
                         diagnostics::sentence(&cause)
                     ),
                 );
-                diagnostics.push(warning.at(Path::attribute("nodes").key(key.as_str())));
+                diagnostics.push(warning.at(NODES.key(key.as_str())));
             }
         }
     }

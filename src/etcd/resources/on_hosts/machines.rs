@@ -2,8 +2,9 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use model::{Path, Problem, Problems, Value};
+use model::{Problem, Problems};
 use planner::{
+    config::nodes::NODES,
     lifecycle::{
         check::Stage,
         identity::{NodeChange, NodeIdentity},
@@ -14,16 +15,16 @@ use planner::{
 };
 use runtime::diagnostics::sentence;
 
-use super::{Kind, Read, observe::probe};
+use super::{Kind, Read, observe::probe, settings::Hosted as _};
 use crate::{
     context::Context,
     remote::{facts::Facts, hosts::Hosts},
 };
 
 /// What an update starts from.
-pub(super) struct Machines {
+pub(super) struct Machines<K: Kind> {
     /// The prior state. A readdressed node has its new `host` and its previous addresses, so that only those change.
-    pub(super) prior: Value,
+    pub(super) prior: K::Config,
     /// The facts of the refresh, except that a rebuilt or readdressed node has those of its machine.
     pub(super) known: Observed,
     pub(super) probed: Facts,
@@ -31,8 +32,8 @@ pub(super) struct Machines {
     pub(super) pending: Vec<NodeKey>,
 }
 
-impl Machines {
-    pub(super) fn unchanged(prior: &Value, known: &Observed) -> Self {
+impl<K: Kind> Machines<K> {
+    pub(super) fn unchanged(prior: &K::Config, known: &Observed) -> Self {
         Self {
             prior: prior.clone(),
             known: known.clone(),
@@ -41,9 +42,9 @@ impl Machines {
         }
     }
 
-    pub(super) async fn observe<K: Kind>(
+    pub(super) async fn observe(
         context: &Arc<Context>,
-        prior: &Value,
+        prior: &K::Config,
         known: &Observed,
         planned: &Read<K::Desired>,
         diagnostics: &mut Problems,
@@ -88,16 +89,8 @@ impl Machines {
             };
             match change.identify(known, &probed, previous.host(key)) {
                 NodeIdentity::Readdressed => {
-                    let (mut nodes, previous) = (
-                        machines.prior.get("nodes").plain().clone(),
-                        &before.nodes()[key],
-                    );
-                    let mut node = nodes.get(key.as_str()).plain().clone();
-                    node.set("host", Value::string(&now.host));
-                    node.set("address", Value::string(previous.address.to_string()));
-                    node.set("advertise", Value::string(&previous.advertise));
-                    nodes.set(key.as_str(), node);
-                    machines.prior.set("nodes", nodes);
+                    let nodes = &mut machines.prior.common_mut().nodes;
+                    nodes.readdress(key.as_str(), &now.host, &before.nodes()[key]);
                     machines.known.replace_machine(key, fact.clone());
                 }
                 NodeIdentity::Rebuilt => machines.known.replace_machine(key, fact.clone()),
@@ -114,10 +107,8 @@ impl Machines {
                     "Cannot verify that {} is the machine of node \"{key}\"",
                     now.host
                 );
-                diagnostics.push(
-                    Problem::warning(summary, sentence(why))
-                        .at(Path::attribute("nodes").key(key.as_str())),
-                );
+                diagnostics
+                    .push(Problem::warning(summary, sentence(why)).at(NODES.key(key.as_str())));
             }
         }
         machines

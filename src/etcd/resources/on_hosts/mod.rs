@@ -10,15 +10,16 @@ mod machines;
 pub(crate) mod observe;
 mod plan;
 mod read;
+mod settings;
 mod steps;
 mod target;
 mod update;
 
-use std::{marker::PhantomData, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, marker::PhantomData, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
-use model::{Problems, Schema, Value};
+use model::{AttributeName, Model as _, Problems, Schema};
 use planner::{
     consent::Consent,
     etcd_cluster::names,
@@ -31,20 +32,18 @@ use planner::{
     release::checksums::Archives,
 };
 use runtime::{
-    computed::set_sentences,
-    config::timeouts,
+    computed::report,
     diagnostics::HostError,
     executor::{self, Ensure, Limits, Work},
 };
 use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
 pub(crate) use joining::check_joining;
+pub(crate) use settings::Hosted;
 pub(crate) use steps::{Steps, run_steps};
 pub(crate) use target::{Read, Target};
 
 use crate::{
-    backup::bucket,
-    config::issuer_handle,
     context::{Context, Shared},
     lifecycle::{identity, import, outcome::present},
     remote::{
@@ -60,11 +59,11 @@ const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The provider-side behaviour that is specific to one resource type.
 #[async_trait]
 pub(crate) trait Kind: Sized + Send + Sync + 'static {
-    /// Its configuration.
-    type Desired: OnHosts;
+    /// Its attributes.
+    type Config: Hosted;
 
-    /// Attributes that are derived from the configuration alone.
-    const DERIVED: &'static [&'static str];
+    /// Its validated configuration.
+    type Desired: OnHosts;
 
     /// What an apply may do when the plan could not list its steps.
     const POSSIBLE_EFFECT: &'static str;
@@ -75,48 +74,71 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     /// Whether a failed creation is removed from the hosts again. Only for a resource that holds no data.
     const ROLLS_BACK_CREATION: bool = false;
 
-    fn schema() -> Schema;
-
     /// Reads a configuration, plan or state.
-    fn read(values: &Value, archives: &Archives, diagnostics: &mut Problems)
-    -> Read<Self::Desired>;
+    fn read(
+        values: &Self::Config,
+        archives: &Archives,
+        diagnostics: &mut Problems,
+    ) -> Read<Self::Desired>;
 
     /// Attributes that determine the steps and are known only after apply.
-    fn unknown(values: &Value) -> Vec<&'static str>;
+    fn unknown(values: &Self::Config) -> Vec<AttributeName> {
+        values.unknown_inputs()
+    }
 
     /// Plans the defaults of omitted attributes.
-    fn complete(_change: &Change, _planned: &mut Value, _archives: &Archives) {}
+    fn complete(_change: &Change<Self::Config>, _planned: &mut Self::Config, _archives: &Archives) {
+    }
 
     /// Validation beyond what [`Kind::read`] checks.
-    fn check(_values: &Value, _archives: &Archives) -> Problems {
+    fn check(_values: &Self::Config, _archives: &Archives) -> Problems {
+        Problems::new()
+    }
+
+    /// Like [`Kind::check`], for what involves write-only attributes. Plans and states do not have them.
+    fn check_configuration(_config: &Self::Config) -> Problems {
         Problems::new()
     }
 
     /// Problems with values that differ from the prior state, even if others are unknown.
-    fn check_change(_prior: &Value, _planned: &Value) -> Problems {
+    fn check_change(_prior: &Self::Config, _planned: &Self::Config) -> Problems {
         Problems::new()
     }
 
     /// Records a planned creation for the other resources of this run, even if some of its values are unknown.
-    fn reserve(_context: &Context, _planned: &Value, _read: &Read<Self::Desired>) -> Problems {
+    fn reserve(
+        _context: &Context,
+        _planned: &Self::Config,
+        _read: &Read<Self::Desired>,
+    ) -> Problems {
         Problems::new()
     }
 
     /// Problems with write-only attributes, which only the configuration has. Checked when a plan has steps.
-    fn check_write_only(_config: &Value) -> Problems {
+    fn check_write_only(_config: &Self::Config) -> Problems {
         Problems::new()
     }
 
     /// Sets the attributes that are derived from the configuration alone.
-    fn set_derived(state: &mut Value, desired: &Self::Desired);
+    fn set_derived(state: &mut Self::Config, desired: &Self::Desired);
+
+    /// Marks the same attributes as known only after apply.
+    fn mark_derived_unknown(planned: &mut Self::Config);
+
+    /// Sets the attribute that lists the checksums of the installed archives, if it is unknown.
+    fn set_installed(_state: &mut Self::Config, _archives: BTreeMap<String, String>) {}
 
     /// Clears values that an older version wrote incompletely. A refresh rewrites them, and a plan does not.
-    fn drop_outdated(_state: &mut Value) {}
+    fn drop_outdated(_state: &mut Self::Config) {}
 
     /// Sets the observed attributes. Those that could not be observed keep their values.
-    fn set_observed(state: &mut Value, desired: &Self::Desired, observed: &Observed) {
+    fn set_observed(state: &mut Self::Config, desired: &Self::Desired, observed: &Observed) {
         Self::set_derived(state, desired);
-        set_sentences(state, &desired.drift(observed), &desired.status(observed));
+        report(
+            &mut state.common_mut().reports,
+            &desired.drift(observed),
+            &desired.status(observed),
+        );
     }
 
     /// The observation request for a node's host.
@@ -150,17 +172,17 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         target: &Target<Self::Desired>,
         _stage: Stage,
         view: &mut View<Self::Desired>,
-        _config: &Value,
+        _config: &Self::Config,
         diagnostics: &mut Problems,
     ) {
         check_joining::<Self>(target, view, diagnostics).await;
     }
 
     /// Plans the attributes that depend on those queries.
-    fn set_answered(_planned: &mut Value, _view: &View<Self::Desired>) {}
+    fn set_answered(_planned: &mut Self::Config, _view: &View<Self::Desired>) {}
 
     /// Performs steps on the hosts until none is left.
-    async fn run(job: Job<'_, Self::Desired>, limits: Limits) -> RunResult;
+    async fn run(job: Job<'_, Self>, limits: Limits) -> RunResult;
 
     /// What the user can do after a failed creation.
     fn failed_creation_hint(desired: &Self::Desired) -> String {
@@ -176,7 +198,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     }
 
     /// Problems with a removal that the state alone shows.
-    fn check_removal(_state: &Value) -> Problems {
+    fn check_removal(_state: &Self::Config) -> Problems {
         Problems::new()
     }
 
@@ -192,13 +214,13 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     async fn before_removal(
         _context: &Arc<Context>,
         _target: &Target<Self::Desired>,
-        _state: &Value,
+        _state: &Self::Config,
     ) -> Result<Problems, Problems> {
         Ok(Problems::new())
     }
 
     /// Reports what remains in effect from [`Self::before_removal`] when the removal then fails.
-    fn after_failed_removal(_state: &Value) -> Problems {
+    fn after_failed_removal(_state: &Self::Config) -> Problems {
         Problems::new()
     }
 
@@ -206,7 +228,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     async fn after_change(
         _context: &Arc<Context>,
         _target: &Target<Self::Desired>,
-        _prior: &Value,
+        _prior: &Self::Config,
     ) -> Problems {
         Problems::new()
     }
@@ -227,21 +249,21 @@ pub(crate) fn resume_or_abandon(desired: &impl OnHosts) -> String {
 }
 
 /// A change that holds the locks of its hosts.
-pub(crate) struct Job<'a, D: OnHosts> {
-    pub(crate) target: &'a Target<D>,
+pub(crate) struct Job<'a, K: Kind> {
+    pub(crate) target: &'a Target<K::Desired>,
     /// Includes the ID, which the target may lack.
-    pub(crate) desired: &'a D,
+    pub(crate) desired: &'a K::Desired,
     pub(crate) locked: &'a Locked<'a>,
-    pub(crate) view: View<D>,
+    pub(crate) view: View<K::Desired>,
     /// The configuration, which is the only source of write-only values.
-    pub(crate) config: &'a Value,
+    pub(crate) config: &'a K::Config,
     /// The disruptions that the plan announced; `None` for a creation, which is unrestricted.
     pub(crate) announced: Option<Consent>,
     /// Whether another update follows in the same apply.
     pub(crate) is_partial: bool,
 }
 
-impl<D: OnHosts> Job<'_, D> {
+impl<K: Kind> Job<'_, K> {
     /// Closes the journal of its creation on the host of a node.
     pub(crate) async fn claim(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let (owner, id) = (self.desired.owner(), self.desired.id());
@@ -255,8 +277,10 @@ pub(crate) struct RunResult {
     pub(crate) observed: Observed,
     /// The resource may already hold data, so it must be stored in the state.
     pub(crate) exists: bool,
-    /// Attribute values that the run determined.
-    pub(crate) found: Vec<(&'static str, Value)>,
+    /// The checksums of the release archives, by architecture.
+    pub(crate) archives: BTreeMap<String, String>,
+    /// The generation that the hosts have recorded.
+    pub(crate) generation: Option<u32>,
 }
 
 /// Runs a resource's work, and converts the steps in an error to text.
@@ -298,26 +322,26 @@ fn titled<D: OnHosts>(name: &str) -> String {
 
 /// The state after a run.
 fn stored<K: Kind>(
-    change: &Change,
+    change: &Change<K::Config>,
     desired: &K::Desired,
     ran: RunResult,
     diagnostics: Problems,
-) -> Outcome {
+) -> Outcome<K::Config> {
     let known = Observed::load(&change.private).ok().flatten();
     let mut observed = ran.observed.remembering(&known.unwrap_or_default());
     observed.hosts = session::without_journal(observed.hosts, desired.id());
     let mut values = change.planned.clone();
-    values.set("id", Value::string(desired.id()));
-    for (name, value) in ran.found {
-        if values.get(name).is_unknown() {
-            values.set(name, value);
-        }
+    let common = values.common_mut();
+    common.id = desired.id().into();
+    if let Some(number) = ran.generation.filter(|_| common.generation.is_unknown()) {
+        common.generation = i64::from(number).into();
     }
-    if values.get("change_plan").is_unknown() {
-        values.set("change_plan", change.prior.get("change_plan").clone());
+    if common.reports.change_plan.is_unknown() {
+        common.reports.change_plan = change.prior.common().reports.change_plan.clone();
     }
+    K::set_installed(&mut values, ran.archives);
     K::set_observed(&mut values, desired, &observed);
-    values.set("drift", Value::List(Vec::new()));
+    values.common_mut().reports.clear_drift();
     present(values, observed.store(), diagnostics)
 }
 
@@ -337,60 +361,55 @@ impl<K: Kind> HostResource<K> {
 }
 
 #[async_trait]
-impl<K: Kind> Resource for HostResource<K> {
+impl<K: Kind> Resource<K::Config> for HostResource<K> {
     fn type_name(&self) -> &'static str {
         K::Desired::KIND
     }
 
     fn schema(&self) -> Schema {
-        let mut schema = K::schema();
-        if schema.block.attribute(generation::NAME).is_none() {
-            schema.block.attributes.push(generation::attribute());
-        }
-        schema
+        K::Config::schema()
     }
 
     fn identity(&self) -> Option<Identity> {
-        Some(identity::schema())
+        Some(Identity::of::<identity::Identity>())
     }
 
-    async fn validate(&self, config: &Value) -> Problems {
+    async fn validate(&self, config: &K::Config) -> Problems {
         let mut diagnostics = Problems::new();
-        let (archives, real) = (Archives::default(), issuer_handle::without_mock(config));
-        K::read(&real, &archives, &mut diagnostics);
+        let archives = Archives::default();
+        K::read(config, &archives, &mut diagnostics);
         diagnostics.extend(K::check(config, &archives));
-        diagnostics.extend(bucket::check_access_keys(config));
-        timeouts::validate(config, &mut diagnostics);
+        diagnostics.extend(K::check_configuration(config));
+        diagnostics.extend(config.common().timeouts.check());
         diagnostics
     }
 
-    async fn read(&self, current: Current) -> Outcome {
+    async fn read(&self, current: Current<K::Config>) -> Outcome<K::Config> {
         read::read::<K>(&self.shared.get(), current).await
     }
 
-    async fn plan(&self, change: Change) -> Plan {
+    async fn plan(&self, change: Change<K::Config>) -> Plan<K::Config> {
         plan::plan::<K>(&self.shared.get(), change).await
     }
 
-    async fn plan_delete(&self, current: Current) -> (Vec<u8>, Problems) {
+    async fn plan_delete(&self, current: Current<K::Config>) -> (Vec<u8>, Problems) {
         let diagnostics = delete::plan::<K>(&self.shared.get(), &current).await;
         (current.private, diagnostics)
     }
 
-    async fn create(&self, change: Change) -> Outcome {
+    async fn create(&self, change: Change<K::Config>) -> Outcome<K::Config> {
         create::create::<K>(&self.shared.get(), change).await
     }
 
-    async fn update(&self, change: Change) -> Outcome {
+    async fn update(&self, change: Change<K::Config>) -> Outcome<K::Config> {
         update::update::<K>(&self.shared.get(), change).await
     }
 
-    async fn delete(&self, current: Current) -> Outcome {
+    async fn delete(&self, current: Current<K::Config>) -> Outcome<K::Config> {
         delete::delete::<K>(&self.shared.get(), current).await
     }
 
-    async fn import(&self, desired: Import) -> Outcome {
-        let (kind, schema) = (K::Desired::KIND, K::schema());
-        import::import(&self.shared.get(), kind, &schema, &desired).await
+    async fn import(&self, desired: Import) -> Outcome<K::Config> {
+        import::import(&self.shared.get(), K::Desired::KIND, &desired).await
     }
 }

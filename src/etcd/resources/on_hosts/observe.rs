@@ -4,9 +4,12 @@ use std::time::Duration;
 
 use host::proto::ObserveRequest;
 use model::{Path, Problem, Problems, Severity};
-use planner::{config::node::NodeConfig, name::NodeKey, observation::facts::Fact};
+use planner::{
+    config::{node::NodeConfig, nodes::Nodes},
+    name::NodeKey,
+    observation::facts::Fact,
+};
 use runtime::{
-    config::nodes::Nodes,
     diagnostics::{HostError, ToProblem, sentence},
     mutex::held,
 };

@@ -1,8 +1,9 @@
 //! Plans a creation or an update: its steps, warnings and errors.
 
 use futures::future::join;
-use model::{Mode, Path, Problem, Problems, Value};
+use model::{Attr, Model as _, Path, Problems};
 use planner::{
+    config::reports::Reports,
     consent::Consent,
     lifecycle::{
         check::Stage,
@@ -12,44 +13,37 @@ use planner::{
     },
     observation::{generation::Generation, observed::Observed},
 };
-use runtime::{
-    computed,
-    config::{change_plan, nodes},
-    diagnostics,
-    setup::ready,
-    values::{text, texts},
-};
+use runtime::{computed, diagnostics, setup::ready};
 use tf_plugin::provider::{Change, Plan};
 
 use super::{
     Kind, Read, Target, generation,
     machines::Machines,
     observe::{probe, refuse_wrong_keys},
+    settings::{Hosted as _, stores_settings},
     titled,
 };
 use crate::{
     clock::now_ms,
     context::{Setup, known_archives},
-    lifecycle::{creation, identity, outcome::stores_settings},
+    lifecycle::{creation, identity},
     remote::session,
 };
 
-pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
+pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> Plan<K::Config> {
     let mut diagnostics = Problems::new();
     let mut planned = change.planned.clone();
-    planned.set(
-        "nodes",
-        nodes::normalize(change.prior.get("nodes"), change.config.get("nodes")),
-    );
+    let (stored, configured) = (change.prior.common(), change.config.common());
+    planned.common_mut().nodes = configured.nodes.normalize(&stored.nodes);
     let archives = known_archives(setup);
     K::complete(&change, &mut planned, &archives);
     let read = K::read(&planned, &archives, &mut diagnostics);
     let mut diagnostics = diagnostics.errors();
     diagnostics.extend(K::check(&planned, &archives));
     diagnostics.extend(K::check_change(&change.prior, &planned));
-    creation::note::<K::Desired>(setup, &change.prior);
+    creation::note::<K::Desired>(setup, stored);
     let mut private = change.private.clone();
-    if change.prior.is_null() {
+    if change.is_creation() {
         let protected = creation::check_replacement::<K::Desired>(setup, &change.private);
         if protected.has_errors() {
             diagnostics.extend(protected);
@@ -60,11 +54,10 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
         match Observed::load(&change.private) {
             Ok(known) => {
                 let known = known.unwrap_or_default();
-                let age = generation::age(&change.prior, &known);
+                let age = generation::age(stored, &known);
                 // Core plans again once all values are known, but has replaced machines by then.
-                let uncertain =
-                    nodes::uncertain(change.prior.get("nodes"), change.config.get("nodes"));
-                if change.config.is_wholly_known() || !uncertain.is_empty() {
+                let uncertain = configured.nodes.uncertain(&stored.nodes);
+                if change.config.to_value().is_wholly_known() || !uncertain.is_empty() {
                     diagnostics.extend(generation::check::<K>(
                         &change.prior,
                         Some(&change.config),
@@ -80,7 +73,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
                     &mut diagnostics,
                 )
                 .await;
-                generation::plan(&change, &age, &mut planned);
+                generation::plan(&change.prior, &age, &mut planned);
                 private = known.store_planned(&private, &consent);
             }
             Err(too_new) => {
@@ -92,7 +85,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
             }
         }
     }
-    if planned.get(change_plan::CHANGE_PLAN) != change.prior.get(change_plan::CHANGE_PLAN) {
+    if planned.common().reports.change_plan != stored.reports.change_plan {
         let mut found = K::check_write_only(&change.config);
         // Core plans an update before a destroy, so drift alone must not fail for lack of secrets.
         if change.planned == change.prior {
@@ -100,7 +93,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
         }
         diagnostics.extend(found);
     }
-    let identity = identity::of(&planned);
+    let identity = identity::of(planned.common());
     Plan {
         planned,
         private,
@@ -123,18 +116,14 @@ fn target<K: Kind>(
 
 async fn plan_creation<K: Kind>(
     setup: &Setup,
-    config: &Value,
-    planned: &mut Value,
+    config: &K::Config,
+    planned: &mut K::Config,
     read: &Read<K::Desired>,
     diagnostics: &mut Problems,
 ) {
-    for attribute in K::schema().block.attributes {
-        if attribute.mode == Mode::Computed {
-            computed::unknown(planned, &[attribute.name]);
-        }
-    }
-    planned.set("drift", Value::List(Vec::new()));
-    planned.set(generation::NAME, Value::integer(Generation::FIRST));
+    planned.mark_computed_unknown();
+    planned.common_mut().reports.clear_drift();
+    planned.common_mut().generation = i64::from(Generation::FIRST).into();
     if let Ok(context) = ready(setup) {
         diagnostics.extend(K::reserve(&context, planned, read));
     }
@@ -145,14 +134,17 @@ async fn plan_creation<K: Kind>(
 
 async fn preview_creation<K: Kind>(
     setup: &Setup,
-    config: &Value,
-    planned: &mut Value,
+    config: &K::Config,
+    planned: &mut K::Config,
     read: &Read<K::Desired>,
     desired: &K::Desired,
     diagnostics: &mut Problems,
 ) {
     K::set_derived(planned, desired);
-    change_plan::announce(planned, &Value::Null, desired.announce_creation());
+    planned
+        .common_mut()
+        .reports
+        .announce(&Reports::default(), desired.announce_creation());
     let mut view = View::of(desired.clone(), Observed::default());
     if let Some(target) = target::<K>(setup, read, desired, diagnostics) {
         observe::<K>(&target, config, &mut view, diagnostics).await;
@@ -165,7 +157,7 @@ async fn preview_creation<K: Kind>(
 /// Observes the hosts of a creation. Unreachable ones may be created by the same apply.
 async fn observe<K: Kind>(
     target: &Target<K::Desired>,
-    config: &Value,
+    config: &K::Config,
     view: &mut View<K::Desired>,
     diagnostics: &mut Problems,
 ) {
@@ -198,9 +190,9 @@ async fn observe<K: Kind>(
 /// Plans an update, and returns the disruptions that it announces.
 async fn plan_change<K: Kind>(
     setup: &Setup,
-    change: &Change,
+    change: &Change<K::Config>,
     known: &Observed,
-    planned: &mut Value,
+    planned: &mut K::Config,
     read: &Read<K::Desired>,
     diagnostics: &mut Problems,
 ) -> Consent {
@@ -209,7 +201,7 @@ async fn plan_change<K: Kind>(
     let machines = match ready(setup) {
         Ok(context) => {
             refuse_wrong_keys(&context, &read.nodes, diagnostics);
-            Machines::observe::<K>(&context, prior, known, read, diagnostics).await
+            Machines::<K>::observe(&context, prior, known, read, diagnostics).await
         }
         Err(_) => Machines::unchanged(prior, known),
     };
@@ -220,7 +212,11 @@ async fn plan_change<K: Kind>(
     )
     .desired;
     if let Some(before) = &before {
-        let mut uncertain = nodes::uncertain(prior.get("nodes"), change.config.get("nodes"));
+        let mut uncertain = change
+            .config
+            .common()
+            .nodes
+            .uncertain(&prior.common().nodes);
         // The previous machine still answers, so Core has yet to replace it.
         let doomed = machines
             .pending
@@ -230,11 +226,12 @@ async fn plan_change<K: Kind>(
         diagnostics.extend(before.check_machine_loss(&uncertain, known));
     }
     // Also while inputs are unknown: Core plans again during the apply, and compares the results.
-    planned.set("drift", Value::List(Vec::new()));
+    planned.common_mut().reports.clear_drift();
     let Some(desired) = &read.desired else {
-        computed::unknown(planned, K::DERIVED);
-        computed::unknown(planned, &["change_plan", "status"]);
-        let what = titled::<K::Desired>(&text(prior, "name").unwrap_or_default());
+        K::mark_derived_unknown(planned);
+        let reports = &mut planned.common_mut().reports;
+        (reports.change_plan, reports.status) = (Attr::unknown(), Attr::unknown());
+        let what = titled::<K::Desired>(&prior.common().name.or_default());
         let unknown = K::unknown(planned);
         computed::warn_unannounced(&what, K::POSSIBLE_EFFECT, &unknown, diagnostics);
         return Consent::default();
@@ -245,7 +242,7 @@ async fn plan_change<K: Kind>(
     {
         diagnostics.warning(Path::NONE, format!("{}: the previous hosts must stay off", titled::<K::Desired>(desired.name().as_str())), "One that returns would serve its old data, and its backups would count as the latest.").hint(format!("Erase their \
                  disks, or run this on each before it reaches the network:\n  {}", leave_command(&desired.owner(), desired.id())));
-        computed::unknown(planned, &["status"]);
+        planned.common_mut().reports.status = Attr::unknown();
         preview_creation::<K>(setup, &change.config, planned, read, desired, diagnostics).await;
         return Consent::default();
     }
@@ -253,7 +250,7 @@ async fn plan_change<K: Kind>(
         Some(before) => desired.clone().succeeding(before),
         None => desired.clone(),
     };
-    let forgets_unreachable = planned.get("forget_unreachable").as_bool() == Some(true);
+    let forgets_unreachable = planned.common().forget_unreachable.is_true();
     let mut view = View {
         before,
         known: machines.known,
@@ -295,25 +292,28 @@ async fn plan_change<K: Kind>(
         0
     };
     outlook.steps.splice(place..place, departures);
-    if let Some((attribute, summary, detail)) = outlook.refusal {
+    if let Some(warning) = outlook.refusal {
         // The apply will fail with this refusal.
-        computed::unknown(planned, &["status"]);
-        let warning = Problem::warning(summary, detail).at(Path::attribute(attribute));
+        planned.common_mut().reports.status = Attr::unknown();
+
         diagnostics.push(warning);
         return Consent::default();
     }
-    let has_drift = !texts(prior, "drift").is_empty();
+    let has_drift = prior.common().reports.has_drift();
     let has_steps = !outlook.steps.is_empty() || has_drift;
     let what = titled::<K::Desired>(desired.name().as_str());
     if has_steps {
-        change_plan::list_steps(&what, &outlook.steps, diagnostics);
-        change_plan::announce(planned, prior, outlook.steps);
+        computed::list_steps(&what, &outlook.steps, diagnostics);
+        planned
+            .common_mut()
+            .reports
+            .announce(&prior.common().reports, outlook.steps);
     }
     if !machines.pending.is_empty() {
         outlook
             .consent
             .extend(consent_if_rebuilt(&view, &machines.pending));
-        computed::unknown(planned, &["change_plan"]);
+        planned.common_mut().reports.change_plan = Attr::unknown();
         let detail = "A node has a new machine, which has not been observed yet. If the apply finds an empty machine, it \
                       installs the node there again. The plan cannot list those steps.";
         diagnostics.warning(
@@ -327,7 +327,7 @@ async fn plan_change<K: Kind>(
         view.has_new_machine() || view.before.is_some_and(|before| before.is_other(desired));
     // An apply that reaches a host by a new route reports the status that it finds there.
     if has_steps || view.connection_changed || is_changed {
-        computed::unknown(planned, &["status"]);
+        planned.common_mut().reports.status = Attr::unknown();
     }
     if has_drift || planned != prior {
         for reason in outlook.blocked {

@@ -1,7 +1,8 @@
 //! Refreshes a resource.
 
-use model::Value;
+use model::Attr;
 use planner::{
+    config::timeouts::Operation,
     lifecycle::{
         check::Stage,
         clock,
@@ -9,13 +10,10 @@ use planner::{
     },
     observation::observed::Observed,
 };
-use runtime::{
-    config::timeouts,
-    setup::{not_read, ready},
-};
+use runtime::setup::{not_read, ready};
 use tf_plugin::provider::{Current, Outcome};
 
-use super::{Kind, Target, generation, observe::warn_unobserved, titled};
+use super::{Kind, Target, generation, observe::warn_unobserved, settings::Hosted as _, titled};
 use crate::{
     clock::now_ms,
     context::Setup,
@@ -26,11 +24,14 @@ use crate::{
     remote::session,
 };
 
-pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
+pub(super) async fn read<K: Kind>(
+    setup: &Setup,
+    current: Current<K::Config>,
+) -> Outcome<K::Config> {
     let Ok(context) = ready(setup) else {
         return not_read(setup, current);
     };
-    creation::note::<K::Desired>(setup, &current.state);
+    creation::note::<K::Desired>(setup, current.state.common());
     let mut target = match Target::read::<K>(&context, &current.state) {
         Ok(target) => target,
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
@@ -38,7 +39,7 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
     // Everything in the state has been applied.
     target.desired = target.desired.clone().succeeding(&target.desired);
     let Target { hosts, desired, .. } = &target;
-    let limit = timeouts::limit(&current.state, "read");
+    let limit = current.state.common().timeouts.limit(Operation::Read);
     let started_ms = now_ms();
     let (mut facts, failures) = K::observe(&target, Stage::Read, limit).await;
     let period_ms = started_ms..=now_ms();
@@ -63,11 +64,12 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
     let mut values = current.state;
     K::drop_outdated(&mut values);
     K::set_observed(&mut values, desired, &view.observed);
-    if values.get("change_plan").is_null() {
-        values.set("change_plan", Value::List(Vec::new()));
+    let steps = &mut values.common_mut().reports.change_plan;
+    if steps.is_null() {
+        *steps = Attr::Known(Vec::new());
     }
     let [age, stored_age] =
-        [&view.observed, &before].map(|observed| generation::age(&values, observed));
+        [&view.observed, &before].map(|observed| generation::age(values.common(), observed));
     let private = if desired.is_same(&view.observed, &before) && age.missed() == stored_age.missed()
     {
         current.private

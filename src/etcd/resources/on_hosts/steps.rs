@@ -1,6 +1,7 @@
 //! Resources whose steps depend only on earlier steps on the same host.
 
 use std::{
+    collections::BTreeMap,
     fmt::{Debug, Display},
     sync::{
         Mutex,
@@ -32,17 +33,17 @@ pub(crate) trait Steps: Kind {
     /// Whether the step closes a creation's journal, which must wait until the object is stored in a state.
     fn is_claim(step: &Self::Step) -> bool;
 
-    async fn take(job: &Job<'_, Self::Desired>, step: &Self::Step) -> Result<Ensure, HostError>;
+    async fn take(job: &Job<'_, Self>, step: &Self::Step) -> Result<Ensure, HostError>;
 }
 
 struct StepRunner<'a, K: Steps> {
-    job: Job<'a, K::Desired>,
+    job: Job<'a, K>,
     last: Mutex<Observed>,
     is_first: AtomicBool,
 }
 
 /// Performs steps until none is left.
-pub(crate) async fn run_steps<K: Steps>(job: Job<'_, K::Desired>, limits: Limits) -> RunResult {
+pub(crate) async fn run_steps<K: Steps>(job: Job<'_, K>, limits: Limits) -> RunResult {
     let last = Mutex::new(job.view.observed.clone());
     let taking = StepRunner::<K> {
         job,
@@ -54,7 +55,8 @@ pub(crate) async fn run_steps<K: Steps>(job: Job<'_, K::Desired>, limits: Limits
         result,
         observed: taking.last.into_inner().unwrap_or_default(),
         exists: false,
-        found: Vec::new(),
+        archives: BTreeMap::new(),
+        generation: None,
     }
 }
 

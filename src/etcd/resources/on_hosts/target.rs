@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
-use model::{Problems, Value};
-use planner::{config::node::NodeConfig, lifecycle::on_hosts::OnHosts};
-use runtime::config::nodes::Nodes;
+use model::Problems;
+use planner::{
+    config::{node::NodeConfig, nodes::Nodes},
+    lifecycle::on_hosts::OnHosts,
+};
 
 use super::Kind;
 use crate::{config::issuer_handle::Handle, context::Context, remote::hosts::Hosts};
@@ -54,7 +56,7 @@ impl<D: OnHosts> Target<D> {
     /// A value is invalid or unknown.
     pub(crate) fn read<K: Kind<Desired = D>>(
         context: &Arc<Context>,
-        values: &Value,
+        values: &K::Config,
     ) -> Result<Self, Problems> {
         let mut diagnostics = Problems::new();
         let read = K::read(values, &context.archives, &mut diagnostics);

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use model::{Problems, Severity, Value};
+use model::{Problems, Severity};
 use planner::{
+    config::timeouts::Operation,
     consent::Consent,
     etcd_cluster::names,
     lifecycle::{
@@ -15,10 +16,6 @@ use planner::{
     observation::observed::Observed,
 };
 use runtime::{
-    config::{
-        settings::with_settings,
-        timeouts::{self, limits},
-    },
     diagnostics::{self, ToProblem},
     executor::Error,
     setup::ready,
@@ -26,16 +23,25 @@ use runtime::{
 use tf_plugin::provider::{Change, Outcome};
 
 use super::{
-    Job, Kind, Target, create::recreate, delete::remove_from_hosts, generation, machines::Machines,
-    observe::unobserved, stored,
+    Job, Kind, Target,
+    create::recreate,
+    delete::remove_from_hosts,
+    generation,
+    machines::Machines,
+    observe::unobserved,
+    settings::{Hosted as _, updated, with_settings, without_hosts},
+    stored,
 };
 use crate::{
     context::{Context, Setup, known_archives},
-    lifecycle::outcome::{updated, without_hosts},
+    lifecycle::outcome::present,
     remote::session,
 };
 
-pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcome {
+pub(super) async fn update<K: Kind>(
+    setup: &Setup,
+    mut change: Change<K::Config>,
+) -> Outcome<K::Config> {
     let mut collected = Problems::new();
     let consent = Observed::load_consent(&change.private);
     let mut unidentified = Vec::new();
@@ -44,7 +50,7 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
         let ignored = &mut Problems::new();
         let planned = K::read(&change.planned, &context.archives, ignored);
         let machines =
-            Machines::observe::<K>(&context, &change.prior, &known, &planned, ignored).await;
+            Machines::<K>::observe(&context, &change.prior, &known, &planned, ignored).await;
         let unknown = machines
             .probed
             .iter()
@@ -65,7 +71,8 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
         match try_update::<K>(setup, &part, &consent, &unidentified).await {
             Ok(outcome) => {
                 collected.extend(outcome.diagnostics);
-                (change.prior, change.private) = (outcome.state, outcome.private);
+                (change.prior, change.private) =
+                    (outcome.state.unwrap_or_default(), outcome.private);
             }
             Err(diagnostics) => {
                 collected.extend(diagnostics);
@@ -81,7 +88,7 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
 }
 
 /// The planned state of each update that the planner puts before the configured one.
-async fn partial_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
+async fn partial_plans<K: Kind>(setup: &Setup, change: &Change<K::Config>) -> Vec<K::Config> {
     let read = |values| K::read(values, &known_archives(setup), &mut Problems::new()).desired;
     let Some((before, configured)) = read(&change.prior).zip(read(&change.planned)) else {
         return Vec::new();
@@ -93,7 +100,7 @@ async fn partial_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
     let Ok(target) = target else {
         return Vec::new();
     };
-    let limit = timeouts::limit(&change.planned, "read");
+    let limit = change.planned.common().timeouts.limit(Operation::Read);
     let (facts, _) = K::observe(&target, Stage::Change, limit).await;
     let known = Observed::load(&change.private)
         .ok()
@@ -101,15 +108,15 @@ async fn partial_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
         .unwrap_or_default();
     let planned = |update: PartialUpdate<K::Desired>| {
         let mut planned = change.planned.clone();
-        let mut nodes = planned.get("nodes").as_map().cloned().unwrap_or_default();
         for key in update.deferred {
-            let former = change.prior.get("nodes").get(key.as_str());
-            nodes.insert(key.to_string(), former.clone());
+            planned
+                .common_mut()
+                .nodes
+                .copy_node(key.as_str(), &change.prior.common().nodes);
         }
-        planned.set("nodes", Value::Map(nodes));
         K::set_derived(&mut planned, &update.desired);
         // Only the last update completes the apply.
-        planned.set(generation::NAME, change.prior.get(generation::NAME).clone());
+        planned.common_mut().generation = change.prior.common().generation.clone();
         planned
     };
     let updates = before.partial_updates(&configured, &Observed::of(facts), &known);
@@ -118,12 +125,12 @@ async fn partial_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
 
 async fn try_update<K: Kind>(
     setup: &Setup,
-    change: &Change,
+    change: &Change<K::Config>,
     consent: &Consent,
     unidentified: &[NodeKey],
-) -> Result<Outcome, Problems> {
-    if let Some(outcome) = without_hosts(change) {
-        return Ok(outcome);
+) -> Result<Outcome<K::Config>, Problems> {
+    if let Some(state) = without_hosts(&change.prior, &change.planned) {
+        return Ok(present(state, change.private.clone(), Problems::new()));
     }
     let context = ready(setup)?;
     let mut target = Target::read::<K>(&context, &change.planned)?;
@@ -133,7 +140,7 @@ async fn try_update<K: Kind>(
     }
     let Target { hosts, desired, .. } = &target;
     let what = format!("Change of {} {}", K::Desired::WHAT, desired.name());
-    let limit = timeouts::limit(&change.planned, "read");
+    let limit = change.planned.common().timeouts.limit(Operation::Read);
     let (facts, failures) = K::observe(&target, Stage::Change, limit).await;
     if facts.values().all(|fact| fact.known().is_none()) {
         return Err(unobserved(hosts, &facts, &failures));
@@ -148,7 +155,7 @@ async fn try_update<K: Kind>(
             .unwrap_or_default(),
         ..View::of(desired.clone(), Observed::of(facts))
     };
-    let age = generation::age(&change.prior, &view.observed);
+    let age = generation::age(change.prior.common(), &view.observed);
     let behind = generation::check::<K>(&change.prior, Some(&change.config), &age);
     if behind.has_errors() {
         return Err(behind);
@@ -179,9 +186,13 @@ async fn try_update<K: Kind>(
         view,
         config: &change.config,
         announced: Some(consent.clone()),
-        is_partial: !change.planned.get(generation::NAME).is_unknown(),
+        is_partial: !change.planned.common().generation.is_unknown(),
     };
-    let mut ran = K::run(job, limits(&context, &change.planned, "update")).await;
+    let mut ran = K::run(
+        job,
+        context.limits(change.planned.common().timeouts.limit(Operation::Update)),
+    )
+    .await;
     locked.release().await;
     let next = "Completed steps are kept, and the next apply continues from there.";
     if let Err(error) = std::mem::replace(&mut ran.result, Ok(())) {
@@ -206,10 +217,9 @@ async fn try_update<K: Kind>(
     if K::Desired::LEAVES_LAST {
         diagnostics.extend(clean_up_removed_hosts::<K>(&context, change, desired).await);
     }
-    if change.planned.get(generation::NAME).is_unknown() {
+    if change.planned.common().generation.is_unknown() {
         generation::record::<K>(&target, &change.config, &ran.observed, age.next()).await;
-        ran.found
-            .push((generation::NAME, Value::integer(age.next())));
+        ran.generation = Some(age.next());
     }
     Ok(stored::<K>(change, desired, ran, diagnostics))
 }
@@ -217,7 +227,7 @@ async fn try_update<K: Kind>(
 /// Like [`leave`], but after all steps, when those hosts are no longer needed. A failure is only a warning.
 async fn clean_up_removed_hosts<K: Kind>(
     context: &Arc<Context>,
-    change: &Change,
+    change: &Change<K::Config>,
     desired: &K::Desired,
 ) -> Problems {
     let left = leave::<K>(context, change, desired).await;
@@ -239,12 +249,12 @@ async fn clean_up_removed_hosts<K: Kind>(
 /// under another name, and is then set up again.
 async fn leave<K: Kind>(
     context: &Arc<Context>,
-    change: &Change,
+    change: &Change<K::Config>,
     desired: &K::Desired,
 ) -> Result<Problems, Problems> {
     let mut state = change.planned.clone();
     if K::Desired::LEAVES_DEAD_HOSTS {
-        state.set("forget_unreachable", Value::Bool(true));
+        state.common_mut().forget_unreachable = true.into();
     }
     let mut before = K::read(&change.prior, &context.archives, &mut Problems::new());
     let leaving = before

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use host::proto::{FileQuery, ObserveRequest};
 use planner::{
-    etcd_step_ca::Desired,
+    etcd_step_ca::{Config, Desired},
     lifecycle::on_hosts::owner,
     pki::{certificate::Certificate, issuer::Issuer},
 };
@@ -52,7 +52,8 @@ pub(crate) async fn installed(ca: &Hosts, issuer: &Issuer) -> Option<Vec<Certifi
         .iter()
         .filter_map(|ca| parse_json(parse_json(&ca.manifest)?["record"].as_str()?));
     let configured = records.flat_map(|record| {
-        ["signed_chain", "parent_root"].map(|name| record[name].as_str().map(str::to_owned))
+        [Config::SIGNED_CHAIN, Config::PARENT_ROOT]
+            .map(|name| record[name.as_str()].as_str().map(str::to_owned))
     });
     let texts = response
         .files

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use host::proto::{EnsureRequest, FileQuery, ObserveRequest};
-use model::{Attr, Path, Problem, Problems, field::Field as _};
+use model::{Attr, Path, Problem, Problems};
 use planner::{
     config::cluster_handle::ClusterHandle,
     etcd_backup_schedule::Cluster,
@@ -79,7 +79,7 @@ pub(crate) async fn revoke(
         let detail = format!("The ID \"{id}\" in the state is not a serial number.");
         Problem::error("Cannot revoke the certificate", detail)
     })?;
-    let (handle, mut invalid) = (&cluster.encode(), Problems::new());
+    let (handle, mut invalid) = (cluster, Problems::new());
     let cluster = cluster_handle::identify(handle, &mut invalid).ok_or(invalid)?;
     let hosts = Hosts::known(context, &ssh::member_nodes(&context.logins, handle)?)?;
     let (hosts, cluster) = (&hosts, &cluster);

@@ -32,7 +32,7 @@ const SEALED: &str = ".age";
 const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 
 /// The name of the block, in a cluster and in a CA.
-const BLOCK: AttributeName = AttributeName::new("restore");
+const BLOCK: AttributeName = planner::backup::RESTORE;
 
 /// Checks a new or changed block. Validation would also refuse an unused block that an earlier release accepted.
 pub(crate) fn check_change(prior: &RestoreConfig, planned: &RestoreConfig) -> Problems {

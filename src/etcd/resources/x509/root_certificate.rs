@@ -1,8 +1,7 @@
 //! Extracts a CA's root certificate from untrusted text.
 
-use model::{Path, Problem, Problems, Value};
+use model::{AttributeName, List, Problem, Problems};
 use planner::pki::trusted_roots::Roots;
-use runtime::values::texts;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use sha2::{Digest, Sha256};
 
@@ -35,17 +34,16 @@ pub(crate) fn only(text: &str) -> Option<(String, String)> {
 }
 
 /// Parses `trusted_roots`.
-pub(crate) fn trusted(values: &Value, diagnostics: &mut Problems) -> Roots {
-    let roots: Option<_> = texts(values, "trusted_roots")
-        .iter()
-        .map(|text| only(text))
-        .collect();
+pub(crate) fn trusted(
+    texts: &List<String>,
+    name: AttributeName,
+    diagnostics: &mut Problems,
+) -> Roots {
+    let roots: Option<_> = texts.elements().map(|text| only(text)).collect();
     if roots.is_none() {
         let detail = "Each element must be exactly one PEM-encoded certificate, such as \
              etcd_step_ca.main.root_certificate.";
-        diagnostics.push(
-            Problem::error("Invalid root certificate", detail).at(Path::attribute("trusted_roots")),
-        );
+        diagnostics.push(Problem::error("Invalid root certificate", detail).at(name));
     }
     Roots(roots.unwrap_or_default())
 }

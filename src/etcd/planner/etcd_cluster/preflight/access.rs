@@ -1,6 +1,6 @@
 //! Announces who gains or loses access, by comparing the policies before and after a change.
 
-use model::Problems;
+use model::{Path, Problems};
 
 use crate::etcd_cluster::{
     change::Desired,
@@ -85,7 +85,7 @@ pub(super) fn announce(before: Option<&Desired>, desired: &Desired, problems: &m
         "admits more than its own clients"
     };
     problems.warning(
-        &[],
+        Path::NONE,
         format!("Cluster {} {what}", desired.name),
         lines.join("\n"),
     );

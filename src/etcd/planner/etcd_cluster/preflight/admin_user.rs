@@ -2,7 +2,7 @@
 
 use model::Problems;
 
-use crate::etcd_cluster::{change::Desired, state::cluster::ClusterState};
+use crate::etcd_cluster::{change::Desired, spec::config::Config, state::cluster::ClusterState};
 
 pub(super) fn check(before: &Desired, state: &ClusterState<'_>, problems: &mut Problems) {
     let mut members = before.nodes.keys().filter_map(|key| state.member(key));
@@ -10,7 +10,7 @@ pub(super) fn check(before: &Desired, state: &ClusterState<'_>, problems: &mut P
         && state.desired.admin_user.is_none()
         && !members.any(|etcd| etcd.is_authentication_off)
     {
-        problems.error(&["admin_user"], "admin_user cannot be removed while authentication may be enabled", format!("No member of cluster {} reports that authentication is disabled, so the provider, backups and timers could \
+        problems.error(Config::ADMIN_USER, "admin_user cannot be removed while authentication may be enabled", format!("No member of cluster {} reports that authentication is disabled, so the provider, backups and timers could \
                  lose their access. Nothing was changed.", state.desired.name)).hint("Keep admin_user, or first apply enabled = false in the \
                  cluster's etcd_rbac.");
     }

@@ -6,13 +6,16 @@ use std::collections::BTreeMap;
 use model::Problems;
 
 use crate::{
-    config::node::Node,
+    config::{
+        common::Common,
+        node::{Node, NodeConfig},
+    },
     etcd_cluster::{
         change::{Desired, nodes::staying},
         names,
         preflight::{loopback, remains::is_leftover_member, user::check_user},
         render::files::{InitialState, files},
-        spec::trust::Trust,
+        spec::{config::Config, trust::Trust},
         state::{
             cluster::ClusterState, machines::clone, port_conflict, reachability, resolution,
             root_certificate::check_root,
@@ -32,7 +35,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, problems: &mut P
     let desired = state.desired;
     let mut machines: BTreeMap<&str, &NodeKey> = BTreeMap::new();
     for (key, node) in &desired.nodes {
-        let place = ["nodes", key.as_str(), "host"];
+        let place = NodeConfig::path(key.as_str(), NodeConfig::HOST);
         let Some(host) = reachable(state.fact(key), &node.host, "now", &place, problems) else {
             continue;
         };
@@ -47,7 +50,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, problems: &mut P
             } else {
                 problems
                     .error(
-                        &place,
+                        place.clone(),
                         "Two nodes on one machine",
                         format!(
                             "Nodes \"{other}\" and \"{key}\" point to the same machine (machine ID \
@@ -144,7 +147,7 @@ pub(crate) fn check_name(
     }
     problems
         .error(
-            &["name"],
+            Common::NAME,
             format!(
                 "The CA {} serves another cluster named {}",
                 desired.issuer.name, desired.name
@@ -164,7 +167,7 @@ fn check_address(node: &Node, host: &HostFacts, key: &NodeKey, problems: &mut Pr
     if host.lacks_address(node.address) {
         problems
             .error(
-                &["nodes", key.as_str(), "address"],
+                NodeConfig::path(key.as_str(), NodeConfig::ADDRESS),
                 format!("Host {} has no address {}", node.host, node.address),
                 format!(
                     "etcd cannot listen on an address that the host does not have. The host has \
@@ -191,11 +194,11 @@ fn check_ports(
     let owner = names::owner(&desired.name);
     let unit = names::unit(&desired.name, key);
     for (attribute, port) in [
-        ("client_port", Some(desired.client_port)),
-        ("peer_port", Some(desired.peer_port)),
-        ("metrics_port", desired.metrics_port),
+        (Config::CLIENT_PORT, Some(desired.client_port)),
+        (Config::PEER_PORT, Some(desired.peer_port)),
+        (Config::METRICS_PORT, desired.metrics_port),
         (
-            "plaintext_client_port",
+            Config::PLAINTEXT_CLIENT_PORT,
             desired.migration.plaintext_client_port,
         ),
     ] {
@@ -205,7 +208,7 @@ fn check_ports(
         if !fact.claimed_by.is_empty() && fact.claimed_by != owner {
             problems
                 .error(
-                    &[attribute],
+                    attribute,
                     format!(
                         "Port {port} on {} belongs to {}",
                         node.host, fact.claimed_by
@@ -225,7 +228,7 @@ fn check_ports(
             };
             problems
                 .error(
-                    &[attribute],
+                    attribute,
                     format!("Port {port} on {} is already in use", node.host),
                     format!(
                         "{process} is listening on it{}. Nothing was changed.",
@@ -268,7 +271,7 @@ fn check_exists(state: &ClusterState<'_>, id: Option<&str>, problems: &mut Probl
             let host = &desired.nodes[key].host;
             problems
                 .error(
-                    &["nodes", key.as_str(), "host"],
+                    NodeConfig::path(key.as_str(), NodeConfig::HOST),
                     format!(
                         "Leftovers of a deleted cluster {} are on {host}",
                         desired.name
@@ -292,7 +295,7 @@ fn check_exists(state: &ClusterState<'_>, id: Option<&str>, problems: &mut Probl
     }
     problems
         .error(
-            &["name"],
+            Common::NAME,
             format!(
                 "Cluster {} already exists on {}",
                 desired.name,
@@ -329,7 +332,7 @@ fn check_unmanaged_files(
         {
             problems
                 .error(
-                    &["nodes", key.as_str(), "host"],
+                    NodeConfig::path(key.as_str(), NodeConfig::HOST),
                     format!("{path} on {} is not a directory", node.host),
                     "The provider does not follow a symbolic link here, because its target can \
                  change. Nothing was changed.",
@@ -353,7 +356,7 @@ fn check_unmanaged_files(
         let found = host.files.get(&path);
         if found.is_some_and(|file| file.owner.is_empty() && holds_something(file)) {
             problems.error(
-                &["name"],
+                Common::NAME,
                 format!("{path} on {} is not managed by this provider", node.host),
                 if host.units.contains_key(&names::unit(&desired.name, key)) {
                     format!(
@@ -374,7 +377,7 @@ fn check_unmanaged_files(
     }
     let written = files(desired, key, node, InitialState::New);
     let is_written = |path: &str| written.iter().any(|file| file.path == path);
-    unmanaged::check_units(&node.host, host, is_written, &["name"], problems);
+    unmanaged::check_units(&node.host, host, is_written, &Common::NAME.into(), problems);
 }
 
 #[cfg(test)]

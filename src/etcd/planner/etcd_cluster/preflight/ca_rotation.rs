@@ -7,7 +7,7 @@ use crate::{
     etcd_cluster::{
         change::{Desired, ca_rotation::BOTH},
         phases::transitions::rotate_ca::{configurations, requires_restart, trusted},
-        spec::trust::Trust,
+        spec::{config::Config, trust::Trust},
         state::{cluster::ClusterState, root_certificate::peer_roots, voters::tolerance},
     },
     name::NodeKey,
@@ -45,7 +45,7 @@ pub(crate) fn check_roots(state: &ClusterState<'_>, problems: &mut Problems) {
     if path.is_some() && (desired.trust != Trust::Issuer || desired.change.was_kept) {
         problems
             .error(
-                &["trusted_roots"],
+                Config::TRUSTED_ROOTS,
                 "trusted_roots cannot be set during a takeover",
                 "The members still use the certificates of the previous tool. Nothing was \
              changed.",
@@ -64,7 +64,7 @@ pub(crate) fn check_roots(state: &ClusterState<'_>, problems: &mut Problems) {
     if path.is_some() && (desired.change.has_new_roots || observed_nodes.any(is_behind)) {
         problems
             .error(
-                &["trusted_roots"],
+                Config::TRUSTED_ROOTS,
                 "trusted_roots and the CA cannot change in one apply",
                 format!(
                     "Some members of {} have not loaded these trusted_roots yet. Nothing was \
@@ -104,7 +104,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     } else {
         "bring the unavailable members back, or move their nodes to other hosts,"
     };
-    problems.warning(&["issuer"], format!(
+    problems.warning(Config::ISSUER, format!(
             "Cluster {} will be unavailable for a few seconds at each restart",
             desired.name
         ), format!("{} of {members} members are available, and quorum requires {}. Each restarts up to \
@@ -113,7 +113,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
 }
 
 fn warn_of_full_restart(desired: &Desired, former: &str, problems: &mut Problems) {
-    problems.warning(&["issuer"], format!("Cluster {} will be unavailable while all members restart", desired.name), format!("Too few members have usable certificates to form a quorum after a restart, so they cannot restart one at a time. \
+    problems.warning(Config::ISSUER, format!("Cluster {} will be unavailable while all members restart", desired.name), format!("Too few members have usable certificates to form a quorum after a restart, so they cannot restart one at a time. \
              The apply gives all of them certificates from {}, and restarts them together. No acknowledged write is \
              lost.", desired.issuer.name)).hint(format!("If {former} can still issue certificates, apply with it as the issuer first. That repairs the \
              certificates and avoids the outage."));

@@ -4,7 +4,7 @@ use formats::role::Role;
 use model::Problems;
 
 use crate::{
-    etcd_cluster::{change::Desired, render::certificate::subject},
+    etcd_cluster::{change::Desired, render::certificate::subject, spec::config::Config},
     pki::certificate::Certificate,
 };
 
@@ -17,7 +17,7 @@ pub(super) fn check(desired: &Desired, authorities: &[Certificate], problems: &m
         let names: Vec<String> = subjects
             .flat_map(|subject| [subject.dns_names, subject.ip_addresses].concat())
             .collect();
-        authority.check_names("issuer", &names, problems);
+        authority.check_names(Config::ISSUER, &names, problems);
     }
 }
 

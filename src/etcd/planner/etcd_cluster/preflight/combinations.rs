@@ -2,10 +2,14 @@
 
 use model::Problems;
 
-use crate::etcd_cluster::{
-    change::Desired,
-    preflight::{membership, readdress},
-    takeover,
+use crate::{
+    config::{common::Common, node::NODES},
+    etcd_cluster::{
+        change::Desired,
+        preflight::{membership, readdress},
+        spec::config::Config,
+        takeover,
+    },
 };
 
 /// Compares the prior configuration with the new one and reports unsupported changes.
@@ -13,7 +17,7 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
     if prior.name != desired.name {
         problems
             .error(
-                &["name"],
+                Common::NAME,
                 "The name cannot change",
                 format!(
                     "The name is part of every unit, path and certificate of cluster {}.",
@@ -27,7 +31,7 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
             ));
     }
     if prior.certificate_domain != desired.certificate_domain {
-        problems.error(&["certificate_domain"], "certificate_domain cannot change", "It is part of the name that members require of each other and of every client. Nothing was changed.").hint("Restore \
+        problems.error(Config::CERTIFICATE_DOMAIN, "certificate_domain cannot change", "It is part of the name that members require of each other and of every client. Nothing was changed.").hint("Restore \
              the previous value, or create a second cluster and migrate the data.");
     }
     for (attribute, path) in prior.directories.other_than(&desired.directories) {
@@ -54,12 +58,15 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
 fn check_ca_rotation(prior: &Desired, desired: &Desired, problems: &mut Problems) {
     let (old, new) = (&prior.issuer.name, &desired.issuer.name);
     let others = [
-        ("version", prior.version != desired.version),
-        ("nodes", prior.nodes != desired.nodes),
-        ("client_port", prior.client_port != desired.client_port),
-        ("peer_port", prior.peer_port != desired.peer_port),
-        ("user", prior.user != desired.user),
-        ("restore", desired.has_new_restore()),
+        (Config::VERSION, prior.version != desired.version),
+        (NODES, prior.nodes != desired.nodes),
+        (
+            Config::CLIENT_PORT,
+            prior.client_port != desired.client_port,
+        ),
+        (Config::PEER_PORT, prior.peer_port != desired.peer_port),
+        (Config::USER, prior.user != desired.user),
+        (Config::RESTORE, desired.has_new_restore()),
     ];
     let hint = format!(
         "Apply the CA rotation from {old} to {new} on its own, then apply this change. Nothing \
@@ -71,7 +78,7 @@ fn check_ca_rotation(prior: &Desired, desired: &Desired, problems: &mut Problems
     }
     problems
         .warning(
-            &["issuer"],
+            Config::ISSUER,
             format!(
                 "Cluster {} will rotate its CA from {old} to {new}",
                 prior.name

@@ -3,8 +3,10 @@
 use model::Problems;
 
 use crate::{
+    config::node::NODES,
     etcd_cluster::{
-        change::Desired, phases::move_data::MIN_MEMBERS_TO_MOVE, state::cluster::ClusterState,
+        change::Desired, phases::move_data::MIN_MEMBERS_TO_MOVE, spec::config::Config,
+        state::cluster::ClusterState,
     },
     host::disk_space,
     observation::facts::FileKind,
@@ -22,13 +24,13 @@ pub(crate) fn refuse(
     }
     if desired.nodes.len() < MIN_MEMBERS_TO_MOVE {
         let attribute = if before.disks.data == desired.disks.data {
-            "wal_dir"
+            Config::WAL_DIR
         } else {
-            "data_dir"
+            Config::DATA_DIR
         };
         problems
             .error(
-                &[attribute],
+                attribute,
                 format!("Moving data requires at least {MIN_MEMBERS_TO_MOVE} members"),
                 "Each member replicates its data from the others after the move. Nothing was \
              changed.",
@@ -39,11 +41,11 @@ pub(crate) fn refuse(
             );
     }
     let others = [
-        ("version", before.version != desired.version),
-        ("nodes", connection_changed || before.nodes != desired.nodes),
-        ("issuer", before.issuer.name != desired.issuer.name),
-        ("take_over", before.trust != desired.trust),
-        ("restore", desired.has_new_restore()),
+        (Config::VERSION, before.version != desired.version),
+        (NODES, connection_changed || before.nodes != desired.nodes),
+        (Config::ISSUER, before.issuer.name != desired.issuer.name),
+        (Config::TAKE_OVER, before.trust != desired.trust),
+        (Config::RESTORE, desired.has_new_restore()),
     ];
     problems.reject_combined_changes(
         "data_dir or wal_dir",
@@ -68,7 +70,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, problems: &mut Problems) {
         let database = state.member(key).map_or(0, |etcd| etcd.database_size_bytes);
         for ((attribute, path), bytes) in desired.disks.by_attribute().zip([database, 0]) {
             let needs = [(path, disk_space::DATA.1.saturating_add(bytes))];
-            disk_space::check(&node.host, host, &needs, &[attribute.as_str()], problems);
+            disk_space::check(&node.host, host, &needs, &attribute.into(), problems);
         }
         for (attribute, path) in desired.disks.ancestors() {
             let Some(found) = host.files.get(path) else {

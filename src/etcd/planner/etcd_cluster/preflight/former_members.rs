@@ -4,6 +4,7 @@ use formats::role::Role;
 use model::Problems;
 
 use crate::{
+    config::node::NODES,
     etcd_cluster::{
         change::Desired,
         spec::access::{Access, Caller},
@@ -47,7 +48,7 @@ pub(super) fn warn(before: &Desired, state: &ClusterState<'_>, problems: &mut Pr
         Access::Root => ("root", ""),
         Access::User | Access::Rejected => ("a client", ""),
     };
-    problems.warning(&["nodes"], format!("Cluster {}: the certificates of a removed member stay valid", desired.name), format!("{} The apply deletes the keys and renewal timers on a reachable host. Any other copy has access as {rights}, \
+    problems.warning(NODES, format!("Cluster {}: the certificates of a removed member stay valid", desired.name), format!("{} The apply deletes the keys and renewal timers on a reachable host. Any other copy has access as {rights}, \
              cannot be revoked, and can be renewed until the CA is rotated.", removed.join(" "))).hint(format!("Erase the disks of an unreachable host. If \
              the keys may be in other hands, rotate the CA{also}."));
 }

@@ -9,7 +9,7 @@ use formats::{quorum::Quorum, role::Role};
 use model::Problems;
 
 use crate::{
-    config::address,
+    config::{address, common::Common},
     etcd_cluster::{
         change::Desired,
         state::{
@@ -108,7 +108,7 @@ pub(crate) fn check_leftovers(
     if let Some((why, remedy)) = risk {
         problems
             .error(
-                &["name"],
+                Common::NAME,
                 format!("An earlier creation of cluster {name} may hold data"),
                 format!("{context}. They cannot be removed safely: {why}. Nothing was changed."),
             )
@@ -119,7 +119,7 @@ pub(crate) fn check_leftovers(
         return;
     }
     problems.warning(
-        &["name"],
+        Common::NAME,
         format!("Leftovers of an earlier creation of cluster {name} will be removed first"),
         format!(
             "{context}. That cluster never had quorum. Its units will be stopped, its files \

@@ -3,7 +3,10 @@
 
 use model::Problems;
 
-use crate::{config::address, etcd_cluster::state::cluster::ClusterState};
+use crate::{
+    config::{address, node::NodeConfig},
+    etcd_cluster::state::cluster::ClusterState,
+};
 
 /// Warns if clients on a member's host cannot reach it by its advertised name.
 pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
@@ -18,7 +21,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
         };
         problems
             .warning(
-                &["nodes", key.as_str(), "advertise"],
+                NodeConfig::path(key.as_str(), NodeConfig::ADVERTISE),
                 format!("{name} resolves to {mapped} on {}", node.host),
                 format!(
                     "The host's /etc/hosts maps the name to an address that the member does not \

@@ -3,7 +3,7 @@
 use formats::quorum::Quorum;
 use model::Problems;
 
-use crate::{etcd_cluster::state::cluster::ClusterState, name::NodeKey};
+use crate::{config::node::NODES, etcd_cluster::state::cluster::ClusterState, name::NodeKey};
 
 impl ClusterState<'_> {
     /// The number of hosts that it can lose, if it would not survive the additional loss of these hosts.
@@ -39,7 +39,7 @@ pub(crate) fn check(state: &ClusterState<'_>, nodes: &[String]) -> Problems {
          nodes, with the IDs of the new machines, and apply. Destroy the old machines last.";
     problems
         .error(
-            &["nodes"],
+            NODES,
             format!(
                 "Cluster {} could lose its data in this run",
                 state.desired.name

@@ -4,10 +4,14 @@ use formats::quorum::Quorum;
 use model::Problems;
 
 use crate::{
-    etcd_cluster::change::{
-        Desired,
-        former::Former,
-        nodes::{forces_new_cluster, former_members, joining, moved, moves},
+    config::node::NODES,
+    etcd_cluster::{
+        change::{
+            Desired,
+            former::Former,
+            nodes::{forces_new_cluster, former_members, joining, moved, moves},
+        },
+        spec::config::Config,
     },
     lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
@@ -21,7 +25,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
     if stays == 0 && moves.len() < 2 {
         problems
             .error(
-                &["nodes"],
+                NODES,
                 "No existing member would remain",
                 "A new member replicates its data from an existing one. Nothing was changed.",
             )
@@ -32,7 +36,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
         && desired.restore_trigger() != before.restore_trigger()
         && !forces_new_cluster(before, desired);
     if let Some(removed) = former.first().filter(|_| is_restored) {
-        problems.error(&["restore"], "Members cannot be removed during a restore", format!("Node \"{}\" would be removed and keep its old data while the others are restored \
+        problems.error(Config::RESTORE, "Members cannot be removed during a restore", format!("Node \"{}\" would be removed and keep its old data while the others are restored \
                  from the backup. Nothing was changed.", removed.key)).hint("Restore first with nodes unchanged, \
                  and list the nodes whose hosts are lost in gone_nodes.");
     }
@@ -41,7 +45,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
     let is_named = |key: &NodeKey| desired.nodes[key].machine.is_some();
     let are_there = moves.len() == replaced && moves.iter().all(is_named);
     if replaced > tolerance.max(1) && !are_there && !forces_new_cluster(before, desired) {
-        problems.error(&["nodes"], format!("{replaced} members would be replaced at once"), format!("A cluster of {} members tolerates the loss of {tolerance}, and this apply might \
+        problems.error(NODES, format!("{replaced} members would be replaced at once"), format!("A cluster of {} members tolerates the loss of {tolerance}, and this apply might \
                  destroy the old machines. Nothing was changed.", before.nodes.len())).hint("Replace one member per \
                  apply. Alternatively, if the old machines keep running until a later apply, set \
                  machine in these nodes to the IDs of the new machines. The members then move one \
@@ -49,7 +53,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
     }
     let only_moved = moved(before, desired, &moves);
     if moves.len() > 1 && only_moved.is_other(desired) && !forces_new_cluster(before, desired) {
-        problems.error(&["nodes"], "Moving several members requires a separate apply", format!("{} members would move to other machines, and the configuration has other changes \
+        problems.error(NODES, "Moving several members requires a separate apply", format!("{} members would move to other machines, and the configuration has other changes \
                  too. Nothing was changed.", moves.len())).hint("Apply the moves and the other changes \
                  separately.");
     }
@@ -59,7 +63,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
             was.address == node.address || was.host == node.host
         };
         if let Some(former) = former.iter().find(on_its_host) {
-            problems.error(&["nodes", key.as_str()], format!("Node \"{}\" cannot be renamed", former.key), format!("The node key is a permanent part of unit names and paths on {}. Nothing was \
+            problems.error(NODES.key(key.as_str()), format!("Node \"{}\" cannot be renamed", former.key), format!("The node key is a permanent part of unit names and paths on {}. Nothing was \
                      changed.", node.host)).hint(format!("Change the key back to \"{}\".", former.key));
         }
     }

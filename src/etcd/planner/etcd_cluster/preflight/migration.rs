@@ -1,14 +1,19 @@
 //! Checks and warnings for a migration by joining.
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
-use crate::etcd_cluster::{
-    change::Desired,
-    names,
-    state::{
-        cluster::ClusterState,
-        old_cluster::{
-            attribute_in_home, has_joined, join_obstacle, may_have_old_members, may_mix_versions,
+use crate::{
+    config::node::NODES,
+    etcd_cluster::{
+        change::Desired,
+        names,
+        spec::config::Config,
+        state::{
+            cluster::ClusterState,
+            old_cluster::{
+                attribute_in_home, has_joined, join_obstacle, may_have_old_members,
+                may_mix_versions,
+            },
         },
     },
 };
@@ -26,7 +31,7 @@ pub(crate) fn check_creation(state: &ClusterState<'_>, problems: &mut Problems) 
         return;
     }
     if desired.migration.are_clients_moved {
-        problems.error(&["clients_moved"], "clients_moved cannot be set before the members have joined", "Clients cannot use the new members yet. Nothing was changed.").hint("Apply without \
+        problems.error(Config::CLIENTS_MOVED, "clients_moved cannot be set before the members have joined", "Clients cannot use the new members yet. Nothing was changed.").hint("Apply without \
              clients_moved, move the clients, and then set it. If the old cluster no longer exists, \
              also remove join_endpoints.");
     }
@@ -34,7 +39,7 @@ pub(crate) fn check_creation(state: &ClusterState<'_>, problems: &mut Problems) 
     if desired.migration.is_plaintext() && !desired.has_gateway {
         problems
             .warning(
-                &["http_gateway"],
+                Config::HTTP_GATEWAY,
                 "The new members will not serve the HTTP gateway",
                 "etcd serves it by default, and clients such as Patroni and APISIX need it.",
             )
@@ -49,14 +54,14 @@ pub(crate) fn check_creation(state: &ClusterState<'_>, problems: &mut Problems) 
         && let Some(why) = join_obstacle(state)
     {
         problems.error(
-            &["join_endpoints"],
+            Config::JOIN_ENDPOINTS,
             "The old cluster cannot be joined",
             format!("Nothing was changed: {why}."),
         );
     }
     problems
         .warning(
-            &["join_endpoints"],
+            Config::JOIN_ENDPOINTS,
             format!("Cluster {} will join a running cluster", desired.name),
             "The new members count toward its quorum, so keep all old members running until an \
              apply has removed them. Once a new member is the leader, this configuration's \
@@ -73,7 +78,7 @@ pub(crate) fn check_creation(state: &ClusterState<'_>, problems: &mut Problems) 
 /// The helper withholds these requests, but cannot stop other clients from sending them.
 fn warn_of_mixed_versions(state: &ClusterState<'_>, problems: &mut Problems) {
     if may_mix_versions(state) {
-        problems.warning(&["join_endpoints"], format!("Cluster {}: some requests harm old members that run etcd 3.4", state.desired.name), "Sent to a new member, `etcdctl auth status` crashes every member older than 3.4.31, and the cluster loses \
+        problems.warning(Config::JOIN_ENDPOINTS, format!("Cluster {}: some requests harm old members that run etcd 3.4", state.desired.name), "Sent to a new member, `etcdctl auth status` crashes every member older than 3.4.31, and the cluster loses \
              quorum. A password that is set through a new member is empty on all 3.4 members.").hint("While an old member \
              runs 3.4, do not use `etcdctl auth` or `etcdctl user`, or clients that send those requests.");
     }
@@ -90,7 +95,7 @@ fn check_directories(state: &ClusterState<'_>, problems: &mut Problems) {
             continue;
         };
         if let Some(attribute) = attribute_in_home(state.desired) {
-            problems.error(&[attribute], format!("{} on {} holds another member's data", names::HOME, node.host), format!("{path} exists. Cleaning up that member, for example with `kubeadm reset`, would \
+            problems.error(attribute, format!("{} on {} holds another member's data", names::HOME, node.host), format!("{path} exists. Cleaning up that member, for example with `kubeadm reset`, would \
                      also delete the data of the new one. Nothing was changed.")).hint(format!("Set {attribute} \
                      to a directory outside it, such as \"/var/lib/etcd-members\"."));
         }
@@ -101,31 +106,30 @@ fn check_directories(state: &ClusterState<'_>, problems: &mut Problems) {
 pub(crate) fn check_change(before: &Desired, desired: &Desired, problems: &mut Problems) {
     check_plaintext_port(Some(before), desired, problems);
     let (was, now) = (&before.migration, &desired.migration);
-    let mut refuse = |attribute: &str, summary: &str, hint: &str| {
+    let mut refuse = |attribute: AttributeName, summary: &str, hint: &str| {
         let detail = "Nothing was changed.";
-        let hint = hint;
-        problems.error(&[attribute], summary, detail).hint(hint);
+        problems.error(attribute, summary, detail).hint(hint);
     };
     match (was.joins(), now.joins()) {
         (false, true) => refuse(
-            "join_endpoints",
+            Config::JOIN_ENDPOINTS,
             "An existing cluster cannot join another",
             "Remove join_endpoints, and use it in a new etcd_cluster.",
         ),
         (true, false) if !was.are_clients_moved => refuse(
-            "join_endpoints",
+            Config::JOIN_ENDPOINTS,
             "The migration is not finished",
             "Keep join_endpoints, set clients_moved = true and apply. To roll back instead, destroy \
              this resource.",
         ),
         (_, false) => {}
         (true, true) if was.are_clients_moved && !now.are_clients_moved => refuse(
-            "clients_moved",
+            Config::CLIENTS_MOVED,
             "The old members have been removed",
             "Set clients_moved = true again, or remove join_endpoints too.",
         ),
         (true, true) if was.is_plaintext() != now.is_plaintext() => refuse(
-            "join_endpoints",
+            Config::JOIN_ENDPOINTS,
             "The scheme of join_endpoints cannot change",
             "Restore the previous URLs.",
         ),
@@ -140,7 +144,7 @@ pub(crate) fn check_confirmation(state: &ClusterState<'_>, problems: &mut Proble
     if state.desired.change.is_cutover && state.members().is_some() && !has_joined(state) {
         problems
             .error(
-                &["clients_moved"],
+                Config::CLIENTS_MOVED,
                 "clients_moved cannot be set before the members have joined",
                 "Not all nodes are voters in the member list. Nothing was changed.",
             )
@@ -158,19 +162,22 @@ fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Pro
         (before.client_port, before.peer_port) != (desired.client_port, desired.peer_port);
     let is_readdressed = !change.former_places.is_empty() && !has_other_ports;
     let changed = [
-        ("nodes", changes_members || is_readdressed),
-        ("client_port", before.client_port != desired.client_port),
-        ("peer_port", before.peer_port != desired.peer_port),
-        ("version", before.version != desired.version),
-        ("issuer", before.issuer.name != desired.issuer.name),
-        ("data_dir", before.disks.data != desired.disks.data),
-        ("wal_dir", before.disks.wal != desired.disks.wal),
-        ("restore", before.restore != desired.restore),
+        (NODES, changes_members || is_readdressed),
+        (
+            Config::CLIENT_PORT,
+            before.client_port != desired.client_port,
+        ),
+        (Config::PEER_PORT, before.peer_port != desired.peer_port),
+        (Config::VERSION, before.version != desired.version),
+        (Config::ISSUER, before.issuer.name != desired.issuer.name),
+        (Config::DATA_DIR, before.disks.data != desired.disks.data),
+        (Config::WAL_DIR, before.disks.wal != desired.disks.wal),
+        (Config::RESTORE, before.restore != desired.restore),
     ];
     for (attribute, _) in changed.into_iter().filter(|(_, is_changed)| *is_changed) {
         problems
             .error(
-                &[attribute],
+                attribute,
                 format!("{attribute} cannot change while the old members remain"),
                 "Nothing was changed.",
             )
@@ -183,10 +190,13 @@ fn check_while_migrating(before: &Desired, desired: &Desired, problems: &mut Pro
     problems.reject_combined_changes(
         "clients_moved",
         "Apply the two changes separately, clients_moved last. Nothing was changed.",
-        [("join_endpoints", change.is_cutover && has_other_endpoints)],
+        [(
+            Config::JOIN_ENDPOINTS,
+            change.is_cutover && has_other_endpoints,
+        )],
     );
     if change.is_cutover {
-        problems.warning(&["clients_moved"], format!("The old members of cluster {} will be removed", desired.name), "They stop serving clients, and the migration cannot be rolled back after the first \
+        problems.warning(Config::CLIENTS_MOVED, format!("The old members of cluster {} will be removed", desired.name), "They stop serving clients, and the migration cannot be rolled back after the first \
                  removal.").hint(format!("Before you apply, make sure that all clients use these endpoints:\n  {}", desired.endpoints_for_old_clients().join(",")));
     }
 }
@@ -196,13 +206,13 @@ fn check_plaintext_port(before: Option<&Desired>, desired: &Desired, problems: &
     let was = before.and_then(|before| before.migration.plaintext_client_port);
     let now = desired.migration.plaintext_client_port;
     if now.is_some() && now != was && !desired.migration.is_plaintext() {
-        problems.error(&["plaintext_client_port"], "plaintext_client_port needs join_endpoints without TLS", "It can be opened or changed only while a cluster without TLS is migrated. Nothing was \
+        problems.error(Config::PLAINTEXT_CLIENT_PORT, "plaintext_client_port needs join_endpoints without TLS", "It can be opened or changed only while a cluster without TLS is migrated. Nothing was \
              changed.").hint("Remove the attribute, or restore its previous value.");
     }
     if let Some(port) = was.filter(|_| now != was) {
         problems
             .warning(
-                &["plaintext_client_port"],
+                Config::PLAINTEXT_CLIENT_PORT,
                 format!("Port {port} of cluster {} will close", desired.name),
                 "Each member stops serving it when it restarts.",
             )
@@ -220,38 +230,47 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     let (what, migration) = (format!("Cluster {}", desired.name), &desired.migration);
     if desired.is_migrating() {
         let has_joined = has_joined(state);
-        let detail = if !has_joined {
-            "Not all nodes are known to be voters.\nHint: Do not move clients yet. Apply to finish the \
+        let (detail, hint) = if !has_joined {
+            (
+                "Not all nodes are known to be voters.",
+                "Do not move clients yet. Apply to finish the \
              joins, or destroy this resource to roll back."
-                .to_owned()
+                    .to_owned(),
+            )
         } else if may_have_old_members(state) {
-            format!(
-                "The old members remain, and count toward the quorum.\nHint: An apply with \
-                 clients_moved = true removes them. Before that apply, all clients must use these \
+            (
+                "The old members remain, and count toward the quorum.",
+                format!(
+                    "An apply with clients_moved = true removes them. Before that apply, all clients must use these \
                  endpoints:\n  {}",
-                desired.endpoints_for_old_clients().join(",")
+                    desired.endpoints_for_old_clients().join(",")
+                ),
             )
         } else {
-            "No old member is left.\nHint: An apply with clients_moved = true completes this stage."
-                .to_owned()
+            (
+                "No old member is left.",
+                "An apply with clients_moved = true completes this stage.".to_owned(),
+            )
         };
-        let stage = if has_joined {
+        let progress = if has_joined {
             "is in progress"
         } else {
             "waits for nodes to join"
         };
-        let summary = format!("{what}: the migration {stage}");
-        problems.warning(&["join_endpoints"], summary, detail);
+        let summary = format!("{what}: the migration {progress}");
+        problems
+            .warning(Config::JOIN_ENDPOINTS, summary, detail)
+            .hint(hint);
         warn_of_mixed_versions(state, problems);
     } else if migration.is_plaintext() {
         problems.warning(
-            &["join_endpoints"],
+            Config::JOIN_ENDPOINTS,
             format!("{what}: peer traffic is not encrypted"),
             "Hint: An apply without join_endpoints and clients_moved switches the peers to TLS.",
         );
     }
     if let Some(port) = migration.plaintext_client_port {
-        problems.warning(&["plaintext_client_port"], format!("{what} serves clients without TLS on port {port}"), "That port requires no certificate. While it is open, the HTTP gateway of a restarting \
+        problems.warning(Config::PLAINTEXT_CLIENT_PORT, format!("{what} serves clients without TLS on port {port}"), "That port requires no certificate. While it is open, the HTTP gateway of a restarting \
              member can return errors for several seconds, so pause Patroni during restarts.").hint("An apply without plaintext_client_port closes the port. Before that apply, all clients must use \
              `endpoints`.");
     }

@@ -27,9 +27,11 @@ pub(crate) mod unsupported;
 pub(crate) mod user;
 pub(crate) mod warnings;
 
-use model::{Problem, Problems};
+use model::{Path, Problem, Problems};
 
 use crate::{
+    backup::RestoreConfig,
+    config::common::Common,
     etcd_cluster::{
         change::{
             Desired,
@@ -48,6 +50,7 @@ use crate::{
             unsupported::{check_settings, check_token_files},
             user::check_user,
         },
+        spec::config::Config,
         state::{
             cluster::ClusterState, machines::check_machines, quota::check_quota,
             root_certificate::reissued,
@@ -60,6 +63,7 @@ use crate::{
     },
     name::NodeKey,
     observation::observed::Observed,
+    options::attribute_of,
 };
 
 /// The input of every decision about a cluster.
@@ -74,8 +78,10 @@ fn with_answers<'a>(view: &'a View, answers: &Observed) -> ClusterState<'a> {
 
 /// Runs the checks of a stage and returns their errors and warnings.
 pub(crate) fn check(stage: Stage, view: &View) -> Problems {
-    let state = &ClusterState::new(&view.desired, &view.observed);
-    check::run_with(CHECKS, stage, |find, problems| find(view, state, problems))
+    let cluster = &ClusterState::new(&view.desired, &view.observed);
+    check::run_with(CHECKS, stage, |find, problems| {
+        find(view, cluster, problems)
+    })
 }
 
 type Find = fn(&View, &ClusterState<'_>, &mut Problems);
@@ -135,7 +141,7 @@ const CHECKS: &[Row<Find>] = &[
                      {previous} to keep the previous one."
                 );
                 problems.warning(
-                    &["quota_backend_bytes"],
+                    attribute_of("quota-backend-bytes"),
                     "The backed-up cluster had a larger quota",
                     detail,
                 );
@@ -147,7 +153,7 @@ const CHECKS: &[Row<Find>] = &[
                 } = refusal;
                 problems
                     .error(
-                        &["restore", "from"],
+                        Config::RESTORE.member(RestoreConfig::FROM),
                         "The backup cannot be restored",
                         format!("The restore is refused because {why}. Nothing was changed."),
                     )
@@ -228,7 +234,7 @@ const CHECKS: &[Row<Find>] = &[
         check_registration(view, state, &mut refusal);
         if refusal.has_errors() {
             problems.warning(
-                &["name"],
+                Common::NAME,
                 format!(
                     "The CA {} already serves a cluster named {}",
                     view.desired.issuer.name, view.desired.name
@@ -240,7 +246,7 @@ const CHECKS: &[Row<Find>] = &[
     }),
     row(&[Stage::Creation], check_registration),
     row(CREATIONS, |view, _, problems| {
-        on_hosts::warn_resumed(view, problems)
+        on_hosts::warn_resumed(view, problems);
     }),
     row(CREATIONS, |view, state, problems| {
         let left = leftovers::leftovers(state);
@@ -278,8 +284,8 @@ const CHECKS: &[Row<Find>] = &[
     // Not an error at plan time, because a destroy plans first.
     row(&[Stage::Change], |view, _, problems| {
         let before = view.before.as_ref();
-        if let Some((summary, detail)) = before.and_then(|before| reissued(before, &view.desired)) {
-            problems.error(&["issuer"], summary, detail);
+        if let Some(problem) = before.and_then(|before| reissued(before, &view.desired)) {
+            problems.push(problem);
         }
     }),
     row(&[Stage::PlanChange], |view, state, problems| {
@@ -289,7 +295,7 @@ const CHECKS: &[Row<Find>] = &[
     }),
     row(&[Stage::Change], |_, state, problems| {
         if is_ahead(state) {
-            problems.error(&["issuer"], "The cluster has an unfinished CA rotation", "Some members already trust only the new CA, and would reject certificates from \
+            problems.error(Config::ISSUER, "The cluster has an unfinished CA rotation", "Some members already trust only the new CA, and would reject certificates from \
                  the configured one. Nothing was changed.").hint("Set issuer to the new CA again \
                  and apply to finish the rotation. Then change it back. If a finished rotation has \
                  skipped those members instead, recover the unreachable hosts and apply again.");
@@ -373,7 +379,7 @@ fn report_lost_ledger(desired: &Desired, key: &NodeKey, problems: &mut Problems)
 fn report_unmanaged_data(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
     let (host, paths) = (&desired.nodes[key].host, desired.paths(key));
     let (data, command) = (&paths.data, paths.move_aside_command());
-    problems.error(&[], format!(
+    problems.error(Path::NONE, format!(
             "Cluster {}: unmanaged data in {data} on {host}",
             desired.name
         ), format!("{host} has no other files of the cluster, which happens when a host is reinstalled \
@@ -403,7 +409,7 @@ fn check_other_cluster(state: &ClusterState<'_>, problems: &mut Problems) {
     };
     problems
         .error(
-            &[],
+            Path::NONE,
             format!("Another cluster {} is on {host}", desired.name),
             format!(
                 "The cluster on the host has the ID {}, but the one in this state has the ID {}. \

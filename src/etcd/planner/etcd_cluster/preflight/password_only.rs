@@ -5,7 +5,10 @@ use model::{Problem, Problems};
 
 use crate::{
     etcd_cluster::{
-        change::Desired, names, spec::password_only::ATTRIBUTE, state::cluster::ClusterState,
+        change::Desired,
+        names,
+        spec::{config::Config, password_only::ATTRIBUTE},
+        state::cluster::ClusterState,
     },
     name::NodeKey,
 };
@@ -18,8 +21,8 @@ pub(super) fn check(before: Option<&Desired>, state: &ClusterState<'_>, problems
     {
         // A failed upgrade is rolled back to the previous configuration, which no check would precede.
         let others = [
-            ("version", before.version != desired.version),
-            ("issuer", before.issuer.name != desired.issuer.name),
+            (Config::VERSION, before.version != desired.version),
+            (Config::ISSUER, before.issuer.name != desired.issuer.name),
         ];
         let hint = format!("Change {ATTRIBUTE} in an apply of its own. Nothing was changed.");
         problems.reject_combined_changes(ATTRIBUTE.as_str(), &hint, others);

@@ -8,11 +8,13 @@
 use model::Problems;
 
 use crate::{
+    config::node::{NODES, NodeConfig},
     etcd_cluster::{
         change::{
             Desired,
             nodes::{former_places, joining, staying},
         },
+        spec::config::Config,
         state::{
             cluster::ClusterState,
             peer_urls::has_lost_address,
@@ -43,11 +45,7 @@ pub(crate) fn refuse_other_members(
             .iter()
             .chain(joining(before, desired).nodes.keys())
             .all(is_lost);
-    problems.reject_combined_changes(
-        "ports or addresses",
-        ONE_AT_A_TIME,
-        [("nodes", is_combined)],
-    );
+    problems.reject_combined_changes("ports or addresses", ONE_AT_A_TIME, [(NODES, is_combined)]);
 }
 
 /// Refuses changes that cannot be combined with new ports or addresses, and warns about new client
@@ -58,8 +56,8 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
     }
     let is_restored = before.restore_trigger() != desired.restore_trigger();
     let others = [
-        ("version", before.version != desired.version),
-        ("restore", is_restored),
+        (Config::VERSION, before.version != desired.version),
+        (Config::RESTORE, is_restored),
     ];
     problems.reject_combined_changes("ports or addresses", ONE_AT_A_TIME, others);
     for (key, _, now) in staying(before, desired) {
@@ -68,7 +66,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
         if let Some((other, _)) = others.find(|(_, other)| before.peer_url(other) == url) {
             problems
                 .error(
-                    &["nodes", key.as_str()],
+                    NODES.key(key.as_str()),
                     format!("{url} is the current peer URL of node \"{other}\""),
                     "Members are updated one at a time, and two members cannot share a peer URL. \
                  Nothing was changed.",
@@ -86,7 +84,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
         let (old, new) = (old.join(","), new.join(","));
         problems
             .warning(
-                &["client_port"],
+                Config::CLIENT_PORT,
                 format!(
                     "The client endpoints of cluster {} will change",
                     desired.name
@@ -111,7 +109,7 @@ pub(crate) fn refuse_duplicates(state: &ClusterState<'_>, problems: &mut Problem
             && former_peer_ports(desired).contains(&port)
             && hosts.any(|host| host.accepted.contains(&port))
         {
-            problems.error(&["nodes", key.as_str(), "host"], format!("The member of node \"{key}\" may still run at its previous address"), format!("{port} accepts connections, so {} may be a clone of its machine. Nothing was changed.", desired.nodes[key].host)).hint("Stop what \
+            problems.error(NodeConfig::path(key.as_str(), NodeConfig::HOST), format!("The member of node \"{key}\" may still run at its previous address"), format!("{port} accepts connections, so {} may be a clone of its machine. Nothing was changed.", desired.nodes[key].host)).hint("Stop what \
                      listens there, or replace the member by giving the node an empty machine.");
         }
     }
@@ -136,7 +134,7 @@ fn connectivity_problem(state: &ClusterState<'_>) -> Option<String> {
 /// Only warns at plan time, because the same apply may still open the firewall.
 pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     if let Some(why) = connectivity_problem(state) {
-        problems.warning(&["peer_port"], "Members will not reach each other", why);
+        problems.warning(Config::PEER_PORT, "Members will not reach each other", why);
     }
 }
 
@@ -144,7 +142,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
 pub(crate) fn refuse(state: &ClusterState<'_>, problems: &mut Problems) {
     if let Some(why) = connectivity_problem(state) {
         problems.error(
-            &["peer_port"],
+            Config::PEER_PORT,
             "Members would not reach each other",
             format!("Nothing was changed: {why}"),
         );

@@ -1,8 +1,12 @@
 //! Checks of the steps that a change would take, so that the plan reports what the apply would run into.
 
-use crate::{etcd_cluster::state::cluster::ClusterState, observation::facts::EtcdFact};
+use crate::{
+    config::node::NODES,
+    etcd_cluster::{spec::config::Config, state::cluster::ClusterState},
+    observation::facts::EtcdFact,
+};
 use formats::quorum::Quorum;
-use model::{Problems, Severity};
+use model::{Path, Problems, Severity};
 use semver::Version;
 
 use crate::{
@@ -76,7 +80,7 @@ fn warn_force_new_cluster(desired: &Desired, plan: &Plan, problems: &mut Problem
         && is_affected
         && plan.steps.iter().any(forces)
     {
-        problems.warning(&["version"], format!("Recovery from quorum loss can fail with etcd {runs}"), "In this release, force-new-cluster can leave old members or learners in the member list, which prevents \
+        problems.warning(Config::VERSION, format!("Recovery from quorum loss can fail with etcd {runs}"), "In this release, force-new-cluster can leave old members or learners in the member list, which prevents \
                  quorum or keeps the other nodes from joining.").hint(format!("Set version = \"{}\" in the same apply.", line.newest_version()));
     }
 }
@@ -94,7 +98,7 @@ fn check_root_role(
     if let Some(action) = needs_root_role(preview, state, plan) {
         problems
             .error(
-                &[],
+                Path::NONE,
                 format!(
                     "Cluster {}: this change needs the etcd role root",
                     preview.desired.name
@@ -195,7 +199,7 @@ fn check_joins(state: &ClusterState<'_>, plan: &Plan, problems: &mut Problems) {
         );
         let reasons = voters.unhealthy().map(|key| why_not_healthy(state, key));
         let facts: Vec<String> = std::iter::once(rule).chain(reasons).collect();
-        problems.error(&["nodes", node.as_str()], format!(
+        problems.error(NODES.key(node.as_str()), format!(
                 "Cluster {}: too many members are down to add {}",
                 state.desired.name,
                 state.desired.label(node)
@@ -223,7 +227,7 @@ fn warn_no_tolerance(
     let is_exposed = outages.any(|(node, left)| left == Some(0) && state.is_healthy(node));
     if is_exposed && tolerance(desired) > Some(0) {
         let current = view.before.as_ref().unwrap_or(desired);
-        problems.warning(&["nodes"], format!(
+        problems.warning(NODES, format!(
                 "Cluster {} is degraded and tolerates no further failure during this change",
                 desired.name
             ), format!("{}. The apply stops one healthy member at a time. If another member fails meanwhile, the cluster loses \

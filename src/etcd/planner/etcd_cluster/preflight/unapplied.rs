@@ -4,6 +4,7 @@ use formats::role::Role;
 use model::Problems;
 
 use crate::{
+    config::node::NODES,
     etcd_cluster::{
         blocker::sentences,
         change::Desired,
@@ -47,7 +48,7 @@ pub(crate) fn check_any_host_observed(state: &ClusterState<'_>, problems: &mut P
     if state.observed_nodes().next().is_none() || state.hosts().next().is_some() {
         return;
     }
-    problems.error(&["nodes"], format!("No host of cluster {} could be observed", state.desired.name), format!("{}. The provider cannot determine whether changes are needed. Nothing was \
+    problems.error(NODES, format!("No host of cluster {} could be observed", state.desired.name), format!("{}. The provider cannot determine whether changes are needed. Nothing was \
              changed.", sentences(&unobserved_hosts(state)).join(". "))).hint("Check that the hosts are running and reachable from this machine, \
              and plan again. If this configuration creates or starts them, apply those resources \
              first with -target. If the hosts are permanently lost, see \"All hosts are lost\" in the \

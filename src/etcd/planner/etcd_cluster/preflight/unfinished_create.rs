@@ -3,7 +3,7 @@
 use formats::role::is_scope;
 use model::Problems;
 
-use crate::etcd_cluster::{change::Desired, state::cluster::ClusterState};
+use crate::etcd_cluster::{change::Desired, spec::config::Config, state::cluster::ClusterState};
 
 /// Refuses to resume creation `id` with a different version or issuer, or with a new restore, once a member has started.
 /// Only an update may change a member that has data, because only updates validate the transition.
@@ -29,20 +29,20 @@ pub(crate) fn check_unfinished_create(
     );
     let lacks_backup = manifest.origin.is_none() && state.restore_marks().is_empty();
     if desired.restore.is_some() && lacks_backup {
-        problems.error(&["restore"], &summary, format!("The member on {label} was started without a backup, but the configuration has \
+        problems.error(Config::RESTORE, &summary, format!("The member on {label} was started without a backup, but the configuration has \
                  restore. Nothing was changed.")).hint("To finish creating the cluster, remove restore \
                  and apply. Then add restore with a trigger, which replaces the data of all members.");
     }
     let version = desired.version.to_string();
     for (attribute, actual, configured, hint) in [
         (
-            "version",
+            Config::VERSION,
             &manifest.version,
             &version,
             format!("set version = \"{}\"", manifest.version),
         ),
         (
-            "issuer",
+            Config::ISSUER,
             &manifest.issuer,
             &desired.issuer.name.to_string(),
             format!("set issuer to the CA {}", manifest.issuer),
@@ -51,7 +51,7 @@ pub(crate) fn check_unfinished_create(
         if actual != configured {
             problems
                 .error(
-                    &[attribute],
+                    attribute,
                     &summary,
                     format!(
                         "The member on {label} was started with {attribute} {actual}, but the \

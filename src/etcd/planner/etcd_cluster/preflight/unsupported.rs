@@ -1,13 +1,18 @@
 //! Settings that are refused for a new cluster. An existing cluster that already has them only gets
 //! a warning, so that upgrading the provider does not break an unchanged configuration.
 
-use model::{Path, Problems, Severity};
+use model::{Problems, Severity};
 use semver::Version;
 
 use crate::{
-    etcd_cluster::{change::Desired, names, spec::trust::Trust, state::cluster::ClusterState},
+    etcd_cluster::{
+        change::Desired,
+        names,
+        spec::{config::Config, trust::Trust},
+        state::cluster::ClusterState,
+    },
     observation::facts::{FileFact, FileKind},
-    options::found::GATEWAY,
+    options::{OptionsConfig, found::GATEWAY},
     release::version,
 };
 
@@ -20,14 +25,15 @@ pub(crate) fn check_settings(before: Option<&Desired>, desired: &Desired, proble
     let leaves_takeover =
         before.is_some_and(|before| before.trust == Trust::Kept) && desired.trust == Trust::Issuer;
     if leaves_takeover && desired.version < FIRST_WITH_HOSTNAME_LIST {
-        problems.error(&["take_over"], format!("Removing take_over requires etcd {FIRST_WITH_HOSTNAME_LIST} or later"), "Without take_over, members are configured with a list in allowed-hostname. etcd 3.5.14 does not start \
+        problems.error(Config::TAKE_OVER, format!("Removing take_over requires etcd {FIRST_WITH_HOSTNAME_LIST} or later"), "Without take_over, members are configured with a list in allowed-hostname. etcd 3.5.14 does not start \
                  with that list, and earlier releases ignore it and accept clients of other clusters. Nothing was \
                  changed.").hint(format!("Keep take_over, set version = \"{}\" and apply. Then remove take_over.", version::default_version()));
     }
     for mut fault in faults(desired).0 {
         // A cluster that is being taken over already runs this version.
-        let is_found =
-            before.is_none() && desired.trust == Trust::Kept && fault.path == "version".into();
+        let is_found = before.is_none()
+            && desired.trust == Trust::Kept
+            && fault.path == Config::VERSION.into();
         fault.severity = if is_found || existing.contains(&fault) {
             Severity::Warning
         } else {
@@ -45,11 +51,11 @@ fn faults(desired: &Desired) -> Problems {
         // The gateway fails only the check of names in certificates, which is off during a takeover.
         faults
             .0
-            .retain(|fault| fault.path != Path::from(&["extra_options", GATEWAY]));
+            .retain(|fault| fault.path != OptionsConfig::EXTRA_OPTIONS.key(GATEWAY));
     }
     if desired.version < FIRST_WITH_HOSTNAME_LIST {
         let newest = version::default_version();
-        faults.error(&["version"], format!("etcd {} accepts clients of other clusters", desired.version), format!("This release ignores allowed-hostname in its configuration file, so a client of \
+        faults.error(Config::VERSION, format!("etcd {} accepts clients of other clusters", desired.version), format!("This release ignores allowed-hostname in its configuration file, so a client of \
                  any cluster under the CA {} can read and write this cluster's data. etcd \
                  {FIRST_WITH_HOSTNAME_LIST} is the first release that enforces the option.", desired.issuer.name)).hint(format!("Set version \
                  = \"{newest}\". Until an existing cluster is upgraded, do not share its CA with \
@@ -76,7 +82,7 @@ pub(crate) fn check_token_files(state: &ClusterState<'_>, problems: &mut Problem
         if !without.is_empty() {
             problems
                 .error(
-                    &["extra_options", "auth-token"],
+                    OptionsConfig::EXTRA_OPTIONS.key("auth-token"),
                     format!("etcd cannot read {path} on {}", without.join(", ")),
                     "Members cannot start without the key files in auth-token. Nothing was \
                      changed.",

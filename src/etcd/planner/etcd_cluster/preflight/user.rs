@@ -3,7 +3,7 @@
 use model::Problems;
 
 use crate::{
-    etcd_cluster::{names, state::cluster::ClusterState},
+    etcd_cluster::{names, spec::config::Config, state::cluster::ClusterState},
     system_user,
 };
 
@@ -20,7 +20,7 @@ pub(crate) fn check_user(state: &ClusterState<'_>, problems: &mut Problems) {
         };
         if account.uid == 0 {
             problems.error(
-                &["user"],
+                Config::USER,
                 format!("{user} is root on {}", node.host),
                 format!(
                     "The user has UID 0. {} Nothing was changed.",
@@ -33,7 +33,7 @@ pub(crate) fn check_user(state: &ClusterState<'_>, problems: &mut Problems) {
         if let Some(other) = other.filter(|_| user != names::GROUP) {
             problems
                 .error(
-                    &["user"],
+                    Config::USER,
                     format!("{other} on {} runs as {user}", node.host),
                     "The two services could read each other's keys and data. Nothing was \
                      changed.",

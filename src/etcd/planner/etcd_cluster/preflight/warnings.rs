@@ -1,12 +1,13 @@
 //! Warnings about conditions that need an operator's attention.
 
 use formats::{quorum::Quorum, role::Role};
-use model::Problems;
+use model::{Path, Problems};
 
 use crate::{
     etcd_cluster::{
         names,
         preflight::{loopback, password_only},
+        spec::config::Config,
         state::{
             cluster::ClusterState,
             interrupted_join::as_added,
@@ -21,6 +22,7 @@ use crate::{
     host::{disk_space, drop_in},
     name::NodeKey,
     observation::facts::UnitFact,
+    options::attribute_of,
     pki::renewal::check_interval_minutes,
 };
 
@@ -47,7 +49,7 @@ pub(crate) fn warnings(state: &ClusterState<'_>, problems: &mut Problems) {
         {
             problems
                 .warning(
-                    &["quota_backend_bytes"],
+                    attribute_of("quota-backend-bytes"),
                     format!(
                         "{what}: the database on {} uses {} of its {} quota",
                         node.host,
@@ -70,7 +72,7 @@ pub(crate) fn warnings(state: &ClusterState<'_>, problems: &mut Problems) {
                 && let Some(drop_ins) = drop_in::overriding(unit, file)
             {
                 let (summary, detail) = drop_in::warning(&what, &name, &node.host, unit, &drop_ins);
-                problems.warning(&[], summary, detail);
+                problems.warning(Path::NONE, summary, detail);
             }
         }
         for (role, stem) in Role::ALL.iter().zip(&renewals) {
@@ -78,7 +80,7 @@ pub(crate) fn warnings(state: &ClusterState<'_>, problems: &mut Problems) {
             if unit.is_some_and(|unit| unit.active_state == "failed") {
                 problems
                     .warning(
-                        &[],
+                        Path::NONE,
                         format!(
                             "{what}: the last renewal of the {role} certificate on {} failed",
                             node.host
@@ -111,12 +113,12 @@ fn unmanaged_members(state: &ClusterState<'_>, what: &str, problems: &mut Proble
                 added.host,
                 names::leave_command(&names::owner(&state.desired.name), &state.desired.id)
             );
-            problems.warning(&[], summary, detail).hint(hint);
+            problems.warning(Path::NONE, summary, detail).hint(hint);
             continue;
         }
         problems
             .warning(
-                &[],
+                Path::NONE,
                 format!(
                     "{what}: {} is in the member list but not in nodes",
                     label(member)
@@ -150,7 +152,7 @@ fn hung(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
             continue;
         }
         let unit = names::unit(&state.desired.name, key);
-        problems.warning(&[], format!("{what}: requests to the member on {} time out", node.host), "The member is still starting, is hung, or its host is overloaded. It does not count as healthy, and \
+        problems.warning(Path::NONE, format!("{what}: requests to the member on {} time out", node.host), "The member is still starting, is hung, or its host is overloaded. It does not count as healthy, and \
                  an apply waits for it.").hint(format!("Check the load and `journalctl -u {unit}` on {}. If the member is \
                  hung, run `systemctl restart {unit}` there.", node.host));
     }
@@ -181,7 +183,7 @@ fn lost_quorum(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
     if Quorum::of(state.desired.nodes.len()).is_met_by(unreachable) {
         problems
             .warning(
-                &[],
+                Path::NONE,
                 format!("{what} may have lost quorum"),
                 format!("No reachable member is healthy: {reasons}."),
             )
@@ -194,7 +196,7 @@ fn lost_quorum(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
     }
     problems
         .warning(
-            &[],
+            Path::NONE,
             format!("{what} has lost quorum"),
             format!("At the time of the refresh, it rejected writes: {reasons}."),
         )
@@ -220,7 +222,7 @@ fn unrenewable(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
     let advice = advice.map_or_else(String::new, |advice| format!(" {advice}"));
     problems
         .warning(
-            &["issuer"],
+            Config::ISSUER,
             format!(
                 "{what}: {} cannot reach the CA {}",
                 nodes.join(", "),
@@ -254,7 +256,7 @@ fn alarms(state: &ClusterState<'_>, what: &str, problems: &mut Problems) {
             _ => "Hint: Run `etcdctl alarm list` for details.",
         };
         problems.warning(
-            &[],
+            Path::NONE,
             format!("{what}: {who} raised the alarm {kind}"),
             detail,
         );

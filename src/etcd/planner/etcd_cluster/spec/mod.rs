@@ -12,7 +12,7 @@ pub(crate) mod migration;
 pub(crate) mod password_only;
 pub(crate) mod restore;
 pub(crate) mod trust;
-mod validation;
+pub(super) mod validation;
 
 use std::collections::BTreeMap;
 

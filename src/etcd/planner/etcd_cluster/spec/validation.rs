@@ -52,7 +52,7 @@ impl Spec {
         }
         let nodes = node::resolve(&config.common.nodes, problems);
         let server_sans = config.server_sans.to_vec();
-        node::check_sans(&[Config::SERVER_SANS.as_str()], &server_sans, problems);
+        node::check_sans(&Config::SERVER_SANS.into(), &server_sans, problems);
         if let Some(name) = &name {
             check_roles(name, config, problems);
         }
@@ -96,7 +96,7 @@ impl Spec {
             .user
             .cloned()
             .unwrap_or_else(|| names::GROUP.to_owned());
-        system_user::check(&user, problems);
+        check_user(&user, problems);
         trusted_roots.check(&issuer, problems);
         if problems.has_errors() {
             return None;
@@ -512,6 +512,27 @@ fn read_adoption(config: &Config, problems: &mut Problems) -> Adoption {
             config.take_over.is_true(),
             problems,
         )
+    }
+}
+
+/// Rejects invalid user names and root.
+pub(crate) fn check_user(user: &str, problems: &mut Problems) {
+    if !system_user::is_name(user) {
+        problems.error(
+            Config::USER,
+            "Invalid user",
+            format!(
+                "\"{user}\" is not a valid system user name. Use 1 to {} lowercase \
+                 letters, digits, hyphens and underscores, starting with a letter.",
+                system_user::LONGEST
+            ),
+        );
+    } else if user == "root" {
+        problems.error(
+            Config::USER,
+            "Members do not run as root",
+            system_user::ROOT_RISK,
+        );
     }
 }
 

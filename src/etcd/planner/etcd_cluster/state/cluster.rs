@@ -51,7 +51,7 @@ pub struct ClusterState<'a> {
 impl<'a> ClusterState<'a> {
     /// Derives the state from an observation.
     pub fn new(desired: &'a Desired, observed: &Observed) -> Self {
-        Self::derive(desired, Arc::new(observed.clone()))
+        Self::derive(desired, &Arc::new(observed.clone()))
     }
 
     /// The same facts, for another configuration.
@@ -62,11 +62,11 @@ impl<'a> ClusterState<'a> {
         if std::ptr::eq(desired, self.desired) {
             return self.clone();
         }
-        ClusterState::derive(desired, Arc::clone(&self.observed))
+        ClusterState::derive(desired, &self.observed)
     }
 
-    fn derive(desired: &'a Desired, facts: Arc<Observed>) -> Self {
-        let observed = &*facts;
+    fn derive(desired: &'a Desired, facts: &Arc<Observed>) -> Self {
+        let observed = &**facts;
         // A refresh also observes the hosts of nodes that are being removed.
         let keys: BTreeSet<&NodeKey> = desired.nodes.keys().chain(observed.hosts.keys()).collect();
         let member = |key| Member {
@@ -82,7 +82,7 @@ impl<'a> ClusterState<'a> {
         let voters = list.map(|list| list.iter().filter(|entry| !entry.is_learner).count());
         Self {
             desired,
-            observed: Arc::clone(&facts),
+            observed: Arc::clone(facts),
             members: Arc::new(
                 keys.into_iter()
                     .map(|key| (key.clone(), member(key)))
@@ -142,7 +142,7 @@ impl<'a> ClusterState<'a> {
         Self {
             voters: self.voters.clone(),
             recovering: self.recovering.clone(),
-            ..Self::derive(self.desired, Arc::new(observed))
+            ..Self::derive(self.desired, &Arc::new(observed))
         }
     }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use model::Problems;
 
 use crate::{
-    config::node::Node,
+    config::node::{Node, NodeConfig},
     etcd_cluster::{
         blocker::{Blocker, Location, Misplaced},
         change::Desired,
@@ -43,11 +43,15 @@ pub(crate) fn check_machines(state: &ClusterState<'_>, before: &Observed, proble
                  again. Nothing was changed.",
                 names::leave_command(&names::owner(&desired.name), &desired.id)
             );
-            problems.error(&["nodes", key.as_str(), "host"], summary, detail);
+            problems.error(
+                NodeConfig::path(key.as_str(), NodeConfig::HOST),
+                summary,
+                detail,
+            );
             continue;
         }
         problems.error(
-            &["nodes", key.as_str(), "host"],
+            NodeConfig::path(key.as_str(), NodeConfig::HOST),
             format!(
                 "Host {} is not the machine of node \"{key}\"",
                 desired.nodes[key].host
@@ -151,7 +155,7 @@ pub(crate) fn clone(
     problems: &mut Problems,
 ) {
     let host = |key: &NodeKey| state.desired.nodes[key].host.clone();
-    problems.error(&["nodes", other.as_str(), "host"], format!(
+    problems.error(NodeConfig::path(other.as_str(), NodeConfig::HOST), format!(
             "Hosts {} and {} have the same machine id",
             host(one),
             host(other)

@@ -12,10 +12,10 @@ use crate::{
 /// Whether a member's names or addresses differ from the configured ones. Its certificates are replaced immediately
 /// before its restart. If all were replaced at once, members would reject any peer that reconnects.
 pub(crate) fn is_renamed(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    let desired = state.desired;
     fn host(url: &str) -> Option<&str> {
         url.rsplit_once(':').map(|(host, _)| host)
     }
+    let desired = state.desired;
     let node = &desired.nodes[key];
     let is_other = |option, configured: &str| {
         let is = state.written(key, option);

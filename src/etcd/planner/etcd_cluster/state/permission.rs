@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use formats::role::{Role, common_name};
-use model::Problems;
+use model::{Path, Problems};
 
 use crate::{
     config::shell,
@@ -97,7 +97,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
         } else {
             String::new()
         };
-        problems.warning(&[], format!(
+        problems.warning(Path::NONE, format!(
                 "Cluster {}: the provider lacks permission to change members",
                 desired.name
             ), format!("{}. Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot \

@@ -5,6 +5,7 @@
 use model::Problems;
 
 use crate::{
+    config::node::NODES,
     etcd_cluster::{blocker::Blocker, change::Desired, names, state::cluster::ClusterState},
     name::NodeKey,
     observation::facts::PortConflict,
@@ -65,7 +66,7 @@ pub(crate) fn refuse_enabled(
     for conflict in conflicts.filter(|conflict| conflict.held_address.is_none()) {
         let (service, host) = (&conflict.service, &state.desired.nodes[key].host);
         if except != Some(service.as_str()) {
-            problems.error(&["nodes", key.as_str()], format!("Another etcd on {host} is configured for the same ports"), format!("{}. At the next boot it could start first and serve clients another database. Nothing was \
+            problems.error(NODES.key(key.as_str()), format!("Another etcd on {host} is configured for the same ports"), format!("{}. At the next boot it could start first and serve clients another database. Nothing was \
                      changed.", describe(state.desired, key, conflict))).hint(format!("Run `systemctl disable --now {service}` on {host}, or choose other ports."));
         }
     }

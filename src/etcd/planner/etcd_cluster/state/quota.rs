@@ -2,7 +2,10 @@
 
 use model::Problems;
 
-use crate::etcd_cluster::{change::Desired, state::cluster::ClusterState};
+use crate::{
+    etcd_cluster::{change::Desired, state::cluster::ClusterState},
+    options::attribute_of,
+};
 
 /// The warning threshold. At the quota, etcd raises a persistent alarm and refuses writes.
 const FULL_PERCENT: u64 = 80;
@@ -18,7 +21,7 @@ pub(crate) fn check_quota(before: &Desired, state: &ClusterState<'_>, problems: 
         (size >= quota).then_some((key, size))
     });
     if let Some((key, size)) = sizes.max_by_key(|(_, size)| *size) {
-        problems.error(&["quota_backend_bytes"], "Database exceeds the new quota", format!("The database of {} is {}, and the quota would be {}, so etcd would refuse all writes. Nothing was \
+        problems.error(attribute_of("quota-backend-bytes"), "Database exceeds the new quota", format!("The database of {} is {}, and the quota would be {}, so etcd would refuse all writes. Nothing was \
                  changed.", state.desired.label(key), mebibytes(size), mebibytes(quota))).hint("Compact and defragment the database first, or set a larger quota.");
     }
 }

@@ -6,7 +6,9 @@ use model::Problems;
 
 use crate::{
     config::{address::host_port, node::Node},
-    etcd_cluster::{blocker::Blocker, change::Desired, state::cluster::ClusterState},
+    etcd_cluster::{
+        blocker::Blocker, change::Desired, spec::config::Config, state::cluster::ClusterState,
+    },
     host::firewall,
     name::NodeKey,
 };
@@ -152,7 +154,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     if !sentences.is_empty() {
         problems
             .warning(
-                &["peer_port"],
+                Config::PEER_PORT,
                 "Members will not reach each other",
                 format!(
                     "{}. No member will be started until this is fixed.",
@@ -219,7 +221,7 @@ mod tests {
     #[test]
     fn probes_addresses_and_names() {
         let mut config = config(3);
-        let node = |config: &mut crate::etcd_cluster::Config, key: &str, name: &str| {
+        let node = |config: &mut Config, key: &str, name: &str| {
             config.common.nodes.get_mut(key).expect("a node").advertise = Some(name.to_owned());
         };
         node(&mut config, "2", "db2.example");

@@ -7,6 +7,7 @@ use std::net::IpAddr;
 use model::{Problem, Problems};
 
 use crate::{
+    config::node::NODES,
     etcd_cluster::{change::Desired, state::cluster::ClusterState},
     name::NodeKey,
 };
@@ -72,7 +73,7 @@ pub(crate) fn obstacle(state: &ClusterState<'_>) -> Option<String> {
 pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     if let Some(obstacle) = obstacle(state) {
         problems.warning(
-            &["nodes"],
+            NODES,
             format!("Cluster {}: members cannot resolve each other's names", state.desired.name),
             format!("{obstacle}. Until then members cannot open new connections to that peer, and no member can join."),
         );

@@ -1,11 +1,11 @@
 //! The root certificate on a host. Its file is named after the CA, and two CAs can have the same name.
 
 use formats::member::parse;
-use model::Problems;
+use model::{Problem, Problems};
 
 use crate::{
     config::node::Node,
-    etcd_cluster::{change::Desired, names, state::cluster::ClusterState},
+    etcd_cluster::{change::Desired, names, spec::config::Config, state::cluster::ClusterState},
     host::firewall,
     name::NodeKey,
     observation::facts::HostFacts,
@@ -59,7 +59,7 @@ pub(crate) fn check_root(
             "{path} already exists on that host, but the issuer of this cluster has not been created yet"
         ),
     };
-    problems.error(&["issuer"], format!("{owner} on {} trusts another CA named {name}", node.host), format!("{roots}. Two CAs with the same name cannot serve clusters on one host (node \"{key}\"). Nothing was \
+    problems.error(Config::ISSUER, format!("{owner} on {} trusts another CA named {name}", node.host), format!("{roots}. Two CAs with the same name cannot serve clusters on one host (node \"{key}\"). Nothing was \
              changed.")).hint(format!("Rename this CA, or use the same issuer as {owner}."));
 }
 
@@ -81,7 +81,7 @@ pub(crate) fn ca_firewall_advice(state: &ClusterState<'_>, key: &NodeKey) -> Opt
 
 /// The summary and detail to report if the CA has, or would be recreated with, a root that the members do not trust.
 /// This blocks changes but must not fail the plan, so that the cluster can still be destroyed.
-pub(crate) fn reissued(before: &Desired, configured: &Desired) -> Option<(String, String)> {
+pub(crate) fn reissued(before: &Desired, configured: &Desired) -> Option<Problem> {
     let trusted = before.issuer.fingerprint.as_deref()?;
     let name = &configured.issuer.name;
     if before.issuer.name != *name || configured.issuer.fingerprint.as_deref() == Some(trusted) {
@@ -100,13 +100,20 @@ pub(crate) fn reissued(before: &Desired, configured: &Desired) -> Option<(String
     let directory = &before.issuer.directory;
     let detail = format!(
         "The members of {} trust the root {}, but {now}. They would reject every certificate issued under that root, \
-         so this cluster cannot be changed.\nHint: Restore {directory} and /etc/etcd-node on the CA's host from a \
-         backup. If you have no backup, create a CA with a different name and set it as the `issuer` of the clusters. \
-         They then rotate to the new CA while they keep serving.",
+         so this cluster cannot be changed.",
         before.name,
         short(trusted)
     );
-    Some((summary, detail))
+    let hint = format!(
+        "Restore {directory} and /etc/etcd-node on the CA's host from a \
+         backup. If you have no backup, create a CA with a different name and set it as the `issuer` of the clusters. \
+         They then rotate to the new CA while they keep serving."
+    );
+    Some(
+        Problem::error(summary, detail)
+            .at(Config::ISSUER)
+            .with_hint(hint),
+    )
 }
 
 /// The path of the roots that an apply has configured a member to trust for its peers.
@@ -138,7 +145,7 @@ mod tests {
         let reported = |fingerprint: Option<&str>| {
             let mut configured = before.clone();
             configured.issuer.fingerprint = fingerprint.map(str::to_owned);
-            reissued(&before, &configured).map(|(summary, _)| summary)
+            reissued(&before, &configured).map(|problem| problem.summary)
         };
         assert_eq!(reported(before.issuer.fingerprint.as_deref()), None);
         assert_eq!(

@@ -23,7 +23,7 @@ pub(crate) fn status(state: &ClusterState<'_>) -> String {
         state.nodes().partition(|key| state.is_healthy(key));
     let reasons: Vec<String> = others
         .iter()
-        .map(|key| match state.fact(*key) {
+        .map(|key| match state.fact(key) {
             // The reason varies between refreshes, so it is reported in a warning instead.
             Some(Fact::Unknown(_)) => format!("{} is unreachable", desired.label(key)),
             _ => why_not_healthy(state, key),

@@ -5,11 +5,13 @@ use model::{Problem, Problems};
 use semver::Version;
 
 use crate::{
+    config::node::NODES,
     etcd_cluster::{
         change::Desired,
         names,
         spec::{
             ClientNames,
+            config::Config,
             trust::{self, Trust},
         },
         state::{
@@ -105,23 +107,26 @@ pub(crate) fn check_change(before: &Desired, state: &ClusterState<'_>, problems:
         return;
     }
     let changes = [
-        ("take_over", before.trust != desired.trust),
-        ("nodes", !before.nodes.keys().eq(state.nodes())),
-        ("client_port", before.client_port != desired.client_port),
-        ("peer_port", before.peer_port != desired.peer_port),
+        (Config::TAKE_OVER, before.trust != desired.trust),
+        (NODES, !before.nodes.keys().eq(state.nodes())),
+        (
+            Config::CLIENT_PORT,
+            before.client_port != desired.client_port,
+        ),
+        (Config::PEER_PORT, before.peer_port != desired.peer_port),
         // While the cluster is only adopted, `version` may follow an upgrade by the previous tool.
         (
-            "version",
+            Config::VERSION,
             before.version.minor != desired.version.minor && !state.is_adopted(),
         ),
-        ("renew_trigger", desired.change.is_renewed),
-        ("restart_trigger", desired.change.is_restart_requested),
-        ("restore", desired.has_new_restore()),
+        (Config::RENEW_TRIGGER, desired.change.is_renewed),
+        (Config::RESTART_TRIGGER, desired.change.is_restart_requested),
+        (Config::RESTORE, desired.has_new_restore()),
     ];
     for (attribute, _) in changes.into_iter().filter(|(_, changes)| *changes) {
         problems
             .error(
-                &[attribute],
+                attribute,
                 format!("{attribute} cannot change while another tool manages members"),
                 "Some members have not converged yet. Nothing was changed.",
             )
@@ -220,7 +225,7 @@ fn report_refusal(
     let host = &desired.nodes[key].host;
     problems
         .error(
-            &["nodes", key.as_str()],
+            NODES.key(key.as_str()),
             format!("The etcd member on {host} cannot be taken over"),
             format!("For node \"{key}\", {why}. Nothing was changed."),
         )
@@ -342,13 +347,13 @@ fn version_mismatch(desired: &Desired, etcd: &EtcdFact) -> Option<(String, Strin
 fn check_all_members_listed(state: &ClusterState<'_>, problems: &mut Problems) {
     let others: Vec<String> = state.unknown_members().into_iter().map(label).collect();
     if !others.is_empty() {
-        problems.error(&["nodes"], "The cluster has members that are not in nodes", format!("A takeover must include every member, but there is no node for {}. Nothing was \
+        problems.error(NODES, "The cluster has members that are not in nodes", format!("A takeover must include every member, but there is no node for {}. Nothing was \
                  changed.", others.join(", "))).hint("Add a node for each member, or remove those that you do not need \
                  with `etcdctl member remove`.");
     } else if state.desired.nodes.len() == 2 {
         problems
             .error(
-                &["nodes"],
+                NODES,
                 "A cluster of two members cannot be taken over",
                 "The cluster would lose quorum while either member restarts. Nothing was changed.",
             )
@@ -371,7 +376,7 @@ fn check_all_members_listed(state: &ClusterState<'_>, problems: &mut Problems) {
         };
         problems
             .error(
-                &["nodes", key.as_str()],
+                NODES.key(key.as_str()),
                 format!(
                     "The etcd member on {} cannot be taken over with the others",
                     node.host
@@ -405,7 +410,7 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
     if let Some((days, key)) = first.filter(|(days, _)| *days <= EXPIRY_WARNING_DAYS) {
         problems
             .warning(
-                &["take_over"],
+                Config::TAKE_OVER,
                 format!(
                     "Cluster {}: certificates of the previous tool expire in {days} days",
                     desired.name
@@ -426,12 +431,12 @@ pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
 
 /// Refuses changes that are impossible while members use the certificates of the previous tool.
 pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems) {
-    let place = ["take_over"];
+    let place = Config::TAKE_OVER;
     if prior.trust != Trust::Kept {
         if desired.trust == Trust::Kept {
             problems
                 .error(
-                    &place,
+                    place,
                     "This provider already manages the cluster",
                     "take_over applies only to members that another tool manages. Nothing was \
                  changed.",
@@ -446,16 +451,16 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
         return;
     }
     let others = [
-        ("issuer", prior.issuer.name != desired.issuer.name),
-        ("version", prior.version != desired.version),
-        ("nodes", prior.nodes != desired.nodes),
-        ("user", prior.user != desired.user),
+        (Config::ISSUER, prior.issuer.name != desired.issuer.name),
+        (Config::VERSION, prior.version != desired.version),
+        (NODES, prior.nodes != desired.nodes),
+        (Config::USER, prior.user != desired.user),
     ];
     let hint = "First apply the removal of take_over on its own, then make this change. Nothing was \
          changed.";
     problems.reject_combined_changes("take_over", hint, others);
     problems.warning(
-        &place,
+        place,
         format!(
             "Members of {name} will switch to certificates from {}",
             desired.issuer.name
@@ -481,7 +486,7 @@ fn refuse_while_adopted(prior: &Desired, desired: &Desired, problems: &mut Probl
     if prior.issuer.name != desired.issuer.name {
         problems
             .error(
-                &["issuer"],
+                Config::ISSUER,
                 "The CA cannot change while take_over is set",
                 format!(
                     "The members of {name} still present certificates of the previous tool. \
@@ -497,15 +502,15 @@ fn refuse_while_adopted(prior: &Desired, desired: &Desired, problems: &mut Probl
         })
     });
     for (attribute, _) in [
-        ("user", prior.user != desired.user),
-        ("nodes", is_readdressed),
+        (Config::USER, prior.user != desired.user),
+        (NODES, is_readdressed),
     ]
     .into_iter()
     .filter(|(_, changes)| *changes)
     {
         problems
             .error(
-                &[attribute],
+                attribute,
                 "The user and addresses cannot change while take_over is set",
                 "The certificates of the previous tool are tied to the current user and \
                  addresses. Nothing was changed.",
@@ -522,7 +527,7 @@ fn refuse_while_adopted(prior: &Desired, desired: &Desired, problems: &mut Probl
     if let Some((key, _)) = joins {
         problems
             .error(
-                &["nodes", key.as_str()],
+                NODES.key(key.as_str()),
                 "A member cannot be added while take_over is set",
                 format!(
                     "The members of {name} still present certificates of the previous tool, and a \

@@ -1,11 +1,12 @@
 //! The client certificate with which the provider queries a member of the previous tool.
 
-use model::Problems;
+use model::{AttributeName, Problems};
 
 use crate::{
     etcd_cluster::{
         change::Desired,
         refusal::BY_SNAPSHOT,
+        spec::config::Config,
         state::{
             cluster::ClusterState,
             origin::{Origin, Pair},
@@ -16,7 +17,7 @@ use crate::{
     observation::facts::{EtcdFact, HostFacts, TlsFault},
 };
 
-const ATTRIBUTE: &str = "take_over_credentials";
+const ATTRIBUTE: AttributeName = Config::TAKE_OVER_CREDENTIALS;
 
 /// Client certificates and keys that tools store beside the server certificate: by convention, cfssl, kubeadm and etcdadm.
 const NEIGHBOURS: [[&str; 2]; 4] = [
@@ -174,7 +175,7 @@ pub(crate) fn check_new_credentials(
     };
     if !state.is_adopted() {
         problems.warning(
-            &[ATTRIBUTE],
+            ATTRIBUTE,
             format!("{ATTRIBUTE} has no effect after converging"),
             "The provider keeps using the certificate that it copied when it adopted the members.",
         );
@@ -185,7 +186,7 @@ pub(crate) fn check_new_credentials(
         if let Some(etcd) = etcd.filter(|etcd| !Credentials::were_accepted(etcd)) {
             problems
                 .error(
-                    &[ATTRIBUTE],
+                    ATTRIBUTE,
                     format!(
                         "{} cannot be queried with {certificate}",
                         state.desired.label(key)

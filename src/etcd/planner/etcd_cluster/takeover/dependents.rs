@@ -4,6 +4,7 @@ use formats::role::Role;
 use model::Problems;
 
 use crate::{
+    config::node::NODES,
     etcd_cluster::{change::Desired, names},
     name::NodeKey,
     observation::facts::Process,
@@ -32,7 +33,7 @@ pub(super) fn refuse(desired: &Desired, key: &NodeKey, process: &Process, proble
         return;
     }
     let (host, unit) = (&desired.nodes[key].host, names::unit(&desired.name, key));
-    problems.error(&["nodes", key.as_str()], format!("Converging would stop other services on {host}"), format!("{}. systemd stops such units together with {}, and nothing would start them again. Nothing was changed.", dependents.join("; "), process.unit)).hint(format!("On \
+    problems.error(NODES.key(key.as_str()), format!("Converging would stop other services on {host}"), format!("{}. systemd stops such units together with {}, and nothing would start them again. Nothing was changed.", dependents.join("; "), process.unit)).hint(format!("On \
              {host}, replace that dependency with `After={unit}` (`systemctl edit --full`; a drop-in cannot remove a \
              dependency), and plan again. The services need no restart."));
 }

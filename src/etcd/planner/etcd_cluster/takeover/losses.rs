@@ -8,6 +8,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         render::files::effective,
+        spec::config::Config,
         takeover::options::{is_enabled, options_of, urls},
     },
     name::NodeKey,
@@ -129,7 +130,7 @@ pub(super) fn refuse(desired: &Desired, losses: &Losses, problems: &mut Problems
     }
     problems
         .error(
-            &["accept_losses"],
+            Config::ACCEPT_LOSSES,
             format!("Converging cluster {} would break clients", desired.name),
             format!(
                 "Clients would lose:\n{}\nNothing was changed.",

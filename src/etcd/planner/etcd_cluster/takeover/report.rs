@@ -10,7 +10,7 @@ use crate::{
         change::Desired,
         names,
         render::files::effective,
-        spec::trust::Trust,
+        spec::{config::Config, trust::Trust},
         state::{cluster::ClusterState, origin::Origin},
         takeover::{dependents, losses::Losses, options::options_of, unconverged},
     },
@@ -74,7 +74,7 @@ fn members(state: &ClusterState<'_>, problems: &mut Problems) {
             let hint = "Do not share that CA with untrusted clusters.";
             problems
                 .warning(
-                    &["take_over"],
+                    Config::TAKE_OVER,
                     format!("Cluster {name} does not check names in certificates"),
                     detail,
                 )
@@ -110,7 +110,7 @@ fn members(state: &ClusterState<'_>, problems: &mut Problems) {
         );
         format!("Members of {name} still run as the previous tool configured them")
     };
-    problems.warning(&["take_over"], summary, lines.join("\n"));
+    problems.warning(Config::TAKE_OVER, summary, lines.join("\n"));
 }
 
 /// Describes what happens to a member's unit, data and files.
@@ -158,7 +158,7 @@ fn jobs(state: &ClusterState<'_>, problems: &mut Problems) {
              etcd_backup_schedule replaces it.";
         problems
             .warning(
-                &["take_over"],
+                Config::TAKE_OVER,
                 format!(
                     "Other tools run jobs on the hosts of {}",
                     state.desired.name

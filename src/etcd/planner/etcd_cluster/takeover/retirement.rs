@@ -2,7 +2,10 @@
 
 use model::Problems;
 
-use crate::etcd_cluster::{spec::trust::Trust, state::cluster::ClusterState};
+use crate::etcd_cluster::{
+    spec::{config::Config, trust::Trust},
+    state::cluster::ClusterState,
+};
 
 /// Warns if the plan disables a backup job, and no schedule backs the cluster up. The jobs that remain prove nothing, because a
 /// host does not record which cluster a job serves.
@@ -41,7 +44,7 @@ pub(crate) fn warn_of_last_backup(state: &ClusterState<'_>, problems: &mut Probl
     };
     problems
         .warning(
-            &["retire"],
+            Config::RETIRE,
             format!(
                 "Cluster {}: retire disables {which} backup job",
                 desired.name
@@ -74,7 +77,7 @@ fn warn_of_ca_backup(state: &ClusterState<'_>, problems: &mut Problems) {
         && !retired.is_empty()
         && !hosts().any(|(_, host)| host.has_ca_schedule)
     {
-        problems.warning(&["retire"], format!("Cluster {}: retire disables the backups of a CA", desired.name), format!("The apply disables {}, and no etcd_backup_schedule backs a CA up from these hosts.", retired.join(", "))).hint("Apply an \
+        problems.warning(Config::RETIRE, format!("Cluster {}: retire disables the backups of a CA", desired.name), format!("The apply disables {}, and no etcd_backup_schedule backs a CA up from these hosts.", retired.join(", "))).hint("Apply an \
                  etcd_backup_schedule with the CA's issuer first, and retire the job in a later apply.");
     }
 }

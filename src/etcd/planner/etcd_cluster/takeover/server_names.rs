@@ -6,7 +6,10 @@ use model::Problems;
 use crate::etcd_cluster::{
     change::Desired,
     render::certificate::subject,
-    spec::trust::{self, Trust},
+    spec::{
+        config::Config,
+        trust::{self, Trust},
+    },
     state::cluster::ClusterState,
 };
 
@@ -30,7 +33,7 @@ pub(super) fn warn(before: &Desired, state: &ClusterState<'_>, problems: &mut Pr
     if !lines.is_empty() {
         problems
             .warning(
-                &["server_sans"],
+                Config::SERVER_SANS,
                 format!(
                     "The new server certificates of {} lack some of the current names",
                     desired.name

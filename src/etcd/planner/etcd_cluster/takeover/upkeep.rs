@@ -8,7 +8,10 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         render::running::has_arrived,
-        spec::trust::{self, Trust},
+        spec::{
+            config::Config,
+            trust::{self, Trust},
+        },
         state::{
             cluster::ClusterState,
             origin::{Origin, Pair},
@@ -128,7 +131,7 @@ pub(crate) fn check_originals(state: &ClusterState<'_>, problems: &mut Problems)
         };
         problems
             .error(
-                &["take_over"],
+                Config::TAKE_OVER,
                 format!(
                     "A lost certificate cannot be restored on {}",
                     desired.label(key)

@@ -46,7 +46,7 @@ fn with_previous(mut host: HostFacts, root: &[u8]) -> HostFacts {
 /// The attributes with errors in the plan of a creation.
 fn errors(config: &Config, observed: Observed) -> Vec<String> {
     let found = check(Stage::PlanCreation, &View::of(read(config), observed)).0;
-    let errors = found.into_iter().filter(|problem| problem.is_error());
+    let errors = found.into_iter().filter(model::Problem::is_error);
     errors.map(|problem| problem.path.dotted()).collect()
 }
 
@@ -156,7 +156,7 @@ fn only_an_adopted_ca_can_get_the_attribute_later() {
         let found = check(Stage::PlanChange, &view).0;
         found
             .iter()
-            .map(|problem| problem.is_error())
+            .map(model::Problem::is_error)
             .collect::<Vec<_>>()
     };
     let mut host = host(&with);

@@ -7,8 +7,8 @@ use host::{
     Target,
     proto::{FileQuery, ObserveRequest, ObserveResponse, file_fact::Kind},
 };
-use model::{Path, Problem, Problems};
-use planner::config::node::NodeConfig;
+use model::{Problem, Problems};
+use planner::config::{node::NodeConfig, nodes::NODES, timeouts::Operation};
 use runtime::diagnostics::chain;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -36,7 +36,7 @@ pub(super) async fn wait(
     context: &Context,
     nodes: &BTreeMap<String, NodeConfig>,
     limit: Duration,
-    operation: &str,
+    operation: Operation,
 ) -> Problems {
     let waits = nodes.iter().map(|(key, node)| async move {
         let target = context.target(node).ok()?;
@@ -56,7 +56,7 @@ pub(super) async fn wait(
         Some(
             Problem::warning(summary, detail)
                 .with_hint(hint)
-                .at(Path::attribute("nodes").key(key)),
+                .at(NODES.key(key)),
         )
     });
     let mut diagnostics = Problems::new();

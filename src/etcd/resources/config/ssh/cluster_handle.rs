@@ -1,243 +1,222 @@
 //! `cluster.ssh`: the SSH settings that a cluster passes to its schedules, snapshots and client certificates.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::IpAddr};
 
-use model::{Attribute, Mode, Object, Problems, Type, Value};
-use planner::config::node::NodeConfig;
-use runtime::config::nodes;
+use model::{Attr, Problems};
+use planner::config::{
+    cluster_handle::{ClusterHandle, MemberLogin},
+    node::NodeConfig,
+    nodes::Nodes,
+};
 
-use super::{Logins, host_keys};
+use super::{Logins, access::Access, host_keys};
 use crate::config::cluster_handle;
 
-const SSH: &str = "ssh";
-const PINNED: &str = "pinned_host_key";
-
-/// Members of an entry that are also members of a node.
-const INHERITED: [&str; 5] = ["port", "user", "ssh_profile", "host_key", "machine"];
-
-const DESCRIPTIONS: [(&str, &str); 7] = [
-    (
-        SSH,
-        "SSH settings of the nodes by node key, which dependent resources inherit.",
-    ),
-    ("ssh.port", "SSH port, if set."),
-    ("ssh.user", "SSH user, if set."),
-    (
-        "ssh.ssh_profile",
-        "Name of the `ssh_profile` block, if set.",
-    ),
-    ("ssh.host_key", "The node's `host_key`, if set."),
-    (
-        "ssh.pinned_host_key",
-        "The host key that `trust_on_first_use` pinned, if any.",
-    ),
-    (
-        "ssh.machine",
-        "The node's `machine`, if its host key is pinned.",
-    ),
-];
-
-/// Adds `ssh` to the type of a `cluster` attribute. It is optional in inputs, which may come from an older state.
-pub(crate) fn extend_type(attribute: &mut Attribute) {
-    let Type::Object(handle) = &mut attribute.ty else {
-        return;
-    };
-    if handle.members.contains_key(SSH) {
-        return;
-    }
-    let member = |name: &str| {
-        (
-            name.to_owned(),
-            if name == "port" {
-                Type::Number
-            } else {
-                Type::String
-            },
-        )
-    };
-    let members = INHERITED.into_iter().chain([PINNED]).map(member);
-    let entry = Type::Object(Object {
-        members: members.collect(),
-        optional: Vec::new(),
-    });
-    handle.members.insert(SSH.to_owned(), Type::map(entry));
-    if attribute.mode == Mode::Computed {
-        *attribute = attribute.clone().with_nested(&DESCRIPTIONS);
-    } else {
-        handle.optional.push(SSH.to_owned());
-    }
+pub(super) fn has_settings(handle: &Attr<ClusterHandle>) -> bool {
+    handle.known().is_some_and(|handle| !handle.ssh.is_null())
 }
 
-pub(super) fn has_settings(handle: &Value) -> bool {
-    !handle.get(SSH).is_null()
-}
-
-pub(super) fn without_settings(handle: &Value) -> Value {
+pub(super) fn without_settings(handle: &Attr<ClusterHandle>) -> Attr<ClusterHandle> {
     let mut handle = handle.clone();
-    if let Value::Map(members) = &mut handle {
-        members.insert(SSH.to_owned(), Value::Null);
+    if let Some(handle) = handle.known_mut() {
+        handle.ssh = Attr::Null;
     }
     handle
 }
 
-/// Sets `cluster.ssh` in the plan or state of a cluster, or leaves it null.
-pub(super) fn publish(values: &mut Value, is_enabled: bool) {
-    let pins = values.get(host_keys::NAME);
-    let entry = |(key, node): (String, NodeConfig)| {
-        let is_pinned =
-            node.host_key.is_none() && pins.as_map().is_some_and(|pins| pins.contains_key(&key));
+/// Sets `cluster.ssh` in the plan or state of a cluster.
+pub(super) fn publish(values: &mut Access) {
+    let pins = &values.host_keys;
+    let login = |(key, node): (String, NodeConfig)| {
         // Dependents need `machine` only to reset their pins.
-        let (machine, pinned) = match (pins.is_unknown(), is_pinned) {
-            (true, _) => (Value::unknown(), Value::unknown()),
-            (_, true) => (Value::optional_string(node.machine), pins.get(&key).clone()),
-            _ => (Value::Null, Value::Null),
+        let (machine, pinned_host_key) = match pins.entry(&key) {
+            _ if pins.is_unknown() => (Attr::unknown(), Attr::unknown()),
+            Some(pin) if node.host_key.is_none() => (node.machine.into(), pin.clone()),
+            _ => (Attr::Null, Attr::Null),
         };
-        let entry = Value::object([
-            ("port", node.port.map_or(Value::Null, Value::integer)),
-            ("user", Value::optional_string(node.user)),
-            ("ssh_profile", Value::optional_string(node.ssh_profile)),
-            ("host_key", Value::optional_string(node.host_key)),
-            ("machine", machine),
-            (PINNED, pinned),
-        ]);
-        (key, entry)
+        let login = MemberLogin {
+            port: node.port.into(),
+            user: node.user.into(),
+            ssh_profile: node.ssh_profile.into(),
+            host_key: node.host_key.into(),
+            pinned_host_key,
+            machine,
+        };
+        (key, login)
     };
-    let entries = host_keys::nodes_of(values).entries.into_iter().map(entry);
-    let settings = if is_enabled {
-        Value::object(entries)
-    } else {
-        Value::Null
-    };
-    let mut handle = values.get("cluster").clone();
-    handle.set(SSH, settings);
-    values.set("cluster", handle);
+    if let Some(handle) = values.cluster.known_mut() {
+        handle.ssh = values
+            .nodes
+            .entries
+            .clone()
+            .into_iter()
+            .map(login)
+            .collect();
+    }
 }
 
-/// The cluster's hosts as a value of `nodes`; unknown until all of them are known.
-pub(super) fn nodes(handle: &Value) -> Value {
-    let Value::Map(mut nodes) = cluster_handle::nodes(handle) else {
-        return Value::unknown();
+/// The cluster's hosts with their SSH settings; unknown until all of them are known.
+pub(super) fn nodes(handle: &Attr<ClusterHandle>) -> Nodes {
+    let hosts = cluster_handle::nodes(handle);
+    let Some(handle) = handle
+        .known()
+        .filter(|handle| !hosts.is_unknown && !handle.ssh.is_null())
+    else {
+        return hosts;
     };
-    if !has_settings(handle) {
-        return Value::Map(nodes);
-    }
-    if handle.get(SSH).is_unknown() {
-        return Value::unknown();
-    }
-    for (key, node) in &mut nodes {
-        let address = handle.get("members").get(key).get("address");
-        let host = node.get("host").as_str().unwrap_or_default();
-        if host.parse::<std::net::IpAddr>().is_err() || address != node.get("host") {
-            node.set("address", address.clone());
-        }
-        for name in INHERITED {
-            let value = handle.get(SSH).get(key).get(name);
-            if !value.is_null() {
-                node.set(name, value.clone());
-            }
-        }
-    }
-    let nodes = Value::Map(nodes);
-    if nodes.is_wholly_known() {
-        nodes
-    } else {
-        Value::unknown()
-    }
+    let inherit = |(key, node): (String, NodeConfig)| {
+        let address = handle.members.entry(&key)?.known()?.address.decided()?;
+        let is_implied =
+            node.host.parse::<IpAddr>().is_ok() && address.as_ref() == Some(&node.host);
+        let login = handle
+            .ssh
+            .known()?
+            .get(&key)
+            .map(Attr::or_default)
+            .unwrap_or_default();
+        let node = NodeConfig {
+            address: address.filter(|_| !is_implied),
+            port: login.port.decided()?,
+            user: login.user.decided()?,
+            ssh_profile: login.ssh_profile.decided()?,
+            host_key: login.host_key.decided()?,
+            machine: login.machine.decided()?,
+            ..node
+        };
+        Some((key, node))
+    };
+    let nodes: Option<Nodes> = hosts.entries.into_iter().map(inherit).collect();
+    nodes.unwrap_or_else(Nodes::unknown)
 }
 
 /// The SSH settings of the cluster's hosts, whose pinned host keys are enforced from now on.
 pub(crate) fn member_nodes(
     logins: &Logins,
-    handle: &Value,
+    handle: &Attr<ClusterHandle>,
 ) -> Result<BTreeMap<String, NodeConfig>, Problems> {
-    let mut diagnostics = Problems::new();
-    let members = nodes::read(&nodes(handle), &mut diagnostics).entries;
-    if diagnostics.has_errors() {
-        return Err(diagnostics);
+    let members = nodes(handle);
+    let problems = members.check();
+    if problems.has_errors() {
+        return Err(problems);
     }
     enforce(logins, handle, &members);
-    Ok(members)
+    Ok(members.entries)
 }
 
 /// The handle to plan for a dependent. One that was stored without `ssh` is kept until the cluster changes otherwise,
 /// so that upgrading the provider plans nothing.
-pub(super) fn plan(prior: &Value, config: &Value) -> Value {
-    let (old, new) = (prior.get("cluster"), config.get("cluster"));
-    let mut entries = new.get(SSH).as_map().into_iter().flatten();
-    let has_pins = entries.any(|(_, entry)| !entry.get(PINNED).is_null());
-    let stored = prior.get("nodes");
-    let keeps_nodes = !config.get("nodes").is_null()
+pub(super) fn plan(prior: &Access, config: &Access) -> Attr<ClusterHandle> {
+    let (old, new) = (&prior.cluster, &config.cluster);
+    let logins = new.member(|handle| &handle.ssh);
+    let has_pins = logins
+        .entries()
+        .any(|(_, login)| !login.pinned_host_key.is_null());
+    let stored = &prior.nodes;
+    let keeps_nodes = !config.nodes.is_null()
         || stored.is_null()
-        || nodes::normalize(stored, &cluster_handle::nodes(old)) == *stored;
-    let is_same = !has_settings(old) && without_settings(old) == without_settings(new);
+        || cluster_handle::nodes(old).normalize(stored) == *stored;
+    let is_same = !has_settings(old) && *old == without_settings(new);
     if is_same && keeps_nodes && !has_pins {
-        old.clone()
+        old
     } else {
-        new.clone()
+        new
     }
+    .clone()
 }
 
 /// Enforces the cluster's pinned keys for those of `nodes` that are its hosts.
-pub(super) fn enforce(logins: &Logins, handle: &Value, nodes: &BTreeMap<String, NodeConfig>) {
-    for (key, entry) in handle.get(SSH).as_map().into_iter().flatten() {
-        let host = handle.get("members").get(key).get("host").as_str();
+pub(super) fn enforce(logins: &Logins, handle: &Attr<ClusterHandle>, nodes: &Nodes) {
+    let Some(handle) = handle.known() else { return };
+    for (key, login) in handle.ssh.entries() {
+        let host = handle
+            .members
+            .entry(key)
+            .and_then(|member| member.known()?.host.known());
         let is_member = |node: &&NodeConfig| {
-            Some(node.host.as_str()) == host
-                && node.port == entry.get("port").as_i64()
-                && node.ssh_profile.as_deref() == entry.get("ssh_profile").as_str()
+            Some(&node.host) == host
+                && node.port == login.port.cloned()
+                && node.ssh_profile == login.ssh_profile.cloned()
         };
         for node in nodes.values().filter(is_member) {
-            host_keys::enforce(logins, node, entry.get(PINNED));
+            host_keys::enforce(logins, node, login.pinned_host_key.as_deref());
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use planner::config::cluster_handle::MemberHandle;
+
     use super::*;
 
-    fn handle(is_enabled: bool) -> Value {
-        let (host, address) = (
-            ("host", Value::string("db")),
-            ("address", Value::string("10.0.1.11")),
-        );
-        let members = Value::object([("1", Value::object([host.clone(), address.clone()]))]);
-        let node = Value::object([
-            host,
-            address,
-            ("port", Value::integer(2202)),
-            ("machine", Value::string("x")),
-        ]);
-        let mut state = Value::object([
-            ("nodes", Value::object([("1", node)])),
-            ("cluster", Value::object([("members", members)])),
-        ]);
-        publish(&mut state, is_enabled);
-        state.get("cluster").clone()
+    fn node(machine: Option<&str>) -> Nodes {
+        let node = NodeConfig {
+            host: "db".to_owned(),
+            address: Some("10.0.1.11".to_owned()),
+            port: Some(2202),
+            machine: machine.map(str::to_owned),
+            ..NodeConfig::default()
+        };
+        [("1".to_owned(), node)].into_iter().collect()
+    }
+
+    fn handle() -> ClusterHandle {
+        let member = MemberHandle {
+            host: "db".into(),
+            address: "10.0.1.11".into(),
+            ..MemberHandle::default()
+        };
+        let cluster = ClusterHandle {
+            members: [("1", member)].into_iter().collect(),
+            ..ClusterHandle::default()
+        };
+        let mut state = Access {
+            nodes: node(Some("x")),
+            cluster: cluster.into(),
+            ..Access::default()
+        };
+        publish(&mut state);
+        state.cluster.or_default()
     }
 
     #[test]
     fn dependents_inherit_the_settings_of_each_node() {
-        let expected = Value::object([
-            ("host", Value::string("db")),
-            ("address", Value::string("10.0.1.11")),
-            ("port", Value::integer(2202)),
-        ]);
-        assert_eq!(nodes(&handle(true)).get("1"), &expected);
-        assert!(nodes(&Value::unknown()).is_unknown());
+        assert_eq!(nodes(&handle().into()), node(None));
+        assert!(nodes(&Attr::unknown()).is_unknown);
     }
 
     #[test]
     fn an_upgrade_keeps_the_stored_handle_until_the_cluster_changes() {
-        let prior = Value::object([("cluster", handle(false)), ("nodes", nodes(&handle(false)))]);
-        let planned = |handle: &Value| plan(&prior, &Value::object([("cluster", handle.clone())]));
-        let mut new = handle(true);
-        assert_eq!(planned(&new), handle(false));
-        let mut pending = new.clone();
-        let entry = Value::object([(PINNED, Value::unknown())]);
-        pending.set(SSH, Value::object([("1", entry)]));
-        assert_eq!(planned(&pending), pending);
-        new.set("client_port", Value::integer(2381));
-        assert_eq!(planned(&new), new);
+        let stored = without_settings(&handle().into());
+        let prior = Access {
+            nodes: nodes(&stored),
+            cluster: stored.clone(),
+            ..Access::default()
+        };
+        let planned = |handle: &ClusterHandle| {
+            plan(
+                &prior,
+                &Access {
+                    cluster: handle.clone().into(),
+                    ..Access::default()
+                },
+            )
+        };
+        assert_eq!(planned(&handle()), stored);
+        let login = MemberLogin {
+            pinned_host_key: Attr::unknown(),
+            ..MemberLogin::default()
+        };
+        let pending = ClusterHandle {
+            ssh: [("1", login)].into_iter().collect(),
+            ..handle()
+        };
+        let changed = ClusterHandle {
+            client_port: 2381.into(),
+            ..handle()
+        };
+        for new in [pending, changed] {
+            assert_eq!(planned(&new), Attr::Known(new));
+        }
     }
 }

@@ -2,43 +2,33 @@
 
 use std::collections::BTreeMap;
 
-use model::{Attribute, Path, Problem, Problems, Type, Value};
-use planner::config::node::NodeConfig;
-use runtime::{
-    config::nodes::{self, Nodes},
-    diagnostics,
+use model::{Attr, Map, Problems};
+use planner::config::{
+    common::Common,
+    node::NodeConfig,
+    nodes::{NODES, Nodes},
 };
+use runtime::diagnostics;
 
-use super::Logins;
-
-pub(super) const NAME: &str = "host_keys";
-
-pub(super) fn attribute() -> Attribute {
-    Attribute::computed(
-        NAME,
-        Type::map(Type::String),
-        "SSH host keys by node key, pinned by the provider's `trust_on_first_use`. Null if that is not enabled.",
-    )
-}
-
-/// The nodes of a configuration, plan or state. Their errors are reported elsewhere.
-pub(super) fn nodes_of(values: &Value) -> Nodes {
-    nodes::read(values.get("nodes"), &mut Problems::new())
-}
+use super::{Logins, access::Access};
 
 /// Requires the host of `node` to present `key` for the rest of this run.
-pub(super) fn enforce(logins: &Logins, node: &NodeConfig, key: &Value) {
-    let key = key.as_str().and_then(|key| key.parse().ok());
+pub(super) fn enforce(logins: &Logins, node: &NodeConfig, key: Option<&str>) {
+    let key = key.and_then(|key| key.parse().ok());
     if let Some((first_use, key)) = logins.first_use(node).zip(key) {
         first_use.pin(key);
     }
 }
 
 /// Enforces all keys of a plan or state.
-pub(crate) fn enforce_all(logins: &Logins, values: &Value) {
-    for (key, node) in &nodes_of(values).entries {
-        enforce(logins, node, values.get(NAME).get(key));
+pub(crate) fn enforce_all(logins: &Logins, nodes: &Nodes, pins: &Map<String>) {
+    for (key, node) in &nodes.entries {
+        enforce(logins, node, pinned(pins, key));
     }
+}
+
+fn pinned<'a>(pins: &'a Map<String>, key: &str) -> Option<&'a str> {
+    pins.entry(key)?.as_deref()
 }
 
 /// For commands that read a state file: turns the pinned keys in a resource's `attributes` into the `host_key` of `nodes`.
@@ -47,72 +37,64 @@ pub(crate) fn apply_stored(
     nodes: &mut BTreeMap<String, NodeConfig>,
 ) {
     for (key, node) in nodes.iter_mut().filter(|(_, node)| node.host_key.is_none()) {
-        node.host_key = attributes[NAME][key].as_str().map(str::to_owned);
+        node.host_key = attributes[Common::HOST_KEYS.as_str()][key]
+            .as_str()
+            .map(str::to_owned);
     }
 }
 
-/// The keys that are pinned now, with null for a host that was not reached yet.
-pub(super) fn current(logins: &Logins, values: &Value) -> Value {
-    map_of(nodes_of(values).entries.iter().filter_map(|(key, node)| {
-        let pinned = logins.first_use(node)?.key().map(|key| key.to_string());
-        Some((key.clone(), Value::optional_string(pinned)))
+/// The keys that are pinned now, with null for a host that was not reached yet. A key in `kept` never changes.
+pub(super) fn current(logins: &Logins, nodes: &Nodes, kept: &Map<String>) -> Map<String> {
+    map_of(nodes.iter().filter_map(|(key, node)| {
+        let found = logins.first_use(node)?.key().map(|key| key.to_string());
+        Some((
+            key.clone(),
+            pinned(kept, key).map(str::to_owned).or(found).into(),
+        ))
     }))
-}
-
-/// The keys after a refresh, which adds missing pins and never changes one in `stored`.
-pub(super) fn refreshed(logins: &Logins, stored: &Value, values: &Value) -> Value {
-    let mut pins = current(logins, values);
-    if let Value::Map(entries) = &mut pins {
-        for (key, pin) in entries {
-            if let Some(kept) = stored.get(NAME).get(key).as_str() {
-                *pin = Value::string(kept);
-            }
-        }
-    }
-    pins
 }
 
 /// Keeps the key of each node that stays on its machine; the others are known after apply. `logins` is `None` while the
 /// provider's configuration is unknown.
-pub(super) fn plan(logins: Option<&Logins>, prior: &Value, planned: &Value) -> Value {
-    let (before, after, pinned) = (nodes_of(prior), nodes_of(planned), prior.get(NAME));
-    if !prior.is_null() && before.is_equivalent(&after) {
-        return pinned.clone();
+pub(super) fn plan(logins: Option<&Logins>, prior: &Access, nodes: &Nodes) -> Map<String> {
+    let (exists, pins) = (*prior != Access::default(), &prior.host_keys);
+    if exists && prior.nodes.is_equivalent(nodes) {
+        return pins.clone();
     }
     let logins = match logins {
-        Some(logins) if !after.is_unknown => logins,
-        Some(logins) if !logins.any_trusts_first_use() && pinned.is_null() => return Value::Null,
-        _ => return Value::unknown(),
+        Some(logins) if !nodes.is_unknown => logins,
+        Some(logins) if !logins.any_trusts_first_use() && pins.is_null() => return Attr::Null,
+        _ => return Attr::unknown(),
     };
-    map_of(after.entries.iter().filter_map(|(key, node)| {
+    map_of(nodes.iter().filter_map(|(key, node)| {
         logins.first_use(node)?;
-        let stays = before
-            .entries
+        let stays = prior
+            .nodes
             .get(key)
             .is_some_and(|old| is_same_machine(old, node));
-        let kept = Some(pinned.get(key)).filter(|pinned| stays && !pinned.is_null());
-        Some((key.clone(), kept.cloned().unwrap_or_else(Value::unknown)))
+        let kept = pinned(pins, key).filter(|_| stays);
+        Some((key.clone(), kept.map_or_else(Attr::unknown, Attr::from)))
     }))
 }
 
 /// An error for each host that presented another key during the refresh, unless the plan replaces its pin.
-pub(super) fn check(logins: &Logins, prior: &Value, planned: &Value) -> Problems {
-    let (mut diagnostics, after) = (Problems::new(), nodes_of(planned));
-    for (key, old) in &nodes_of(prior).entries {
-        let new = after.entries.get(key);
+pub(super) fn check(logins: &Logins, prior: &Nodes, planned: &Nodes) -> Problems {
+    let mut diagnostics = Problems::new();
+    for (key, old) in &prior.entries {
+        let new = planned.get(key);
         let stays = new.is_some_and(|new| new.host_key.is_none() && is_same_machine(old, new));
         let mismatch = logins
             .first_use(old)
             .and_then(|first_use| first_use.mismatch());
         if let Some(error) = mismatch.filter(|_| stays) {
-            let detail = format!(
+            let summary = format!("The host key of {} has changed", old.host);
+            let cause = format!(
                 "{} The provider did not log in.",
                 diagnostics::sentence(&error.to_string())
             );
-            let diagnostic =
-                Problem::error(format!("The host key of {} has changed", old.host), detail)
-                    .with_hint(diagnostics::sentence(&error.hint()));
-            diagnostics.push(diagnostic.at(Path::attribute("nodes").key(key)));
+            diagnostics
+                .error(NODES.key(key), summary, cause)
+                .hint(diagnostics::sentence(&error.hint()));
         }
     }
     diagnostics
@@ -127,17 +109,15 @@ fn is_same_machine(old: &NodeConfig, new: &NodeConfig) -> bool {
     }
 }
 
-fn map_of(entries: impl Iterator<Item = (String, Value)>) -> Value {
+fn map_of(entries: impl Iterator<Item = (String, Attr<String>)>) -> Map<String> {
     let entries: BTreeMap<_, _> = entries.collect();
-    if entries.is_empty() {
-        Value::Null
-    } else {
-        Value::Map(entries)
-    }
+    Some(entries).filter(|entries| !entries.is_empty()).into()
 }
 
 #[cfg(test)]
 mod tests {
+    use model::{Value, field::Field as _};
+
     use super::*;
 
     const KEY: &str =
@@ -151,26 +131,33 @@ mod tests {
         )
     }
 
-    fn with_node(members: &[(&str, &str)]) -> Value {
+    fn nodes(members: &[(&str, &str)]) -> Nodes {
         let node = Value::object(
             members
                 .iter()
                 .map(|(name, text)| (*name, Value::string(*text))),
         );
-        Value::object([("nodes", Value::object([("1", node)]))])
+        Nodes::decode(&Value::object([("1", node)]), &mut Problems::new())
+    }
+
+    fn pins(key: &str) -> Map<String> {
+        [("1", key)].into_iter().collect()
     }
 
     #[test]
     fn a_pin_lasts_until_the_machine_changes() {
         let logins = logins(true);
         let planned = |before: &[(&str, &str)], after: &[(&str, &str)]| {
-            let mut prior = with_node(before);
-            prior.set(NAME, Value::object([("1", Value::string("pinned"))]));
-            plan(Some(&logins), &prior, &with_node(after))
-                .get("1")
-                .clone()
+            let prior = Access {
+                nodes: nodes(before),
+                host_keys: pins("pinned"),
+                ..Access::default()
+            };
+            plan(Some(&logins), &prior, &nodes(after))
+                .entry("1")
+                .cloned()
         };
-        let (kept, reset) = (Value::string("pinned"), Value::unknown());
+        let (kept, reset) = (Some("pinned".into()), Some(Attr::unknown()));
         let (a, b, x, y) = (
             ("host", "a"),
             ("host", "b"),
@@ -184,44 +171,38 @@ mod tests {
         assert_eq!(planned(&[a, x], &[a, y]), reset);
         assert_eq!(planned(&[a], &[a, x]), reset);
         assert_eq!(planned(&[a], &[b]), reset);
-        assert_eq!(planned(&[a], &[a, ("host_key", "given")]), Value::Null);
+        assert_eq!(planned(&[a], &[a, ("host_key", "given")]), None);
     }
 
     #[test]
     fn a_refresh_keeps_a_stored_pin() {
-        let (logins, mut stored) = (logins(true), with_node(&[("host", "a")]));
-        enforce(
-            &logins,
-            &nodes_of(&stored).entries["1"],
-            &Value::string(KEY),
-        );
-        let pin = |stored: &Value| refreshed(&logins, stored, stored).get("1").clone();
-        assert_eq!(pin(&stored), Value::string(KEY));
-        stored.set(NAME, Value::object([("1", Value::string("pinned"))]));
-        assert_eq!(pin(&stored), Value::string("pinned"));
+        let (logins, nodes) = (logins(true), nodes(&[("host", "a")]));
+        enforce(&logins, &nodes["1"], Some(KEY));
+        assert_eq!(current(&logins, &nodes, &Attr::Null), pins(KEY));
+        assert_eq!(current(&logins, &nodes, &pins("pinned")), pins("pinned"));
     }
 
     #[test]
     fn callers_without_state_use_only_existing_pins() {
         let logins = logins(true);
-        let node = |members: &[(&str, &str)]| nodes_of(&with_node(members)).entries["1"].clone();
+        let node = |members: &[(&str, &str)]| nodes(members)["1"].clone();
         assert!(logins.existing_pin(&node(&[("host", "a")])).is_none());
-        let managed = node(&[("host", "a"), ("machine", "x")]);
-        enforce(&logins, &managed, &Value::string(KEY));
+        enforce(
+            &logins,
+            &node(&[("host", "a"), ("machine", "x")]),
+            Some(KEY),
+        );
         assert!(logins.existing_pin(&node(&[("host", "a")])).is_some());
         assert!(logins.existing_pin(&node(&[("host", "b")])).is_none());
     }
 
     #[test]
     fn nothing_is_planned_without_opting_in() {
-        let unknown = Value::object([("nodes", Value::unknown())]);
-        for planned in [with_node(&[("host", "a")]), unknown] {
-            assert_eq!(
-                plan(Some(&logins(false)), &Value::Null, &planned),
-                Value::Null
-            );
-            assert!(!plan(Some(&logins(true)), &Value::Null, &planned).is_wholly_known());
-            assert!(plan(None, &Value::Null, &planned).is_unknown());
+        let absent = Access::default();
+        for planned in [nodes(&[("host", "a")]), Nodes::unknown()] {
+            assert_eq!(plan(Some(&logins(false)), &absent, &planned), Attr::Null);
+            assert!(!plan(Some(&logins(true)), &absent, &planned).is_wholly_known());
+            assert!(plan(None, &absent, &planned).is_unknown());
         }
     }
 }

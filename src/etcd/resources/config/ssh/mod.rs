@@ -1,5 +1,6 @@
 //! What resources add to SSH logins: pinned host keys, inherited settings, and the wait for new machines.
 
+mod access;
 mod boot;
 mod cluster_handle;
 mod host_keys;

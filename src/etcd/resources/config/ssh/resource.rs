@@ -8,15 +8,17 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
 use futures::future::join_all;
-use model::{Problems, Schema, Value};
-use planner::config::node::NodeConfig;
-use runtime::{config::timeouts, setup::ready};
+use model::{Attr, Map, Model as _, Problems, Schema, Value, field::Field as _};
+use planner::config::{
+    issuer_handle::{IssuerHandle, IssuerNode},
+    node::NodeConfig,
+    nodes::Nodes,
+    timeouts::Operation,
+};
+use runtime::setup::ready;
 use tf_plugin::provider::{Change, Current, Identity, Import, Outcome, Plan, Resource};
 
-use super::{
-    Logins, boot, cluster_handle,
-    host_keys::{self, nodes_of},
-};
+use super::{Logins, access::Access, boot, cluster_handle, host_keys};
 use crate::context::{Context, Shared};
 
 /// How a resource exchanges SSH settings with others.
@@ -56,44 +58,46 @@ impl WithSsh {
         ready(&self.shared.get()).ok()
     }
 
-    fn inherits_nodes(&self, config: &Value) -> bool {
+    fn is_dependent(&self) -> bool {
         matches!(self.role, Role::Dependent | Role::Snapshot)
-            && config.get("nodes").is_null()
-            && !config.get("cluster").is_null()
+    }
+
+    fn inherits_nodes(&self, config: &Access) -> bool {
+        self.is_dependent() && config.nodes.is_null() && !config.cluster.is_null()
     }
 
     /// Pins every key that a plan or state knows.
-    fn enforce(&self, logins: &Logins, values: &Value) {
-        host_keys::enforce_all(logins, values);
+    fn enforce(&self, logins: &Logins, values: &Access) {
+        host_keys::enforce_all(logins, &values.nodes, &values.host_keys);
         if self.role == Role::Dependent {
-            cluster_handle::enforce(logins, values.get("cluster"), &nodes_of(values).entries);
+            cluster_handle::enforce(logins, &values.cluster, &values.nodes);
         }
     }
 
     /// Puts the attributes of this wrapper back. `source` is the plan or state that `values` derives from.
-    fn restore(&self, values: &mut Value, source: &Value, pins: Value) {
-        if self.role != Role::Snapshot {
-            values.set(host_keys::NAME, pins);
-        }
-        let handle = source.get("cluster");
+    fn restore(&self, values: &mut Access, source: &Access, pins: Map<String>) {
+        values.host_keys = pins;
+        let handle = &source.cluster;
         match self.role {
             Role::Authority => publish_in_issuer(values),
-            Role::Cluster => {
-                // A state of an older version gets the settings from a refresh, never from a plan.
-                let is_enabled = handle.as_map().is_none() || cluster_handle::has_settings(handle);
-                cluster_handle::publish(values, is_enabled);
-            }
-            Role::Dependent | Role::Snapshot => values.set("cluster", handle.clone()),
+            // A state of an older version gets the settings from a refresh, never from a plan.
+            Role::Cluster if handle.known().is_some() && !cluster_handle::has_settings(handle) => {}
+            Role::Cluster => cluster_handle::publish(values),
+            Role::Dependent | Role::Snapshot => values.cluster = handle.clone(),
         }
     }
 
     async fn apply(&self, change: Change) -> Outcome {
-        let (prior, planned) = (change.prior.clone(), change.planned.clone());
-        let mut inner = strip_change(change.clone());
+        let [prior, planned, config] =
+            [&change.prior, &change.planned, &change.config].map(Access::of);
+        let is_creation = change.prior.is_null();
+        let mut inner = strip_change(change);
         let mut used = planned.clone();
-        if self.role == Role::Snapshot && self.inherits_nodes(&change.config) {
-            used.set("nodes", cluster_handle::nodes(change.config.get("cluster")));
-            inner.planned.set("nodes", used.get("nodes").clone());
+        if self.role == Role::Snapshot && self.inherits_nodes(&config) {
+            used.nodes = cluster_handle::nodes(&config.cluster);
+            Access::edit(&mut inner.planned, |planned| {
+                planned.nodes = used.nodes.clone();
+            });
         }
         let context = self.context();
         let mut diagnostics = Problems::new();
@@ -101,16 +105,21 @@ impl WithSsh {
             self.enforce(&context.logins, &prior);
             self.enforce(&context.logins, &used);
             if self.role == Role::Snapshot {
-                let handle = change.config.get("cluster");
-                cluster_handle::enforce(&context.logins, handle, &nodes_of(&used).entries);
+                cluster_handle::enforce(&context.logins, &config.cluster, &used.nodes);
             } else if context.waits_for_boot {
-                let operation = if prior.is_null() { "create" } else { "update" };
-                let limit = timeouts::limit(&planned, operation);
-                diagnostics =
-                    boot::wait(context, &new_machines(&prior, &planned), limit, operation).await;
+                let (operation, machines) = if is_creation {
+                    (Operation::Create, planned.nodes.entries.clone())
+                } else {
+                    (
+                        Operation::Update,
+                        new_machines(&prior.nodes, &planned.nodes),
+                    )
+                };
+                let limit = planned.timeouts.limit(operation);
+                diagnostics = boot::wait(context, &machines, limit, operation).await;
             }
         }
-        let mut outcome = if prior.is_null() {
+        let mut outcome = if is_creation {
             self.inner.create(inner).await
         } else {
             self.inner.update(inner).await
@@ -118,18 +127,24 @@ impl WithSsh {
         let has_failed = outcome.diagnostics.has_errors();
         let source = if has_failed { &prior } else { &planned };
         let pins = match &context {
-            Some(context) if has_failed || !planned.get(host_keys::NAME).is_wholly_known() => {
+            Some(context) if has_failed || !planned.host_keys.is_wholly_known() => {
                 if !has_failed {
-                    pin_remaining(context, &planned).await;
+                    pin_remaining(context, &planned.nodes).await;
                 }
-                host_keys::current(&context.logins, &outcome.state)
+                host_keys::current(
+                    &context.logins,
+                    &Access::of(&outcome.state).nodes,
+                    &Attr::Null,
+                )
             }
-            _ => source.get(host_keys::NAME).clone(),
+            _ => source.host_keys.clone(),
         };
-        if self.role == Role::Snapshot {
-            outcome.state.set("nodes", source.get("nodes").clone());
-        }
-        self.restore(&mut outcome.state, source, pins);
+        Access::edit(&mut outcome.state, |state| {
+            if self.role == Role::Snapshot {
+                state.nodes = source.nodes.clone();
+            }
+            self.restore(state, source, pins);
+        });
         diagnostics.extend(outcome.diagnostics);
         Outcome {
             diagnostics,
@@ -139,7 +154,7 @@ impl WithSsh {
 
     fn enter(&self, current: Current) -> Current {
         if let Some(context) = self.context() {
-            self.enforce(&context.logins, &current.state);
+            self.enforce(&context.logins, &Access::of(&current.state));
         }
         Current {
             state: strip(current.state),
@@ -155,18 +170,7 @@ impl Resource for WithSsh {
     }
 
     fn schema(&self) -> Schema {
-        let mut schema = self.inner.schema();
-        let attributes = &mut schema.block.attributes;
-        if let Some(handle) = attributes
-            .iter_mut()
-            .find(|attribute| attribute.name == "cluster")
-        {
-            cluster_handle::extend_type(handle);
-        }
-        if self.role != Role::Snapshot && attributes.iter().all(|one| one.name != host_keys::NAME) {
-            attributes.push(host_keys::attribute());
-        }
-        schema
+        self.inner.schema()
     }
 
     fn identity(&self) -> Option<Identity> {
@@ -175,9 +179,12 @@ impl Resource for WithSsh {
 
     async fn validate(&self, config: &Value) -> Problems {
         let mut inner = strip(config.clone());
-        if self.inherits_nodes(config) {
-            inner.set("nodes", Value::unknown());
-        }
+        Access::edit(&mut inner, |config| {
+            if self.inherits_nodes(config) {
+                config.nodes = Nodes::unknown();
+            }
+            config.forget_mocks();
+        });
         self.inner.validate(&inner).await
     }
 
@@ -189,15 +196,14 @@ impl Resource for WithSsh {
         let stored = current.state.clone();
         let mut outcome = self.inner.read(self.enter(current)).await;
         match self.context() {
-            Some(context) => {
-                let pins = host_keys::refreshed(&context.logins, &stored, &outcome.state);
-                let source = if self.role == Role::Cluster {
-                    &Value::Null
-                } else {
-                    &stored
-                };
-                self.restore(&mut outcome.state, source, pins);
-            }
+            Some(context) => Access::edit(&mut outcome.state, |state| {
+                let mut stored = Access::of(&stored);
+                let pins = host_keys::current(&context.logins, &state.nodes, &stored.host_keys);
+                if self.role == Role::Cluster {
+                    stored = Access::default();
+                }
+                self.restore(state, &stored, pins);
+            }),
             None => outcome.state = stored,
         }
         outcome
@@ -206,51 +212,47 @@ impl Resource for WithSsh {
     async fn plan(&self, mut change: Change) -> Plan {
         let context = self.context();
         let logins = context.as_ref().map(|context| &context.logins);
-        if matches!(self.role, Role::Dependent | Role::Snapshot) {
-            let handle = cluster_handle::plan(&change.prior, &change.config);
-            if self.role == Role::Dependent && self.inherits_nodes(&change.config) {
-                change.config.set("nodes", cluster_handle::nodes(&handle));
-                change
-                    .planned
-                    .set("nodes", change.config.get("nodes").clone());
+        let prior = Access::of(&change.prior);
+        if self.is_dependent() {
+            let config = Access::of(&change.config);
+            let handle = cluster_handle::plan(&prior, &config);
+            if self.role == Role::Dependent && self.inherits_nodes(&config) {
+                for values in [&mut change.config, &mut change.planned] {
+                    Access::edit(values, |values| {
+                        values.nodes = cluster_handle::nodes(&handle);
+                    });
+                }
             }
-            change.planned.set("cluster", handle);
+            Access::edit(&mut change.planned, |planned| planned.cluster = handle);
         }
-        let (prior, mut proposed) = (change.prior.clone(), change.planned.clone());
+        let mut proposed = Access::of(&change.planned);
         if let Some(logins) = logins {
-            proposed.set(
-                host_keys::NAME,
-                host_keys::plan(Some(logins), &prior, &proposed),
-            );
+            proposed.host_keys = host_keys::plan(Some(logins), &prior, &proposed.nodes);
             self.enforce(logins, &prior);
             self.enforce(logins, &proposed);
         }
         let mut inner = strip_change(change);
-        if self.role == Role::Cluster {
-            inner
-                .planned
-                .set("issuer", without_pending_keys(proposed.get("issuer")));
+        let is_cluster = self.role == Role::Cluster;
+        if is_cluster {
+            Access::edit(&mut inner.planned, |planned| {
+                drop_pending_keys(&mut planned.issuer);
+            });
         }
         let mut plan = self.inner.plan(inner).await;
-        if self.role == Role::Cluster {
-            let mut handle = plan.planned.get("cluster").clone();
-            if !proposed.get("issuer").is_wholly_known() {
-                handle.set("issuer", proposed.get("issuer").clone());
-                plan.planned.set("issuer", proposed.get("issuer").clone());
+        Access::edit(&mut plan.planned, |planned| {
+            if is_cluster && !proposed.issuer.is_wholly_known() {
+                planned.issuer = proposed.issuer.clone();
+                if let Some(handle) = planned.cluster.known_mut() {
+                    handle.issuer = proposed.issuer.clone();
+                }
             }
-            plan.planned.set("cluster", handle);
-        }
-        let pins = host_keys::plan(logins, &prior, &plan.planned);
-        let source = if self.role == Role::Cluster {
-            &prior
-        } else {
-            &proposed
-        };
-        self.restore(&mut plan.planned, source, pins);
-        if let Some(logins) = logins.filter(|_| self.role != Role::Snapshot) {
-            plan.diagnostics
-                .extend(host_keys::check(logins, &prior, &plan.planned));
-        }
+            let pins = host_keys::plan(logins, &prior, &planned.nodes);
+            self.restore(planned, if is_cluster { &prior } else { &proposed }, pins);
+            if let Some(logins) = logins.filter(|_| self.role != Role::Snapshot) {
+                plan.diagnostics
+                    .extend(host_keys::check(logins, &prior.nodes, &planned.nodes));
+            }
+        });
         plan
     }
 
@@ -271,7 +273,9 @@ impl Resource for WithSsh {
         let mut current = self.enter(current);
         if self.role == Role::Dependent {
             // A revocation connects to the members, with their own settings.
-            current.state.set("cluster", stored.get("cluster").clone());
+            Access::edit(&mut current.state, |state| {
+                state.cluster = Access::of(&stored).cluster;
+            });
         }
         let mut outcome = self.inner.delete(current).await;
         if !outcome.state.is_null() {
@@ -287,12 +291,10 @@ impl Resource for WithSsh {
 
 /// Removes the attributes that the wrapper owns.
 fn strip(mut values: Value) -> Value {
-    if let Value::Map(attributes) = &mut values {
-        attributes.insert(host_keys::NAME.to_owned(), Value::Null);
-        if let Some(handle) = attributes.get_mut("cluster") {
-            *handle = cluster_handle::without_settings(handle);
-        }
-    }
+    Access::edit(&mut values, |values| {
+        values.host_keys = Attr::Null;
+        values.cluster = cluster_handle::without_settings(&values.cluster);
+    });
     values
 }
 
@@ -305,22 +307,22 @@ fn strip_change(change: Change) -> Change {
     }
 }
 
-/// The nodes to wait for: all in a creation, and in an update those whose `machine` is a new one.
-fn new_machines(prior: &Value, planned: &Value) -> BTreeMap<String, NodeConfig> {
-    let (before, mut nodes) = (nodes_of(prior).entries, nodes_of(planned).entries);
+/// The nodes whose `machine` is a new one.
+fn new_machines(prior: &Nodes, planned: &Nodes) -> BTreeMap<String, NodeConfig> {
+    let mut nodes = planned.entries.clone();
     nodes.retain(|key, node| {
-        let is_new = before.get(key).is_none_or(|old| match old.machine {
+        let is_new = prior.get(key).is_none_or(|old| match old.machine {
             Some(_) => old.machine != node.machine,
             None => old.host != node.host,
         });
-        prior.is_null() || (node.machine.is_some() && is_new)
+        node.machine.is_some() && is_new
     });
     nodes
 }
 
 /// Logs in to hosts that have no pinned key because the change did not need them.
-async fn pin_remaining(context: &Context, planned: &Value) {
-    let nodes = nodes_of(planned).entries.into_values();
+async fn pin_remaining(context: &Context, planned: &Nodes) {
+    let nodes = planned.entries.clone().into_values();
     let is_unpinned = |node: &NodeConfig| {
         context
             .logins
@@ -334,37 +336,37 @@ async fn pin_remaining(context: &Context, planned: &Value) {
     join_all(targets.map(|target| async move { context.pool.node(&target).await.ok() })).await;
 }
 
-fn map_issuer_nodes(issuer: &Value, host_key: impl Fn(&Value) -> Value) -> Value {
-    let mut issuer = issuer.clone();
-    if let Some(mut nodes) = issuer.get("nodes").as_list().map(<[Value]>::to_vec) {
-        for node in &mut nodes {
-            node.set("host_key", host_key(node));
-        }
-        issuer.set("nodes", Value::List(nodes));
-    }
-    issuer
+fn nodes_of(issuer: &mut Attr<IssuerHandle>) -> impl Iterator<Item = &mut IssuerNode> {
+    let nodes = issuer
+        .known_mut()
+        .and_then(|issuer| issuer.nodes.known_mut());
+    nodes.into_iter().flatten().filter_map(Attr::known_mut)
 }
 
 /// Passes the pinned keys of a CA to its clusters, as the `host_key` of the nodes in `issuer`.
-fn publish_in_issuer(values: &mut Value) {
-    let (pins, nodes) = (values.get(host_keys::NAME), nodes_of(values).entries);
-    let issuer = map_issuer_nodes(values.get("issuer"), |node| {
-        let key = node.get("key").as_str().unwrap_or_default();
-        match nodes.get(key).and_then(|node| node.host_key.as_deref()) {
-            Some(configured) => Value::string(configured),
-            None if pins.is_unknown() => Value::unknown(),
-            None => pins.get(key).clone(),
-        }
-    });
-    values.set("issuer", issuer);
+fn publish_in_issuer(values: &mut Access) {
+    for node in nodes_of(&mut values.issuer) {
+        let key = node.key.or_default();
+        node.host_key = match values
+            .nodes
+            .get(&key)
+            .and_then(|node| node.host_key.as_deref())
+        {
+            Some(configured) => configured.into(),
+            None if values.host_keys.is_unknown() => Attr::unknown(),
+            None => values.host_keys.entry(&key).cloned().unwrap_or_default(),
+        };
+    }
 }
 
 /// The host keys of a CA that is being created are as unknown as its fingerprint. A cluster is planned without both.
-fn without_pending_keys(issuer: &Value) -> Value {
-    if !issuer.get("root_fingerprint").is_unknown() {
-        return issuer.clone();
+fn drop_pending_keys(issuer: &mut Attr<IssuerHandle>) {
+    if issuer
+        .member(|issuer| &issuer.root_fingerprint)
+        .is_unknown()
+    {
+        for node in nodes_of(issuer) {
+            node.host_key = node.host_key.cloned().into();
+        }
     }
-    map_issuer_nodes(issuer, |node| {
-        Value::optional_string(node.get("host_key").as_str())
-    })
 }

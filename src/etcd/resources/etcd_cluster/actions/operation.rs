@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use model::{Attr, Block, Model, Path, Problem, Problems, Schema, Value, field::Field as _};
 use planner::{
-    config::timeouts::Operation as Timeout,
+    config::timeouts::{self, Operation as Timeout},
     etcd_cluster::{Config, Desired, Observed, Operation, View},
     lifecycle::{
         check::Stage,
@@ -13,7 +13,6 @@ use planner::{
     },
 };
 use runtime::{
-    config::timeouts,
     diagnostics::{self, ToProblem},
     setup::ready,
 };
@@ -126,7 +125,11 @@ impl OperationAction {
         let read = config::read(cluster, &context.archives, &mut found);
         let before = read.desired.ok_or_else(|| found.errors())?;
         let ca_nodes = read.issuer.map(|handle| handle.nodes).unwrap_or_default();
-        ssh::enforce_pinned_host_keys(&context.logins, &cluster.to_value());
+        ssh::enforce_pinned_host_keys(
+            &context.logins,
+            &cluster.common.nodes,
+            &cluster.common.host_keys,
+        );
         let target = Target {
             // An action could not store a key that it trusted on first use.
             hosts: Hosts::known(context, &read.nodes.entries)?,
@@ -193,7 +196,7 @@ impl OperationAction {
             outlook,
         } = Box::pin(self.admit(&context, &cluster)).await?;
         cluster.issuer_password = config.issuer_password;
-        let cluster = cluster.to_value();
+
         let owner = target.desired.owner();
         let locked = session::lock(&target.hosts, &owner, &view.observed.hosts)
             .await
@@ -207,7 +210,7 @@ impl OperationAction {
             announced: Some(outlook.consent),
             is_partial: false,
         };
-        let limits = timeouts::limits(&context, &cluster, "update");
+        let limits = context.limits(cluster.common.timeouts.limit(timeouts::Operation::Update));
         let ran = Box::pin(work::run(job, limits, Some(progress))).await;
         locked.release().await;
         ran.result

@@ -123,7 +123,9 @@ impl Action for SnapshotAction {
     }
 
     async fn validate(&self, config: &Value) -> Problems {
-        let mut found = argument::check(&Arguments::of(config).cluster, |whole| whole.cluster.is_null());
+        let mut found = argument::check(&Arguments::of(config).cluster, |whole| {
+            whole.cluster.is_null()
+        });
         if !found.has_errors() {
             let values = as_resource(config);
             found = self.resource.validate(&values.to_value()).await;
@@ -187,7 +189,9 @@ mod tests {
                 ..Config::default()
             };
             let mut config = config.to_value();
-            config.set(Arguments::CLUSTER.as_str(), Cluster { cluster }.to_value());
+            Arguments::edit(&mut config, |config| {
+                config.cluster = Cluster { cluster }.into();
+            });
             check_node(&as_resource(&config)).has_errors()
         };
         assert!(has_errors("2") && !has_errors("1"));

@@ -27,8 +27,14 @@ use std::{
 
 use async_trait::async_trait;
 use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::Work as Care};
-use model::Model as _;
-use planner::{etcd_cluster::{Blocker, Config, Desired, InitialState, Note, Notes, Observed, Removal, Run, Step, may_hold_data, names, remaining_after, ClusterState}, host::item::Item, name::NodeKey};
+use planner::{
+    etcd_cluster::{
+        Blocker, ClusterState, Config, Desired, InitialState, Note, Notes, Observed, Removal, Run,
+        Step, may_hold_data, names, remaining_after,
+    },
+    host::item::Item,
+    name::NodeKey,
+};
 use runtime::{
     diagnostics::HostError,
     executor::{Ensure, Next, Retry, Work},
@@ -41,7 +47,7 @@ pub(super) use rollout::{converge_once, run};
 use step_log::StepLog;
 
 use crate::{
-    etcd_cluster::{ca_firewalls, observe},
+    etcd_cluster::{EtcdCluster, ca_firewalls, observe},
     on_hosts::Job,
     remote::{
         facts::Facts,
@@ -113,9 +119,14 @@ impl<'a> ClusterWork<'a> {
         ClusterState::new(self.desired, &held(&self.last))
     }
 
-    fn new(job: &'a Job<'_, Desired>, desired: &'a Desired, run: Run, observed: &Observed) -> Self {
+    fn new(
+        job: &'a Job<'_, EtcdCluster>,
+        desired: &'a Desired,
+        run: Run,
+        observed: &Observed,
+    ) -> Self {
         let work = Self {
-            config: Config::of(job.config),
+            config: job.config.clone(),
             hosts: &job.target.hosts,
             ca: &job.target.ca,
             desired,

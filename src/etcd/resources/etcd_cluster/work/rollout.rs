@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use futures::future::{join_all, try_join_all};
 use host::proto::EnsureRequest;
-use model::{Map, field::Field as _};
 use planner::etcd_cluster::{
-    Config, Desired, Failure, Halt, Observed, Rollout, Run, Target, Task, names, updated_records,
+    Failure, Halt, Observed, Rollout, Run, Target, Task, names, updated_records,
 };
 use runtime::{
     diagnostics::{HostError, chain},
@@ -19,7 +18,7 @@ use tokio::time::Instant;
 
 use super::{ClusterWork, OBSERVE_TIMEOUT, roots, signing};
 use crate::{
-    etcd_cluster::observe,
+    etcd_cluster::{EtcdCluster, observe},
     on_hosts::{self, Job, RunResult},
     remote::requests,
 };
@@ -28,7 +27,7 @@ type Error = executor::Error<String, HostError>;
 
 /// Performs tasks until the planner has none left. After a failure, those are its rollbacks.
 pub(crate) async fn run(
-    job: Job<'_, Desired>,
+    job: Job<'_, EtcdCluster>,
     limits: Limits,
     progress: Option<&Progress>,
 ) -> RunResult {
@@ -64,7 +63,7 @@ pub(crate) async fn run(
 
 /// Records a changed configuration on the hosts that no step has written it to. The cluster does not depend on that
 /// record, so a failure is only logged.
-async fn update_records(job: &Job<'_, Desired>, observed: &Observed) {
+async fn update_records(job: &Job<'_, EtcdCluster>, observed: &Observed) {
     let Some(before) = &job.view.before else {
         return;
     };
@@ -87,7 +86,7 @@ async fn update_records(job: &Job<'_, Desired>, observed: &Observed) {
 }
 
 /// Walks the phases for the job's configuration as it is, without stages or rollbacks.
-pub(crate) async fn converge_once(job: &Job<'_, Desired>, limits: Limits) -> Result<(), Error> {
+pub(crate) async fn converge_once(job: &Job<'_, EtcdCluster>, limits: Limits) -> Result<(), Error> {
     let guards = Run {
         machines: job.view.observed.clone(),
         announced: job.announced.clone(),
@@ -108,7 +107,7 @@ fn failure(error: &Error) -> Failure {
 
 /// What the tasks of an apply share.
 struct Apply<'a, 'b> {
-    job: &'a Job<'b, Desired>,
+    job: &'a Job<'b, EtcdCluster>,
     limits: Limits,
     progress: Option<&'a Progress>,
     started: Instant,
@@ -123,7 +122,7 @@ struct Apply<'a, 'b> {
 }
 
 impl<'a, 'b> Apply<'a, 'b> {
-    fn new(job: &'a Job<'b, Desired>, limits: Limits, progress: Option<&'a Progress>) -> Self {
+    fn new(job: &'a Job<'b, EtcdCluster>, limits: Limits, progress: Option<&'a Progress>) -> Self {
         Self {
             job,
             limits,
@@ -217,12 +216,13 @@ impl<'a, 'b> Apply<'a, 'b> {
             .remove(&self.job.desired.version)
             .into_iter()
             .flatten();
-        let archives: Map<String> = archives.collect();
+
         RunResult {
             result,
             observed: self.converged,
             exists: self.exists,
-            found: vec![(Config::RELEASE_SHA256.as_str(), archives.encode())],
+            archives: archives.collect(),
+            generation: None,
         }
     }
 }

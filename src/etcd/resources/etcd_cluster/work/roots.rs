@@ -2,17 +2,17 @@
 
 use futures::future::try_join_all;
 use planner::{
-    etcd_cluster::{self as cluster, Desired, Observed, Overlap},
+    etcd_cluster::{self as cluster, Observed, Overlap},
     host::item::Item,
     name::NodeKey,
 };
 use runtime::diagnostics::HostError;
 
-use crate::{on_hosts::Job, pki::issuance, remote::requests};
+use crate::{etcd_cluster::EtcdCluster, on_hosts::Job, pki::issuance, remote::requests};
 
 /// The nodes whose hosts are reachable.
 fn reachable_nodes<'a>(
-    job: &'a Job<'_, Desired>,
+    job: &'a Job<'_, EtcdCluster>,
     observed: &'a Observed,
 ) -> impl Iterator<Item = &'a NodeKey> {
     let keys = job.target.hosts.keys();
@@ -22,7 +22,7 @@ fn reachable_nodes<'a>(
 /// Writes the roots of both CAs to all reachable hosts. The old root is read from the members' hosts, because its CA
 /// may be lost.
 pub(super) async fn install_both(
-    job: &Job<'_, Desired>,
+    job: &Job<'_, EtcdCluster>,
     observed: &Observed,
     overlap: &Overlap,
 ) -> Result<(), HostError> {
@@ -53,7 +53,7 @@ pub(super) async fn install_both(
 }
 
 pub(super) async fn ensure(
-    job: &Job<'_, Desired>,
+    job: &Job<'_, EtcdCluster>,
     key: &NodeKey,
     items: Vec<Item>,
 ) -> Result<(), HostError> {

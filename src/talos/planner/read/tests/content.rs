@@ -208,7 +208,7 @@ fn reports_invalid_and_ineffective_content() {
         config(),
         |config| {
             config.extensions =
-                List::from_iter(["qemu-guest-agent", "siderolabs/a", "siderolabs/a"])
+                List::from_iter(["qemu-guest-agent", "siderolabs/a", "siderolabs/a"]);
         },
         &expect![[r#"
             E extensions.0: Invalid extension name: "qemu-guest-agent" is not an extension name such as siderolabs/qemu-guest-agent. To use a container image, set mode = "imager" and list it in extension_images.

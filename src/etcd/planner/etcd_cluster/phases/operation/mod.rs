@@ -86,7 +86,7 @@ pub(crate) fn admit(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
                     .clone()
                     .map_or(Obstacle::UnfinishedChange, Obstacle::Diagnosed)
             })
-            .or(is_other_version.then_some(Obstacle::OtherVersion));
+            .or_else(|| is_other_version.then_some(Obstacle::OtherVersion));
         blockers.extend(why.map(|why| Blocker::NeedsApply {
             node: Location::of(state.desired, key),
             why,

@@ -92,13 +92,13 @@ pub fn version_path(state: &ClusterState<'_>) -> Result<Vec<Version>, Problem> {
         }
         path
     };
-    if highest.minor != configured.minor || lowest.minor != configured.minor {
-        if let Some(why) = state.nodes().find_map(|key| why_unobserved(state, key)) {
-            return Err(Problem::refusal(
-                format!("{why}, and the minor version changes only when all members are ready"),
-                "bring that host back first.",
-            ));
-        }
+    if (highest.minor != configured.minor || lowest.minor != configured.minor)
+        && let Some(why) = state.nodes().find_map(|key| why_unobserved(state, key))
+    {
+        return Err(Problem::refusal(
+            format!("{why}, and the minor version changes only when all members are ready"),
+            "bring that host back first.",
+        ));
     }
     Ok(path)
 }

@@ -137,20 +137,20 @@ fn rotate(_: &Progress<'_>, state: &ClusterState<'_>) -> Result<Vec<Stage>, Halt
 
 /// What a stage achieves. The step that restarts all members at once explains itself.
 fn purpose(state: &ClusterState<'_>) -> Option<String> {
-    let stage = state.desired;
-    let issuer = &stage.issuer.name;
-    Some(match &stage.change.overlap {
-        Some(Overlap { former, next }) if stage.is_leaving_its_ca() => {
+    let desired = state.desired;
+    let issuer = &desired.issuer.name;
+    Some(match &desired.change.overlap {
+        Some(Overlap { former, next }) if desired.is_leaving_its_ca() => {
             format!(
                 "configure all members to trust both {} and {}",
                 next.name, former.name
             )
         }
         Some(_) => format!("reissue all certificates from {issuer}, without a restart"),
-        None if stage.trusted_roots.is_set() => {
+        None if desired.trusted_roots.is_set() => {
             format!("reissue all certificates from {issuer}, which the members already trust")
         }
-        None if stage.restarts_together() && !trusts_only_next(state) => return None,
+        None if desired.restarts_together() && !trusts_only_next(state) => return None,
         None => format!("configure all members to trust only {issuer}"),
     })
 }
@@ -158,10 +158,10 @@ fn purpose(state: &ClusterState<'_>) -> Option<String> {
 /// Whether members may be serving although the refresh could not query them: it uses the root of the former CA, and they
 /// may present certificates from the next one already.
 pub(crate) fn may_hide_members(state: &ClusterState<'_>) -> bool {
-    let stage = state.desired;
-    stage.change.exceptions.is_some()
-        && !stage.is_leaving_its_ca()
-        && (!stage.restarts_together() || trusts_only_next(state))
+    let desired = state.desired;
+    desired.change.exceptions.is_some()
+        && !desired.is_leaving_its_ca()
+        && (!desired.restarts_together() || trusts_only_next(state))
 }
 
 /// No member gets a certificate from the next CA while another one would reject it.

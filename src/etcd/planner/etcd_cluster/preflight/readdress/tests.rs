@@ -244,7 +244,7 @@ fn refuses_ports_in_use_and_missing_addresses() {
         view.before = Some(before);
         let problems = preflight::check(Stage::Change, &view).0.into_iter();
         problems
-            .filter(|problem| problem.is_error())
+            .filter(model::Problem::is_error)
             .map(|problem| problem.summary)
             .collect::<Vec<_>>()
     };

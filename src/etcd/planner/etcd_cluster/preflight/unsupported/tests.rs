@@ -1,7 +1,15 @@
 use model::Problem;
 
 use super::*;
-use crate::{etcd_cluster::{fixture::{config, desired, host_mut, lose, observed, read}, spec::config::Config, state::cluster::ClusterState}, options::OptionsConfig, observation::observed::Observed};
+use crate::{
+    etcd_cluster::{
+        fixture::{config, desired, host_mut, lose, observed, read},
+        spec::config::Config,
+        state::cluster::ClusterState,
+    },
+    observation::observed::Observed,
+    options::OptionsConfig,
+};
 
 fn with(version: &str, extra: &[(&str, &str)]) -> Desired {
     let extra = extra
@@ -32,7 +40,7 @@ fn check(version: &str, extra: &[(&str, &str)]) -> Vec<String> {
     let configured = with(version, extra);
     let mut new = Problems::default();
     check_settings(None, &configured, &mut new);
-    assert!(new.0.iter().all(|problem| problem.is_error()), "{new:?}");
+    assert!(new.0.iter().all(Problem::is_error), "{new:?}");
     let mut changed = Problems::default();
     check_settings(Some(&desired(3)), &configured, &mut changed);
     assert_eq!(new.0, changed.0);

@@ -14,7 +14,6 @@ use crate::{
         state::cluster::ClusterState,
     },
     observation::{facts::AccountFact, observed::Observed},
-    system_user,
 };
 
 /// Three members that run as `etcd`, and a configuration with a dedicated user.
@@ -142,7 +141,7 @@ fn an_edited_unit_does_not_change_the_user() {
 fn rejects_a_user_that_belongs_to_another_owner() {
     let errors = |user: &str| {
         let mut problems = Problems::default();
-        system_user::check(user, &mut problems);
+        crate::etcd_cluster::spec::validation::check_user(user, &mut problems);
         let mut configured = desired(3);
         user.clone_into(&mut configured.user);
         let mut facts = observed(&configured);

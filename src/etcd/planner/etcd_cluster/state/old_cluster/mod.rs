@@ -4,6 +4,7 @@ mod admission;
 
 pub(crate) use admission::join_obstacle;
 use formats::{etcd_request::Minor, quorum::Quorum};
+use model::AttributeName;
 
 use crate::{
     etcd_cluster::{
@@ -50,12 +51,12 @@ pub(crate) fn spares_home(desired: &Desired, host: &HostFacts) -> bool {
 }
 
 /// The first of `data_dir` and `wal_dir` that is in the default `data_dir`.
-pub(crate) fn attribute_in_home(desired: &Desired) -> Option<&'static str> {
+pub(crate) fn attribute_in_home(desired: &Desired) -> Option<AttributeName> {
     let is_inside = |path: &str| format!("{path}/").starts_with(&format!("{}/", names::HOME));
     let mut disks = desired.disks.by_attribute();
     disks
         .find(|(_, path)| is_inside(path))
-        .map(|(attribute, _)| attribute.as_str())
+        .map(|(attribute, _)| attribute)
 }
 
 /// A healthy old member that can receive membership requests.

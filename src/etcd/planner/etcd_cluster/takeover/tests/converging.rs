@@ -109,7 +109,7 @@ fn a_lost_copy_is_drift_also_after_converging() {
 fn converge_errors(before: &Desired, desired: &Desired, observed: &Observed) -> String {
     let mut problems = Problems::default();
     check_change(before, &ClusterState::new(desired, observed), &mut problems);
-    let errors = problems.0.into_iter().filter(|problem| problem.is_error());
+    let errors = problems.0.into_iter().filter(model::Problem::is_error);
     errors.map(|problem| problem.detail()).collect()
 }
 

@@ -1,0 +1,130 @@
+//! Attributes that an update stores without touching a host.
+
+use model::{Attr, Model, Problems};
+use planner::config::common::Common;
+use tf_plugin::provider::{Change, Outcome};
+
+use crate::lifecycle::outcome::present;
+
+/// The model of a resource on hosts, which flattens [`Common`].
+pub(crate) trait Hosted: Model + AsRef<Common> + AsMut<Common> {
+    fn common(&self) -> &Common {
+        self.as_ref()
+    }
+
+    fn common_mut(&mut self) -> &mut Common {
+        self.as_mut()
+    }
+
+    /// See [`Common::copy_settings`].
+    fn copy_settings(&mut self, from: &Self) {
+        self.common_mut().copy_settings(from.common());
+    }
+}
+
+/// The prior state with the planned settings.
+pub(super) fn with_settings<M: Hosted>(prior: &M, planned: &M) -> M {
+    let mut state = prior.clone();
+    state.copy_settings(planned);
+    state
+}
+
+/// Whether a plan changes the settings. If so and the resource is unhealthy, `status` becomes
+/// unknown, which defers a postcondition on it until the settings have been stored.
+pub(super) fn stores_settings<M: Hosted>(prior: &M, planned: &mut M) -> bool {
+    let is_stored = with_settings(prior, planned) != *prior;
+    let status = &mut planned.common_mut().reports.status;
+    if is_stored && status.as_deref() != Some("ready") {
+        *status = Attr::unknown();
+    }
+    is_stored
+}
+
+/// The state after an update that needs no host: either the plan is wholly known, or only settings change.
+pub(super) fn without_hosts<M: Hosted>(prior: &M, planned: &M) -> Option<M> {
+    let mut state = planned.clone();
+    let status = &mut state.common_mut().reports.status;
+    if status.is_unknown() {
+        status.clone_from(&prior.common().reports.status);
+        if state != with_settings(prior, planned) {
+            return None;
+        }
+    }
+    state.to_value().is_wholly_known().then_some(state)
+}
+
+/// The result of an update. After an error, only the settings change.
+pub(super) fn updated<M: Hosted>(
+    change: Change<M>,
+    result: Result<Outcome<M>, Problems>,
+) -> Outcome<M> {
+    result.unwrap_or_else(|diagnostics| {
+        let state = with_settings(&change.prior, &change.planned);
+        present(state, change.private, diagnostics)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use model::Value;
+
+    use super::*;
+
+    #[derive(Clone, Debug, Default, PartialEq, Model)]
+    struct Sample {
+        #[tf(flatten)]
+        common: Common,
+        port: Attr<i64>,
+    }
+
+    impl Hosted for Sample {}
+
+    fn object(status: Attr<String>, forget: Option<bool>, port: i64) -> Sample {
+        let mut common = Common {
+            forget_unreachable: forget.into(),
+            ..Common::default()
+        };
+        common.reports.status = status;
+        Sample {
+            common,
+            port: port.into(),
+        }
+    }
+
+    #[test]
+    fn settings_are_stored_without_hosts_and_despite_failures() {
+        let sick = || "2 of 3 members healthy".into();
+        let prior = object(sick(), None, 1);
+        let mut planned = object(sick(), Some(true), 1);
+        assert!(stores_settings(&prior, &mut planned));
+        assert!(
+            planned.common.reports.status.is_unknown(),
+            "a postcondition cannot stop the plan"
+        );
+        let stored = Some(object(sick(), Some(true), 1));
+        assert_eq!(without_hosts(&prior, &planned), stored);
+        // The settings change together with something that needs the hosts.
+        let more = object(Attr::unknown(), Some(true), 2);
+        assert_eq!(without_hosts(&prior, &more), None);
+        let change = Change {
+            prior,
+            planned: more.clone(),
+            config: more,
+            private: Vec::new(),
+            identity: Value::Null,
+        };
+        assert_eq!(updated(change, Err(Problems::new())).state, stored);
+    }
+
+    #[test]
+    fn status_stays_known_if_healthy_or_settings_are_unchanged() {
+        let ready = object("ready".into(), None, 1);
+        let mut planned = object("ready".into(), Some(true), 1);
+        assert!(stores_settings(&ready, &mut planned));
+        assert!(planned.to_value().is_wholly_known());
+        let prior = object("sick".into(), None, 1);
+        let mut planned = object("sick".into(), None, 2);
+        assert!(!stores_settings(&prior, &mut planned));
+        assert!(planned.to_value().is_wholly_known());
+    }
+}
