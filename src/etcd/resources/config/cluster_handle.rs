@@ -53,7 +53,11 @@ pub(crate) fn identify(
 /// The members' hosts, without SSH settings. Unknown until all of them are known.
 pub(crate) fn nodes(cluster: &Attr<ClusterHandle>) -> Nodes {
     let node = |(key, member): (&String, &Attr<MemberHandle>)| {
-        let host = member.known()?.host.cloned()?;
+        // A null host becomes an empty one, which is reported.
+        let host = member
+            .member(|member| &member.host)
+            .decided()?
+            .unwrap_or_default();
         Some((
             key.clone(),
             NodeConfig {

@@ -1,11 +1,11 @@
 //! The ephemeral `etcd_client_certificate`: an in-memory key and a short-lived certificate for one
 //! run.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
 use host::proto::{Consumer, SignRequest};
-use model::{Attr, Model, Problem, Problems, Schema};
+use model::{Attr, Model, Problem, Problems, Schema, Type, Value, field::Data};
 use planner::{
     config::{cluster_handle::ClusterHandle, descriptions::CLUSTER_REFERENCE, duration},
     pki::common_name,
@@ -29,7 +29,7 @@ pub(crate) struct EphemeralCertificate(pub(crate) Arc<Shared>);
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub(crate) struct Config {
     #[tf(description = format!("The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"))]
-    cluster: Attr<ClusterHandle>,
+    cluster: Attr<WithoutSsh>,
     #[tf(optional, description = common_name::DESCRIPTION)]
     common_name: Attr<String>,
     /// Lifetime of the certificate, from `1m` to `24h`. Default: `1h`.
@@ -46,6 +46,31 @@ pub(crate) struct Config {
     root_certificate: Attr<String>,
 }
 
+/// Only the CA's hosts are contacted, so unknown SSH settings of the members must not defer the certificate.
+#[derive(Clone, Debug, PartialEq)]
+struct WithoutSsh(ClusterHandle);
+
+impl Data for WithoutSsh {
+    fn ty() -> Type {
+        let mut handle = ClusterHandle::block();
+        handle
+            .attributes
+            .retain(|one| one.name != ClusterHandle::SSH.as_str());
+        handle.object()
+    }
+
+    fn decode(value: &Value, problems: &mut Problems) -> Option<Self> {
+        ClusterHandle::decode(value, problems).map(Self)
+    }
+
+    fn encode(&self) -> Value {
+        let mut attributes = BTreeMap::new();
+        self.0.write(&mut attributes);
+        attributes.remove(ClusterHandle::SSH.as_str());
+        Value::Map(attributes)
+    }
+}
+
 #[async_trait]
 impl DataSource<Config> for EphemeralCertificate {
     fn type_name(&self) -> &'static str {
@@ -53,15 +78,7 @@ impl DataSource<Config> for EphemeralCertificate {
     }
 
     fn schema(&self) -> Schema {
-        // Only the CA's hosts are contacted, so unknown SSH settings of the members must not defer the certificate.
-        let mut handle = ClusterHandle::block();
-        handle
-            .attributes
-            .retain(|one| one.name != ClusterHandle::SSH.as_str());
-        Schema {
-            version: 0,
-            block: Config::block().adjust(Config::CLUSTER, |cluster| cluster.ty = handle.object()),
-        }
+        Config::schema()
     }
 
     async fn validate(&self, config: &Config) -> Problems {
@@ -84,7 +101,7 @@ impl DataSource<Config> for EphemeralCertificate {
 impl EphemeralCertificate {
     async fn issue(&self, config: &mut Config) -> Result<(), Problems> {
         let mut diagnostics = Problems::new();
-        let given = &config.cluster;
+        let given = &config.cluster.cloned().map(|handle| handle.0).into();
         let read = cluster_handle::identify(given, &mut diagnostics).and_then(|cluster| {
             Some((
                 cluster,
@@ -182,5 +199,16 @@ mod tests {
             ["59s", "1m", "24h", "25h", "soon"].map(read),
             [None, Some(60), Some(86_400), None, None]
         );
+    }
+
+    #[test]
+    fn the_cluster_is_returned_with_the_attributes_of_its_type() {
+        let (Type::Object(ty), Value::Map(value)) = (
+            WithoutSsh::ty(),
+            WithoutSsh(ClusterHandle::default()).encode(),
+        ) else {
+            panic!("a handle is an object");
+        };
+        assert!(ty.members.keys().eq(value.keys()), "{value:?}");
     }
 }

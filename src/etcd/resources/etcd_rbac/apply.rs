@@ -153,13 +153,17 @@ impl Run<'_> {
             timeout: limit,
             stop: stop.subscribe(),
         };
-        // The executor does not abort an observation at the deadline.
-        let result = timeout(limit, executor::run(self, limits)).await;
+        // The executor does not abort an observation, at the deadline or when it is canceled.
+        let mut signal = stop.subscribe();
+        let result = tokio::select! {
+            result = timeout(limit, executor::run(self, limits)) => result.ok(),
+            _ = signal.wait_for(|is_stopped| *is_stopped) => None,
+        };
         let progress = mem::take(&mut *held(&self.progress));
         let why = match result {
-            Ok(Ok(_)) => return Ok(progress.rules),
+            Some(Ok(_)) => return Ok(progress.rules),
             _ if *stop.borrow() => "was cancelled".to_owned(),
-            Ok(Err(
+            Some(Err(
                 Error::Observe(Failure::Permanent(problems))
                 | Error::Step {
                     source: Failure::Permanent(problems),

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use host::proto::ObserveRequest;
-use model::{AttributeName, Model, Problem, Problems, Schema, Value, json};
+use model::{Attr, AttributeName, Model, Problem, Problems, Schema, Value, json};
 use planner::{
     config::{common::Common, issuer_handle::IssuerNode, node::NodeConfig},
     etcd_cluster::Config,
@@ -153,7 +153,14 @@ pub(crate) fn recorded(schema: &Schema, id: &str, manifest: &str) -> Option<Valu
     let mut record: serde_json::Value = serde_json::from_str(manifest["record"].as_str()?).ok()?;
     make_printable(&mut record);
     let mut state = json::from_json(&record, &schema.block.ty()).ok()?;
-    Common::edit(&mut state, |state| state.id = id.into());
+    // Only the provider sets these, and a host must not choose the pinned keys or logins of others.
+    Config::edit(&mut state, |state| {
+        state.common.id = id.into();
+        (state.common.host_keys, state.common.generation) = (Attr::Null, Attr::Null);
+        if let Some(handle) = state.cluster.known_mut() {
+            handle.ssh = Attr::Null;
+        }
+    });
     reset_ssh_settings(&mut state);
     // Generated values are stored beside the record.
     if let Some(scope) = manifest[SCOPE.as_str()].as_str() {
@@ -230,6 +237,23 @@ mod tests {
             ..IssuerNode::default()
         };
         assert_eq!(state.issuer.or_default().nodes.to_vec(), [expected]);
+    }
+
+    #[test]
+    fn a_record_cannot_choose_pins_logins_or_the_generation() {
+        use planner::etcd_client_certificate::Config;
+        let record = serde_json::json!({
+            "name": "api", "generation": 99, "host_keys": {"2": "theirs"},
+            "cluster": {"name": "k8s", "ssh": {"1": {"user": "root", "pinned_host_key": "theirs"}}},
+        });
+        let manifest = serde_json::json!({"record": record.to_string()}).to_string();
+        let state = Config::of(&recorded(&Config::schema(), "1", &manifest).expect("a state"));
+        let (common, cluster) = (state.common, state.cluster.or_default());
+        assert_eq!(
+            [common.id, common.name, cluster.name],
+            ["1", "api", "k8s"].map(Attr::from)
+        );
+        assert!(common.host_keys.is_null() && common.generation.is_null() && cluster.ssh.is_null());
     }
 
     #[test]

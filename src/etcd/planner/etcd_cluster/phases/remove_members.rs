@@ -22,7 +22,10 @@ use crate::{
         step::Step,
     },
     name::NodeKey,
-    observation::{facts::MemberFact, observed::Observed},
+    observation::{
+        facts::{HostFacts, MemberFact},
+        observed::Observed,
+    },
     release::version,
 };
 
@@ -106,8 +109,8 @@ fn clear_removed_manually(state: &ClusterState<'_>, removals: usize, plan: &mut 
     }
 }
 
-/// The steps that remove former members one at a time, or why the first one cannot be removed now.
-pub(crate) fn due_removals(state: &ClusterState<'_>) -> Result<Vec<Step>, Blocker> {
+/// The former members that are due for removal.
+fn in_order_of_removal<'a>(state: &'a ClusterState<'_>) -> Vec<(&'a Former, &'a MemberFact)> {
     let (mut listed, healthy) = (state.listed_former(), state.healthy_ids());
     if !joiners(state).is_empty() {
         listed.retain(|(former, _)| !former.is_live);
@@ -115,9 +118,18 @@ pub(crate) fn due_removals(state: &ClusterState<'_>) -> Result<Vec<Step>, Blocke
     // Learners come first, then dead members, which count towards the quorum size. A plan does not observe the former
     // host of a moving node, so such a node keeps its position.
     listed.sort_by_key(|(former, member)| {
-        let is_late = healthy.contains(&member.id) || state.desired.nodes.contains_key(&former.key);
+        let is_electing = |host: &HostFacts| host.leaderless_remote_voters.contains(&member.id);
+        let is_late = healthy.contains(&member.id)
+            || state.hosts().any(is_electing)
+            || state.desired.nodes.contains_key(&former.key);
         (!member.is_learner, is_late)
     });
+    listed
+}
+
+/// The steps that remove former members one at a time, or why the first one cannot be removed now.
+pub(crate) fn due_removals(state: &ClusterState<'_>) -> Result<Vec<Step>, Blocker> {
+    let listed = in_order_of_removal(state);
     if let Some((former, member)) = listed.first()
         && let Err(reason) = may_leave(state, &former.key, member.id)
     {
@@ -438,6 +450,26 @@ mod tests {
         assert!(
             steps[0].starts_with("remove node 3") && steps[1].starts_with("remove node 2"),
             "{steps:?}"
+        );
+    }
+
+    #[test]
+    fn a_dead_member_leaves_before_one_that_is_in_an_election() {
+        let (desired, mut observed) =
+            changed(|desired| desired.nodes.retain(|node, _| *node == key("1")));
+        let (second, host) = (
+            crate::etcd_cluster::fixture::id(&key("2")),
+            host_mut(&mut observed, "1"),
+        );
+        host.leaderless_remote_voters.insert(second);
+        let state = ClusterState::new(&desired, &observed);
+        let listed = in_order_of_removal(&state);
+        assert_eq!(
+            listed
+                .iter()
+                .map(|(former, _)| former.key.as_str())
+                .collect::<Vec<_>>(),
+            ["3", "2"]
         );
     }
 

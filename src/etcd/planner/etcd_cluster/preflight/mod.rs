@@ -80,7 +80,7 @@ fn with_answers<'a>(view: &'a View, answers: &Observed) -> ClusterState<'a> {
 pub(crate) fn check(stage: Stage, view: &View) -> Problems {
     let cluster = &ClusterState::new(&view.desired, &view.observed);
     check::run_with(CHECKS, stage, |find, problems| {
-        find(view, cluster, problems)
+        find(view, cluster, problems);
     })
 }
 

@@ -65,7 +65,7 @@ pub(super) fn nodes(handle: &Attr<ClusterHandle>) -> Nodes {
         return hosts;
     };
     let inherit = |(key, node): (String, NodeConfig)| {
-        let address = handle.members.entry(&key)?.known()?.address.decided()?;
+        let address = handle.members.entry(&key)?.or_default().address.decided()?;
         let is_implied =
             node.host.parse::<IpAddr>().is_ok() && address.as_ref() == Some(&node.host);
         let login = handle

@@ -73,7 +73,7 @@ fn the_rest_of_the_configuration_must_keep_the_port_safe() {
         config.admin_user = "root".into();
         change(&mut config);
         let found = fixture::problems(&config).into_iter();
-        let found = found.filter(model::Problem::is_error);
+        let found = found.filter(Problem::is_error);
         found.map(|found| found.summary).collect::<String>()
     };
     let with = |name: &str, value: &str| {
