@@ -80,7 +80,7 @@ pub trait Resource<M: State = Value>: Send + Sync + 'static {
     async fn delete(&self, current: Current<M>) -> Outcome<M>;
     /// Imports an existing object by ID or identity. Core refreshes it immediately afterwards.
     async fn import(&self, _target: Import) -> Outcome<M> {
-        Outcome::failed(Problem::error(
+        Outcome::absent(Problem::error(
             format!("{} cannot be imported", self.type_name()),
             "This resource type does not support import.",
         ))
@@ -169,8 +169,17 @@ pub struct Outcome<M: State = Value> {
 }
 
 impl<M: State> Outcome<M> {
-    /// An outcome without an object.
-    pub fn failed(diagnostics: impl Into<Problems>) -> Self {
+    /// An object that has no identity.
+    pub fn new(state: M, private: Vec<u8>, diagnostics: Problems) -> Self {
+        Self {
+            state: state.into(),
+            private,
+            ..Self::absent(diagnostics)
+        }
+    }
+
+    /// The object was removed, or its creation failed.
+    pub fn absent(diagnostics: impl Into<Problems>) -> Self {
         Self {
             state: M::OrNull::default(),
             private: Vec::new(),

@@ -1,7 +1,7 @@
 //! The `etcd_backup_key` resource: a KMS key that lets hosts write backups but not read them.
 
 use async_trait::async_trait;
-use model::{Attr, Model, Path, Problem, Problems, Schema, Value};
+use model::{Attr, Model, Path, Problem, Problems, Schema};
 use planner::backup::{BackupKeyConfig as Config, Kms as Settings};
 use runtime::diagnostics::sentence;
 use store::Kms;
@@ -10,15 +10,6 @@ use tf_plugin::provider::{Change, Current, Import, Outcome, Plan, Resource};
 use crate::lifecycle::deletion::protected;
 
 pub(crate) struct EtcdBackupKey;
-
-fn outcome(state: Option<Config>, diagnostics: Problems) -> Outcome<Config> {
-    Outcome {
-        state,
-        private: Vec::new(),
-        identity: Value::Null,
-        diagnostics,
-    }
-}
 
 fn failed(summary: &str, error: &store::Error) -> Problems {
     let detail = format!("{} {}", sentence(&error.to_string()), error.hint());
@@ -64,7 +55,7 @@ async fn create(change: &Change<Config>) -> Result<Outcome<Config>, Problems> {
     })?;
     let mut state = change.planned.clone();
     state.arn = arn.into();
-    Ok(outcome(Some(state), Problems::new()))
+    Ok(Outcome::new(state, Vec::new(), Problems::new()))
 }
 
 async fn update(change: &Change<Config>) -> Result<Outcome<Config>, Problems> {
@@ -73,7 +64,11 @@ async fn update(change: &Change<Config>) -> Result<Outcome<Config>, Problems> {
     let (prior, key) = (change.prior.key(), change.planned.key());
     let updated = service.update_key(&prior, &key, &arn).await;
     updated.map_err(|error| failed("Cannot update the backup key", &error))?;
-    Ok(outcome(Some(change.planned.clone()), Problems::new()))
+    Ok(Outcome::new(
+        change.planned.clone(),
+        Vec::new(),
+        Problems::new(),
+    ))
 }
 
 async fn delete(current: &Current<Config>) -> Result<Problems, Problems> {
@@ -125,9 +120,9 @@ impl Resource<Config> for EtcdBackupKey {
             Ok(Some(found)) => {
                 let mut state = current.state;
                 state.drift = found.into_iter().collect();
-                outcome(Some(state), Problems::new())
+                Outcome::new(state, Vec::new(), Problems::new())
             }
-            Ok(None) => outcome(None, Problems::new()),
+            Ok(None) => Outcome::absent(Problems::new()),
             Err(error) => {
                 let diagnostics = failed("Cannot read the backup key", &error);
                 Outcome::unchanged(current, diagnostics)
@@ -166,17 +161,17 @@ impl Resource<Config> for EtcdBackupKey {
     }
 
     async fn create(&self, change: Change<Config>) -> Outcome<Config> {
-        create(&change).await.unwrap_or_else(Outcome::failed)
+        create(&change).await.unwrap_or_else(Outcome::absent)
     }
 
     async fn update(&self, change: Change<Config>) -> Outcome<Config> {
         let result = update(&change).await;
-        result.unwrap_or_else(|diagnostics| outcome(Some(change.prior), diagnostics))
+        result.unwrap_or_else(|diagnostics| Outcome::new(change.prior, Vec::new(), diagnostics))
     }
 
     async fn delete(&self, current: Current<Config>) -> Outcome<Config> {
         match delete(&current).await {
-            Ok(diagnostics) => outcome(None, diagnostics),
+            Ok(diagnostics) => Outcome::absent(diagnostics),
             Err(diagnostics) => Outcome::unchanged(current, diagnostics),
         }
     }
@@ -190,19 +185,19 @@ impl Resource<Config> for EtcdBackupKey {
         let alias = id.trim_start_matches("alias/");
         let found = match service(&state, "").await {
             Ok(service) => service.observe_key(&format!("alias/{alias}")).await,
-            Err(diagnostics) => return Outcome::failed(diagnostics),
+            Err(diagnostics) => return Outcome::absent(diagnostics),
         };
         match found {
             Ok(Some(found)) => {
                 state.alias = alias.into();
                 state.arn = found.arn.into();
-                outcome(Some(state), Problems::new())
+                Outcome::new(state, Vec::new(), Problems::new())
             }
-            Ok(None) => Outcome::failed(Problem::error(
+            Ok(None) => Outcome::absent(Problem::error(
                 format!("KMS key alias/{alias} not found"),
                 "The import ID is the key's alias. Set AWS_REGION to the key's region.",
             )),
-            Err(error) => Outcome::failed(failed("Cannot read the backup key", &error)),
+            Err(error) => Outcome::absent(failed("Cannot read the backup key", &error)),
         }
     }
 }

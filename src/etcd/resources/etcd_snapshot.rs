@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use model::{Attr, Map, Model, Problems, Schema, Value};
+use model::{Attr, Map, Model, Problems, Schema};
 use planner::{
     backup::{Compression, Destination, Encryption, LocalDirectory, SNAPSHOT_NAME, Storage},
     config::{
@@ -128,7 +128,7 @@ impl EtcdSnapshot {
         };
         let taken = taken.map_err(|error| error.problem("Cannot take the snapshot"))?;
         state.facts = facts(&taken);
-        Ok(outcome(state, diagnostics))
+        Ok(Outcome::new(state, Vec::new(), diagnostics))
     }
 }
 
@@ -170,15 +170,6 @@ impl Place {
             }
             _ => Err(problems),
         }
-    }
-}
-
-fn outcome(state: Config, diagnostics: Problems) -> Outcome<Config> {
-    Outcome {
-        state: Some(state),
-        private: Vec::new(),
-        identity: Value::Null,
-        diagnostics,
     }
 }
 
@@ -282,30 +273,25 @@ impl Resource<Config> for EtcdSnapshot {
     }
 
     async fn create(&self, change: Change<Config>) -> Outcome<Config> {
-        self.take(&change).await.unwrap_or_else(Outcome::failed)
+        self.take(&change).await.unwrap_or_else(Outcome::absent)
     }
 
     async fn update(&self, change: Change<Config>) -> Outcome<Config> {
         if change.planned.to_value().is_wholly_known() {
-            return outcome(change.planned, Problems::new());
+            return Outcome::new(change.planned, Vec::new(), Problems::new());
         }
         let result = self.take(&change).await;
-        result.unwrap_or_else(|diagnostics| outcome(change.prior, diagnostics))
+        result.unwrap_or_else(|diagnostics| Outcome::new(change.prior, Vec::new(), diagnostics))
     }
 
     async fn delete(&self, _current: Current<Config>) -> Outcome<Config> {
-        Outcome {
-            state: None,
-            private: Vec::new(),
-            identity: Value::Null,
-            diagnostics: Problems::new(),
-        }
+        Outcome::absent(Problems::new())
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use model::field::Field as _;
+    use model::{Value, field::Field as _};
 
     use planner::backup::S3Upload;
 

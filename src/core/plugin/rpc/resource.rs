@@ -416,7 +416,7 @@ pub(super) async fn import(
         "ImportResourceState",
         &request.type_name,
         work,
-        Outcome::failed,
+        Outcome::absent,
     );
     let outcome = run.await;
     let mut diagnostics = outcome.diagnostics;

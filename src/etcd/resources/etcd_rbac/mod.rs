@@ -7,7 +7,7 @@ mod members;
 use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
-use model::{Attr, Model as _, Path, Problem, Problems, Schema, Value, field::Field as _};
+use model::{Attr, Model as _, Path, Problem, Problems, Schema, field::Field as _};
 use planner::{
     config::timeouts::Operation,
     etcd_rbac::{
@@ -156,12 +156,12 @@ impl Resource<Config> for EtcdRbac {
 
     async fn create(&self, change: Change<Config>) -> Outcome<Config> {
         let result = self.apply(&change, Operation::Create).await;
-        result.unwrap_or_else(Outcome::failed)
+        result.unwrap_or_else(Outcome::absent)
     }
 
     async fn update(&self, change: Change<Config>) -> Outcome<Config> {
         let result = self.apply(&change, Operation::Update).await;
-        result.unwrap_or_else(|diagnostics| outcome(change.prior, change.private, diagnostics))
+        result.unwrap_or_else(|diagnostics| Outcome::new(change.prior, change.private, diagnostics))
     }
 
     async fn plan_delete(&self, current: Current<Config>) -> (Vec<u8>, Problems) {
@@ -175,11 +175,11 @@ impl Resource<Config> for EtcdRbac {
 
     async fn delete(&self, _current: Current<Config>) -> Outcome<Config> {
         // Without a state, the resource is removed.
-        Outcome::failed(Problems::new())
+        Outcome::absent(Problems::new())
     }
 
     async fn import(&self, target: Import) -> Outcome<Config> {
-        self.find(target).await.unwrap_or_else(Outcome::failed)
+        self.find(target).await.unwrap_or_else(Outcome::absent)
     }
 }
 
@@ -281,7 +281,7 @@ impl EtcdRbac {
             private = store(&Box::pin(run.finish(change.planned.timeouts.limit(operation))).await?);
             warnings = run.members.save().await;
         }
-        Ok(outcome(change.planned.clone(), private, warnings))
+        Ok(Outcome::new(change.planned.clone(), private, warnings))
     }
 
     /// Finds the cluster as its own import would, and reads its rules.
@@ -316,15 +316,6 @@ impl EtcdRbac {
         })?;
         state.describe(&rules);
         report(&mut state.reports, &[], READY);
-        Ok(outcome(state, store(&rules), Problems::new()))
-    }
-}
-
-fn outcome(state: Config, private: Vec<u8>, diagnostics: Problems) -> Outcome<Config> {
-    Outcome {
-        state: Some(state),
-        private,
-        identity: Value::Null,
-        diagnostics,
+        Ok(Outcome::new(state, store(&rules), Problems::new()))
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use host::proto::SignRequest;
-use model::{Model as _, Problem, Problems, Schema, Value};
+use model::{Model as _, Problem, Problems, Schema};
 use planner::{
     etcd_signed_certificate::{Config, Issued, READY, Schedule},
     name::Name,
@@ -59,15 +59,6 @@ fn order(config: &Config) -> Result<Order, Problems> {
     })
 }
 
-fn outcome(state: Option<Config>, diagnostics: Problems) -> Outcome<Config> {
-    Outcome {
-        state,
-        private: Vec::new(),
-        identity: Value::Null,
-        diagnostics,
-    }
-}
-
 impl EtcdSignedCertificate {
     async fn issue(&self, mut state: Config) -> Result<Outcome<Config>, Problems> {
         let Order {
@@ -115,7 +106,7 @@ impl EtcdSignedCertificate {
             renew_at: schedule.renew_at.into(),
             status: READY.into(),
         };
-        Ok(outcome(Some(state), Problems::new()))
+        Ok(Outcome::new(state, Vec::new(), Problems::new()))
     }
 }
 
@@ -173,15 +164,15 @@ impl Resource<Config> for EtcdSignedCertificate {
 
     async fn create(&self, change: Change<Config>) -> Outcome<Config> {
         let result = self.issue(change.planned).await;
-        result.unwrap_or_else(Outcome::failed)
+        result.unwrap_or_else(Outcome::absent)
     }
 
     async fn update(&self, change: Change<Config>) -> Outcome<Config> {
         if change.planned.to_value().is_wholly_known() {
-            return outcome(Some(change.planned), Problems::new());
+            return Outcome::new(change.planned, Vec::new(), Problems::new());
         }
         let result = self.issue(change.planned).await;
-        result.unwrap_or_else(|diagnostics| outcome(Some(change.prior), diagnostics))
+        result.unwrap_or_else(|diagnostics| Outcome::new(change.prior, Vec::new(), diagnostics))
     }
 
     async fn plan_delete(&self, current: Current<Config>) -> (Vec<u8>, Problems) {
@@ -207,7 +198,7 @@ impl Resource<Config> for EtcdSignedCertificate {
             Err(diagnostics) => Err(diagnostics),
         };
         match result {
-            Ok(warnings) => outcome(None, warnings),
+            Ok(warnings) => Outcome::absent(warnings),
             Err(errors) => Outcome::unchanged(current, errors),
         }
     }

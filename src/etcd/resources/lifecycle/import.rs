@@ -62,7 +62,7 @@ pub(crate) async fn import<M: Model + AsRef<Common>>(
     };
     match found.await {
         Ok(state) => present(M::of(&state), Vec::new(), Problems::new()),
-        Err(diagnostics) => Outcome::failed(diagnostics),
+        Err(diagnostics) => Outcome::absent(diagnostics),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Builds the results of read, create, update and delete for Core.
 
-use model::{Model, Problems, State};
+use model::{Model, Problems};
 use planner::config::common::Common;
 use tf_plugin::provider::{Current, Outcome};
 
@@ -28,17 +28,7 @@ pub(crate) fn deleted<M: Model>(
     result: Result<Problems, Problems>,
 ) -> Outcome<M> {
     match result {
-        Ok(diagnostics) => removed(diagnostics),
+        Ok(diagnostics) => Outcome::absent(diagnostics),
         Err(diagnostics) => Outcome::unchanged(current, diagnostics),
     }
-}
-
-/// The result for an object that no longer exists.
-pub(crate) fn removed<M: State>(diagnostics: Problems) -> Outcome<M> {
-    Outcome::failed(diagnostics)
-}
-
-/// The result of a creation. A failed creation stores nothing, so nothing is tainted.
-pub(crate) fn created<M: State>(result: Result<Outcome<M>, Problems>) -> Outcome<M> {
-    result.unwrap_or_else(Outcome::failed)
 }

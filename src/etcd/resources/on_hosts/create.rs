@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     context::{Context, Setup},
-    lifecycle::{creation, deletion, outcome::created},
+    lifecycle::{creation, deletion},
     remote::{
         hosts::{Hosts, observe_hosts},
         session::{self, Locked},
@@ -32,7 +32,10 @@ pub(super) async fn create<K: Kind>(
     setup: &Setup,
     change: Change<K::Config>,
 ) -> Outcome<K::Config> {
-    created(try_create::<K>(setup, &change).await)
+    // A failed creation stores nothing, so nothing is tainted.
+    try_create::<K>(setup, &change)
+        .await
+        .unwrap_or_else(Outcome::absent)
 }
 
 /// Creates a resource again under its ID, if the change declares all of its machines lost. Otherwise returns `None`.

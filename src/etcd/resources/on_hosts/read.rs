@@ -17,10 +17,7 @@ use super::{Kind, Target, generation, observe::warn_unobserved, settings::Hosted
 use crate::{
     clock::now_ms,
     context::Setup,
-    lifecycle::{
-        creation,
-        outcome::{present, removed},
-    },
+    lifecycle::{creation, outcome::present},
     remote::session,
 };
 
@@ -59,7 +56,7 @@ pub(super) async fn read<K: Kind>(
     if K::Desired::is_gone(&view.observed) {
         // An interrupted removal may not have notified related resources, and no object is left to destroy.
         diagnostics.extend(K::after_removal(&target).await);
-        return removed(diagnostics);
+        return Outcome::absent(diagnostics);
     }
     let mut values = current.state;
     K::drop_outdated(&mut values);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::{Path, Problem, Problems, Value, field::Field};
+use model::{Path, Problem, Problems, field::Field};
 use planning::config::timeouts::Operation;
 use runtime::{
     diagnostics::{self, ToProblem},
@@ -31,7 +31,7 @@ use crate::{
 pub(crate) async fn create<K: Kind>(setup: &Setup, change: Change<K>) -> Outcome<K> {
     match try_create(setup, &change).await {
         Ok(outcome) => outcome,
-        Err(diagnostics) => Outcome::failed(diagnostics),
+        Err(diagnostics) => Outcome::absent(diagnostics),
     }
 }
 
@@ -159,19 +159,10 @@ fn approved(change: &Change<impl Kind>, desired: &Desired, before: &Observed) ->
 }
 
 pub(crate) async fn update<K: Kind>(setup: &Setup, change: Change<K>) -> Outcome<K> {
-    let unchanged = |private: Vec<u8>, diagnostics| Outcome {
-        state: Some(change.prior.clone()),
-        private,
-        identity: Value::Null,
-        diagnostics,
-    };
+    let unchanged =
+        |private: Vec<u8>, diagnostics| Outcome::new(change.prior.clone(), private, diagnostics);
     if change.planned.to_value().is_wholly_known() {
-        return Outcome {
-            state: Some(change.planned),
-            private: change.private,
-            identity: Value::Null,
-            diagnostics: Problems::new(),
-        };
+        return Outcome::new(change.planned, change.private, Problems::new());
     }
     let ended = async {
         let context = ready(setup)?;

@@ -1,6 +1,6 @@
 //! Destroy, which removes only the files that the resource wrote.
 
-use model::{Path, Problem, Problems, Value};
+use model::{Path, Problem, Problems};
 use planning::{config::timeouts::Operation, fact::Fact};
 use runtime::{
     diagnostics::{self, sentence},
@@ -110,18 +110,10 @@ pub(crate) fn plan_delete(setup: &Setup, current: Current<impl Kind>) -> (Vec<u8
 
 pub(crate) async fn delete<K: Kind>(setup: &Setup, current: Current<K>) -> Outcome<K> {
     match try_delete(setup, &current).await {
-        Ok((observed, diagnostics)) if diagnostics.has_errors() => Outcome {
-            state: Some(current.state),
-            private: observed.store(),
-            identity: Value::Null,
-            diagnostics,
-        },
-        Ok((_, diagnostics)) => Outcome {
-            state: None,
-            private: Vec::new(),
-            identity: Value::Null,
-            diagnostics,
-        },
+        Ok((observed, diagnostics)) if diagnostics.has_errors() => {
+            Outcome::new(current.state, observed.store(), diagnostics)
+        }
+        Ok((_, diagnostics)) => Outcome::absent(diagnostics),
         Err(diagnostics) => Outcome::unchanged(current, diagnostics),
     }
 }

@@ -17,7 +17,7 @@ pub(crate) async fn import<K: Kind>(setup: &Setup, target: &Import) -> Outcome<K
             state.common_mut().proxmox = Attr::Known(Vec::new());
             outcome(state, &observed, Problems::new())
         }
-        Err(diagnostics) => Outcome::failed(diagnostics),
+        Err(diagnostics) => Outcome::absent(diagnostics),
     }
 }
 

@@ -6,7 +6,7 @@ mod import;
 mod plan;
 mod read;
 
-use model::{Problem, Problems, Value};
+use model::{Problem, Problems};
 use runtime::{diagnostics::sentence, executor};
 use talos_planner::{
     self as planner_artifact, Desired, FactoryInputs, Observed, Refused, Source, Step,
@@ -117,12 +117,7 @@ fn stored(private: &[u8]) -> Result<Observed, Problems> {
 }
 
 fn outcome<K: Kind>(state: K, observed: &Observed, diagnostics: Problems) -> Outcome<K> {
-    Outcome {
-        state: Some(state),
-        private: observed.store(),
-        identity: Value::Null,
-        diagnostics,
-    }
+    Outcome::new(state, observed.store(), diagnostics)
 }
 
 /// The error for a Proxmox cluster that rejects the connection or is not the recorded cluster.
