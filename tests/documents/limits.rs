@@ -6,7 +6,7 @@ use crate::root;
 
 /// On each line: how a row of the page starts, a file below `src`, and a constant in it.
 const CONSTANTS: &str = "\
-Members of a cluster | etcd/planner/etcd_cluster/spec/config.rs | MAX_MEMBERS
+Members of a cluster | etcd/planner/etcd_cluster/spec/validation.rs | MAX_MEMBERS
 Elements of a list | core/plugin/rpc/length.rs | MAX_ELEMENTS
 Size of a schematic | talos/planner/schematic/node.rs | MAX_BYTES
 YAML nodes of a schematic | talos/planner/schematic/node.rs | MAX_NODES

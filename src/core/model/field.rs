@@ -6,9 +6,9 @@ use crate::{
     attr::{Attr, List, Map},
     number::Number,
     object::Model,
-    path::Path,
+    path::{Nesting, Path},
     problem::Problems,
-    schema::{Attribute, Block, NestedBlock, Nesting},
+    schema::{Attribute, Block, NestedBlock},
     types::Type,
     value::Value,
 };

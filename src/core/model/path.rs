@@ -2,7 +2,16 @@
 
 use std::fmt;
 
-use crate::schema::Nesting;
+/// How often a nested block may appear.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Nesting {
+    /// At most once.
+    Single,
+    /// Any number of times, in order.
+    List,
+    /// Any number of times, each with a unique label.
+    Map,
+}
 
 /// The name of an attribute or block. Models define one for each field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt::Write as _};
 
 use crate::{
-    path::{AttributeName, Path},
+    path::{AttributeName, Nesting, Path},
     types::{Object, Type},
     value::Value,
 };
@@ -53,17 +53,6 @@ pub struct NestedBlock {
     pub name: &'static str,
     pub nesting: Nesting,
     pub block: Block,
-}
-
-/// How often a nested block may appear.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Nesting {
-    /// At most once.
-    Single,
-    /// Any number of times, in order.
-    List,
-    /// Any number of times, each with a unique label.
-    Map,
 }
 
 impl Attribute {
