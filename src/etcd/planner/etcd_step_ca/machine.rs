@@ -4,7 +4,7 @@
 use model::Problems;
 
 use super::{copies, desired::Desired, observed::Observed};
-use crate::config::common::Common;
+use crate::config::{common::Common, node::NodeConfig};
 
 /// Refuses a run that may destroy the machines of `nodes`, if they have every known copy of the keys.
 pub(super) fn check_loss(before: &Desired, nodes: &[String], known: &Observed) -> Problems {
@@ -56,7 +56,7 @@ pub(super) fn check_machines(
         let is_known = !now.machine_id.is_empty() && !known.machine_id.is_empty();
         if is_known && now.machine_id != known.machine_id {
             problems.error(
-                Common::NODES.key(key.as_str()),
+                NodeConfig::path(key, NodeConfig::HOST),
                 format!("Host {} is not the machine of node \"{key}\"", node.host),
                 format!(
                     "Its machine ID is {}, but the keys of CA {} are on machine {}. Set the \

@@ -5,7 +5,7 @@ use model::Problems;
 
 use super::{config::Config, desired::Desired, names};
 use crate::{
-    config::common::Common,
+    config::node::NodeConfig,
     lifecycle::on_hosts::View,
     observation::{
         facts::{Fact, HostFacts},
@@ -142,7 +142,7 @@ fn check_standbys(view: &View<Desired>, root: &str, problems: &mut Problems) {
         };
         let is_same = previous(host).is_some_and(|found| found.root_fingerprint == root);
         if !is_same && is_in_service(unit, host) {
-            problems.error(Common::NODES.key(key.as_str()), format!("{unit} on {} runs a different CA", desired.label(key)), "Its root is not that of the active node, so the provider does not stop it. Nothing was \
+            problems.error(NodeConfig::path(key, NodeConfig::HOST), format!("{unit} on {} runs a different CA", desired.label(key)), "Its root is not that of the active node, so the provider does not stop it. Nothing was \
                      changed.").hint(format!("If it is a standby that never received the keys, run `systemctl disable --now \
                      {unit}` on that host. Otherwise, choose another host."));
         }
