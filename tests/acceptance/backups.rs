@@ -35,7 +35,7 @@ use tests::{
 use crate::nodes::on;
 
 pub(crate) const GUIDE: &str = "docs/guides/backup-and-restore.md";
-pub(crate) const BY_HAND: &str = "docs/guides/restore-without-the-provider.md";
+pub(crate) const BY_HAND: &str = "docs/guides/backup-and-restore.md";
 const SCHEDULE: &str = "etcd_backup_schedule.demo";
 /// Takes a backup immediately.
 pub(crate) const TAKE: [&str; 4] = [
@@ -93,8 +93,8 @@ impl Age {
             &manifest,
             directory.join(manifest.file_name().ok_or("a name")?),
         )?;
-        let commands = code(BY_HAND, "## Decrypt and restore", "shell")?.concat()
-            + &code(BY_HAND, "## Verify a backup", "shell")?.concat();
+        let commands = code(BY_HAND, "### Decrypt and restore", "shell")?.concat()
+            + &code(BY_HAND, "### Verify a backup", "shell")?.concat();
         let etcd = Program::newest("etcd")?.ensure(&Home::open()?)?;
         let path = format!(
             "{}:{}:/usr/bin:/bin",
@@ -294,7 +294,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
         include_str!("alerts.yaml"),
     )?;
     watched.root_text(&["promtool", "test", "rules", "/root/cases.yaml"])?;
-    let link = code("docs/guides/see-your-clusters.md", "## 8.", "shell")?.concat();
+    let link = code("docs/guides/monitoring.md", "## 8.", "shell")?.concat();
     let link = link.replace("sudo ", "").replace("k8s", "demo");
     watched.root_text(&["sh", "-ec", &link])?;
     let read = ["curl", "--silent", "http://127.0.0.1:9100/metrics"];

@@ -8,7 +8,7 @@ use tests::{Outcome, Site, page::code};
 
 use crate::backups::Age;
 
-const GUIDE: &str = "docs/guides/company-pki.md";
+const GUIDE: &str = "docs/guides/own-ca.md";
 
 /// The name repeats an attribute type, as those of Active Directory do.
 const COMPANY_ROOT: &str = "

@@ -6,7 +6,8 @@ use lab::{HostSpec, Release};
 use tests::{Outcome, Site, frozen, newcomer::Newcomer, page::code};
 
 const GUIDE: &str = "docs/guides/getting-started.md";
-const ON_CALL: &str = "docs/guides/on-call.md";
+const MAINTENANCE: &str = "docs/guides/maintenance.md";
+const RECOVERY: &str = "docs/guides/when-hosts-die.md";
 
 #[test]
 fn the_readme_leads_from_a_release_to_a_cluster() -> Outcome {
@@ -70,12 +71,12 @@ mod soak {
         let health = site.hosts()[0].root_text(&["sh", "-c", &check])?;
         assert_eq!(health.matches("is healthy").count(), 3, "{health}");
 
-        let commands = code(ON_CALL, "## Run etcdctl on a host", "shell")?.concat();
+        let commands = code(MAINTENANCE, "## Run etcdctl on a host", "shell")?.concat();
         let health = site.hosts()[0].root_text(&["sh", "-ec", &commands])?;
         assert_eq!(health.matches("is healthy").count(), 3, "{health}");
         newcomer.follow("rm terraform.tfstate*")?.expect_ok();
         newcomer
-            .follow(&code(ON_CALL, "## The state is lost", "shell")?[0])?
+            .follow(&code(RECOVERY, "## The state is lost", "shell")?[0])?
             .expect_ok();
         newcomer.follow("tofu plan -detailed-exitcode")?.expect_ok();
 

@@ -21,7 +21,7 @@ use crate::{
     renewal::{expire, forced},
 };
 
-const GUIDE: &str = "docs/guides/lost-ca.md";
+const GUIDE: &str = "docs/guides/when-hosts-die.md";
 
 /// A cluster on all hosts, under a CA on the one with this number.
 fn under(site: &Site, ca: &str, number: usize) -> String {
@@ -191,7 +191,7 @@ resource "etcd_cluster" "late" {{
 
     // Follows the guide.
     let started = Instant::now();
-    let command = code(GUIDE, "## Restore the CA from a backup", "shell")?.concat();
+    let command = code(GUIDE, "### Restore the CA from a backup", "shell")?.concat();
     let login = format!(
         "ssh -i {} -o UserKnownHostsFile={} {}@{}",
         second.private_key_file().display(),
@@ -343,7 +343,7 @@ mod soak {
         first.root_text(&["sh", "-ec", "systemctl stop step-ca; rm -r /etc/step-ca"])?;
 
         // Follows the guide.
-        let parts = code(GUIDE, "## Replace the CA", "terraform")?.concat();
+        let parts = code(GUIDE, "### Replace the CA", "terraform")?.concat();
         let (ca, _) = parts
             .split_once("resource \"etcd_cluster\"")
             .ok_or("a cluster")?;
@@ -355,7 +355,7 @@ mod soak {
         let text = fs::read_to_string(site.directory().join("main.tf"))?;
         let text = text.replace("etcd_step_ca.main.issuer", "etcd_step_ca.next.issuer");
         site.write("main.tf", &format!("{text}\n{ca}"))?;
-        let commands = code(GUIDE, "## Replace the CA", "shell")?.concat();
+        let commands = code(GUIDE, "### Replace the CA", "shell")?.concat();
         let commands: Vec<String> = commands
             .lines()
             .map(|line| line.replace("k8s", "demo"))

@@ -3,7 +3,7 @@
 use lab::{HostSpec, Release};
 use tests::{Outcome, Site, page::code};
 
-const GUIDE: &str = "docs/guides/your-own-ca.md";
+const GUIDE: &str = "docs/guides/own-ca.md";
 
 /// Sets up a CA at an address, and prints the fingerprint of its root.
 const SET_UP: &str = "
@@ -41,7 +41,7 @@ resource "etcd_step_ca" "other" {{
     let root = first.root_text(&["sh", "-ec", SET_UP, "sh", &address])?;
 
     // Follows the guide.
-    let cluster = code(GUIDE, "## Configure the issuer", "terraform")?.concat();
+    let cluster = code(GUIDE, "### Configure the issuer", "terraform")?.concat();
     let (before, rest) = cluster
         .split_once("root_fingerprint = \"")
         .ok_or("a root")?;
@@ -62,7 +62,7 @@ resource "etcd_step_ca" "other" {{
     assert_eq!(refused.code, 1, "{refused}");
     refused.expect_output("the password does not decrypt its key");
     assert!(!refused.text.contains("consumers.json"), "{refused}");
-    let client = code(GUIDE, "## Issue client certificates", "terraform")?.concat();
+    let client = code(GUIDE, "### Issue client certificates", "terraform")?.concat();
     site.write("client.tf", &client.replace("10.0.2.10", &address))?;
     apply("s3cret")?.expect_ok();
     let files = "/etc/etcd-client/ssl/etcd-k8s";

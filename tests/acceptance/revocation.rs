@@ -7,7 +7,7 @@ use tests::{Outcome, Site, cluster::until, frozen, page::code};
 
 use crate::signed_certificates::deliver;
 
-const SIGNED: &str = "docs/guides/signed-certificates.md";
+const SIGNED: &str = "docs/guides/certificates.md";
 const CRL: &str = "/etc/etcd/ssl/etcd-demo.crl";
 
 fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
@@ -90,9 +90,9 @@ mod soak {
         let [first, _, third, _] = site.hosts() else {
             return Err("four hosts".into());
         };
-        let request = code(SIGNED, "## Sign a request", "shell")?.concat();
+        let request = code(SIGNED, "### Sign a request", "shell")?.concat();
         site.write("app.csr", &shell(first, &format!("{request}cat app.csr"))?)?;
-        let signed = code(SIGNED, "## Sign a request", "terraform")?.concat();
+        let signed = code(SIGNED, "### Sign a request", "terraform")?.concat();
         site.write(
             "app.tf",
             &signed.replace('}', "revoke_on_destroy = true\n}"),

@@ -8,7 +8,7 @@ use tests::{Outcome, Run, Site, newcomer::Newcomer, page::code};
 
 use crate::installation::get_started;
 
-const SEE: &str = "docs/guides/see-your-clusters.md";
+const SEE: &str = "docs/guides/monitoring.md";
 const TAKE_OVER: &str = "docs/guides/take-over-an-existing-cluster.md";
 
 /// Runs the commands of a page with the binary on `PATH`.

@@ -6,7 +6,7 @@ use lab::{Host, HostSpec, Release};
 use serde_json::Value as Json;
 use tests::{Outcome, Site, frozen, page::code};
 
-const GUIDE: &str = "docs/guides/signed-certificates.md";
+const GUIDE: &str = "docs/guides/certificates.md";
 const CERTIFICATE: &str = "etcd_signed_certificate.app";
 
 fn shell(host: &Host, script: &str) -> Result<String, Box<dyn Error>> {
@@ -27,12 +27,12 @@ pub(crate) fn deliver(site: &Site, host: &Host) -> Result<Json, Box<dyn Error>> 
 fn signs_only_the_key_of_a_request_and_reissues_in_time() -> Outcome {
     let site = Site::prepared("signed", vec![HostSpec::new(Release::Bookworm)])?.with_helper()?;
     let host = &site.hosts()[0];
-    let request = code(GUIDE, "## Sign a request", "shell")?.concat().replace(
+    let request = code(GUIDE, "### Sign a request", "shell")?.concat().replace(
         "/CN=any",
         "/CN=root -addext subjectAltName=DNS:main.ca.etcd.internal -addext basicConstraints=CA:TRUE",
     );
     site.write("app.csr", &shell(host, &format!("{request}cat app.csr"))?)?;
-    let resource = code(GUIDE, "## Sign a request", "terraform")?.concat();
+    let resource = code(GUIDE, "### Sign a request", "terraform")?.concat();
     site.write("app.tf", &resource.replace("= \"app\"", "= \"root\""))?;
     site.plan()?.expect_output("Reserved common name");
     site.write("app.tf", &resource)?;

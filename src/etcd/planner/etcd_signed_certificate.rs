@@ -16,7 +16,7 @@ use crate::{
 pub const READY: &str = "ready";
 
 /// Signs a certificate signing request for a client that is not an SSH host, such as a
-/// [pod](../guides/signed-certificates.md). The private key stays with the client, and the provider sets all names.
+/// [pod](../guides/certificates.md#certificates-for-pods). The private key stays with the client, and the provider sets all names.
 ///
 /// ~> **Note:** No timer renews this certificate. Run an apply between `renew_at` and `expires_at`.
 #[derive(Clone, Debug, Default, PartialEq, Model)]

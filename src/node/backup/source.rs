@@ -150,7 +150,8 @@ fn fault(fact: &EtcdFact) -> Option<String> {
         alarm.kind == "CORRUPT" && [0, fact.member_id].contains(&alarm.member_id)
     };
     if !fact.denied.is_empty() {
-        let guide = "see \"Authentication (RBAC) is enabled\" in the guide \"On-call runbook\"";
+        let guide =
+            "see \"Authentication (RBAC) is enabled\" in the guide \"Authentication and RBAC\"";
         Some(format!(
             "snapshots require the root role ({}); {guide}",
             fact.denied

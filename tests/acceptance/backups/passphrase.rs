@@ -67,7 +67,7 @@ fn unlock(age: &Age, manifest: &Path, directory: &Path) -> Outcome {
         manifest,
         directory.join(manifest.file_name().ok_or("a name")?),
     )?;
-    let commands = code(BY_HAND, "## Decrypt with a passphrase", "shell")?.concat();
+    let commands = code(BY_HAND, "### Decrypt with a passphrase", "shell")?.concat();
     // age reads a passphrase only from a terminal.
     let mut script = Command::new("sh");
     script.args([

@@ -101,7 +101,7 @@ fn every_caller_gets_the_access_that_the_security_model_states() -> Outcome {
         return Err("two hosts".into());
     };
     let maps = code(
-        "docs/guides/rbac.md",
+        "docs/guides/authentication.md",
         "## Roles and users from variables",
         "terraform",
     )?

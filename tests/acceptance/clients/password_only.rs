@@ -7,7 +7,7 @@ use tests::{Outcome, Run, Site, page::code, writer::while_writing_as};
 
 use crate::backups::Age;
 
-const GUIDE: &str = "docs/guides/password-only-clients.md";
+const GUIDE: &str = "docs/guides/authentication.md";
 pub(crate) const ON: &str = "password_only_clients = true";
 pub(crate) const TOKEN_KEYS: &str = "/etc/etcd/ssl/etcd-demo-*-token.pem";
 const OPERATOR: (&str, &str) = ("ops", "ops-password");
@@ -50,7 +50,7 @@ impl Scene {
 
     /// Writes the guide's `etcd_rbac`, with more lines.
     pub(crate) fn configure_users(&self, lines: &str) -> Outcome {
-        let rbac = code(GUIDE, "## Switch it on", "terraform")?.concat();
+        let rbac = code(GUIDE, "### Switch it on", "terraform")?.concat();
         let rbac = rbac.replace("  cluster =", &format!("{lines}\n  cluster ="));
         self.site.write("rbac.tf", &rbac)
     }
@@ -111,7 +111,7 @@ impl Scene {
 
     /// Checks on these hosts that a password is both sufficient and necessary, with the guide's commands.
     pub(crate) fn expect_protected(&self, numbers: &[usize]) -> Outcome {
-        let commands = code(GUIDE, "## Connect", "shell")?.concat();
+        let commands = code(GUIDE, "### Connect", "shell")?.concat();
         for &number in numbers {
             let output = self.shell(
                 number,

@@ -84,7 +84,7 @@ resource "etcd_backup_schedule" "demo" {{
     site.expect_no_change()?;
 
     shell("aws s3 sync s3://acme/demo all; cp all/20*/*/* .")?;
-    for heading in ["## Decrypt with a KMS key", "## Decrypt and restore"] {
+    for heading in ["### Decrypt with a KMS key", "### Decrypt and restore"] {
         shell(&code(BY_HAND, heading, "shell")?.concat())?;
     }
     shell("test -s restored/member/snap/db")?;

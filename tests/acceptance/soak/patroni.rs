@@ -6,7 +6,7 @@ use lab::{Host, HostSpec, Release};
 use serde_json::Value as Json;
 use tests::{Outcome, Site, cluster::until, page::code};
 
-const GUIDE: &str = "docs/guides/patroni.md";
+const GUIDE: &str = "docs/guides/clients.md";
 pub(super) const PACKAGES: [&str; 3] = ["patroni", "python3-etcd", "postgresql"];
 
 /// The guide's addresses, replaced by those of the lab. `databases` stand for its first and second database host.
@@ -65,8 +65,8 @@ fn expect_progress(site: &Site, primary: &Host, replica: &Host, change: &str) ->
 /// Starts Patroni on the first two hosts, as the guide says.
 pub(super) fn start(site: &Site) -> Outcome {
     let (primary, replica) = (&site.hosts()[0], &site.hosts()[1]);
-    let configuration = code(GUIDE, "## Configure Patroni", "yaml")?.concat();
-    let start = code(GUIDE, "## Configure Patroni", "shell")?.concat();
+    let configuration = code(GUIDE, "### Configure Patroni", "yaml")?.concat();
+    let start = code(GUIDE, "### Configure Patroni", "shell")?.concat();
     for (host, is_in_recovery) in [(primary, "f"), (replica, "t")] {
         let text = localize(&configuration, site, std::slice::from_ref(host));
         fs::write(host.root_directory().join("etc/patroni/config.yml"), text)?;
@@ -87,7 +87,7 @@ fn patroni_keeps_its_leader_through_a_renewal_a_restart_and_an_upgrade() -> Outc
     let database = plain.clone().with_packages(&PACKAGES);
     let site = Site::prepared("patroni", vec![database.clone(), database, plain])?;
     let (primary, replica) = (&site.hosts()[0], &site.hosts()[1]);
-    let certificate = code(GUIDE, "## Issue certificates", "terraform")?.concat();
+    let certificate = code(GUIDE, "### Issue certificates", "terraform")?.concat();
     let certificate = localize(&certificate, &site, &site.hosts()[..2]);
     let main = site.with("http_gateway = true")?;
     let apply = |renewal: u8, restart: u8, version: &str| -> Outcome {

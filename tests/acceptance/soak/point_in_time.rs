@@ -22,7 +22,7 @@ fn an_api_server_gets_a_deleted_namespace_back() -> Outcome {
     let (site, host) = (&scene.site, &scene.site.hosts()[0]);
     let output = code(
         api_servers::GUIDE,
-        "## On the hosts of members",
+        "### On the hosts of members",
         "terraform",
     )?
     .concat();
@@ -37,7 +37,7 @@ fn an_api_server_gets_a_deleted_namespace_back() -> Outcome {
     let manifest = prepare(
         host,
         &programs,
-        &code(api_servers::GUIDE, "## With kubeadm", "yaml")?.concat(),
+        &code(api_servers::GUIDE, "### With kubeadm", "yaml")?.concat(),
     )?;
     serve(
         host,

@@ -83,8 +83,8 @@ fn rules(member: &Member<'_>) -> Result<Vec<String>, Box<dyn Error>> {
 fn set_up(scene: &Scene) -> Result<String, Box<dyn Error>> {
     let (site, first) = (&scene.site, &scene.site.hosts()[0]);
     let of_ca = code(
-        "docs/guides/lost-ca.md",
-        "## Prepare for a lost CA",
+        "docs/guides/when-hosts-die.md",
+        "### Prepare for a lost CA",
         "terraform",
     )?
     .concat();

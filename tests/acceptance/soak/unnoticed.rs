@@ -44,14 +44,14 @@ fn start_api_server(site: &Site) -> Outcome {
     host.root_text(&[
         "sh",
         "-ec",
-        &code(api_servers::GUIDE, "## With kubeadm", "shell")?
+        &code(api_servers::GUIDE, "### With kubeadm", "shell")?
             .concat()
             .replace("k8s", "demo"),
     ])?;
     let manifest = api_servers::prepare(
         host,
         &programs,
-        &code(api_servers::GUIDE, "## With kubeadm", "yaml")?.concat(),
+        &code(api_servers::GUIDE, "### With kubeadm", "yaml")?.concat(),
     )?;
     let urls: Vec<String> = site
         .hosts()

@@ -64,7 +64,7 @@ pub struct Config {
     /// client working during a [CA rotation](../guides/certificates.md). Default: the root of the cluster's CA.
     #[tf(optional)]
     pub trusted_roots: List<String>,
-    /// Provisioner password, if the cluster uses an [external step-ca](../guides/your-own-ca.md). It is needed whenever
+    /// Provisioner password, if the cluster uses an [external step-ca](../guides/own-ca.md#use-an-external-step-ca). It is needed whenever
     /// an apply issues certificates, and is never stored.
     #[tf(optional, write_only)]
     pub issuer_password: Attr<String>,

@@ -158,8 +158,8 @@ pub enum Blocker {
     CannotJoin { node: Location, why: Obstacle },
     #[error(
         "{node} has no data, and no member with quorum can confirm that it may rejoin; if a \
-         destroy was interrupted, see \"A destroy was interrupted\" in the guide \"On-call \
-         runbook\""
+         destroy was interrupted, see \"A destroy was interrupted\" in the guide \
+         \"Troubleshooting\""
     )]
     EmptyHostWithoutQuorum { node: Location },
     #[error(

@@ -23,7 +23,7 @@ type Permissions = List<BTreeMap<String, Attr<String>>>;
 const NODES: &str = "The hosts of the members, under the cluster's node keys. Default: the cluster's hosts, with their SSH settings.";
 
 /// Manages all users and roles of a cluster, and enables authentication. The changes are made from a member's host, so
-/// the machine that runs the apply needs no access to etcd's ports. See the [RBAC guide](../guides/rbac.md).
+/// the machine that runs the apply needs no access to etcd's ports. See the [RBAC guide](../guides/authentication.md).
 ///
 /// The resource is authoritative: it deletes users, roles and permissions that it does not list, except the user `root`
 /// and the role `root`. Use only one for each cluster.

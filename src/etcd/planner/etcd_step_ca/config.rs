@@ -26,7 +26,7 @@ use crate::{
 /// [`etcd_backup_schedule`](backup_schedule.md).
 #[derive(Clone, Debug, Default, PartialEq, Model)]
 pub struct Config {
-    /// For a CA with [name constraints](../guides/company-pki.md#name-constraints): the domain that is appended to the
+    /// For a CA with [name constraints](../guides/own-ca.md#name-constraints): the domain that is appended to the
     /// generated names in certificates. They then contain no other names than `address`, `advertise` and `server_sans`. It
     /// cannot be changed.
     #[tf(optional)]
@@ -65,7 +65,7 @@ pub struct Config {
     /// Maximum lifetime of the certificates that the CA issues. Default: `26280h` (three years).
     #[tf(optional)]
     pub max_lifetime: Attr<String>,
-    /// PEM-encoded root certificate of the [company CA](../guides/company-pki.md) that is to certify this CA. It is used to
+    /// PEM-encoded root certificate of the [company CA](../guides/own-ca.md) that is to certify this CA. It is used to
     /// validate `signed_chain`; members do not trust it. It cannot be added to a CA that has generated a root of its own.
     #[tf(optional)]
     pub parent_root: Attr<String>,
@@ -74,7 +74,7 @@ pub struct Config {
     /// no member.
     #[tf(optional)]
     pub signed_chain: Attr<String>,
-    /// PEM-encoded certificate of an [existing CA](../guides/company-pki.md) to sign with, either a root or an
+    /// PEM-encoded certificate of an [existing CA](../guides/own-ca.md) to sign with, either a root or an
     /// intermediate. Requires `import_key`. It is used only by the creation, and can be removed afterwards but not changed.
     #[tf(optional)]
     pub import_certificate: Attr<String>,

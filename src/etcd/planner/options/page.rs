@@ -6,7 +6,7 @@ use super::{EtcdOption, OPTIONS, Source};
 
 const HEAD: &str = r#"---
 page_title: "etcd options"
-subcategory: ""
+subcategory: "Reference"
 description: |-
   Every etcd option, with its valid values, its default and its name in each etcd version.
 ---
@@ -29,7 +29,7 @@ name that each member's version expects. Changing an option triggers a rolling r
 
 ## HTTP clients
 
-Patroni and APISIX use etcd's gRPC gateway, which serves JSON over HTTP. Enable it with [`http_gateway`](http-gateway.md).
+Patroni and APISIX use etcd's gRPC gateway, which serves JSON over HTTP. Enable it with [`http_gateway`](clients.md#http-gateway).
 A cluster with `take_over` keeps its gateway unless you disable `enable-grpc-gateway`.
 
 `/metrics` and `/health` are served over HTTP at `metrics_port`.

@@ -9,7 +9,7 @@ use crate::name::Name;
 const ATTRIBUTE: AttributeName = AttributeName::new("common_name");
 
 /// The description that the resource and the ephemeral resource `etcd_client_certificate` share.
-pub const DESCRIPTION: &str = "Common name of the certificate. If [authentication](../guides/rbac.md) is enabled, it is the client's etcd user. \
+pub const DESCRIPTION: &str = "Common name of the certificate. If [authentication](../guides/authentication.md) is enabled, it is the client's etcd user. \
     Set it to `\"\"` for a certificate without a common name, for a client that logs in with a password. `root` and other \
     names under `etcd.internal` are reserved. Default: `<cluster>.client.etcd.internal`.";
 

@@ -17,7 +17,7 @@ pub const ATTRIBUTE: AttributeName = AttributeName::new("revoke_on_destroy");
 /// The description of [`ATTRIBUTE`], with a `note` before the default.
 pub(crate) fn describe(note: &str) -> String {
     format!(
-        "Whether destroying this resource [revokes](../guides/revocation.md) every certificate \
+        "Whether destroying this resource [revokes](../guides/certificates.md#revoke-client-certificates) every certificate \
          that it has issued. The cluster must set `certificate_revocation`. {note}Default: `false`."
     )
 }

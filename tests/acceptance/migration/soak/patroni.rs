@@ -14,7 +14,7 @@ use crate::{
     migration::scene::{MOVED, NEW_PORT, Scene, path, shell},
 };
 
-const GUIDE: &str = "docs/guides/patroni.md";
+const GUIDE: &str = "docs/guides/clients.md";
 const PLAINTEXT_PORT: u16 = 2579;
 
 fn sql(host: &Host, statement: &str) -> Result<String, Box<dyn Error>> {
@@ -33,7 +33,7 @@ fn primary(host: &Host) -> Result<String, Box<dyn Error>> {
 fn configure(scene: &Scene, port: u16) -> Outcome {
     let (hosts, text) = (
         scene.hosts(),
-        code(GUIDE, "## Configure Patroni", "yaml")?.concat(),
+        code(GUIDE, "### Configure Patroni", "yaml")?.concat(),
     );
     let members: Vec<String> = hosts
         .iter()
@@ -113,7 +113,7 @@ fn patroni_keeps_its_primary_while_a_plaintext_cluster_moves_to_tls() -> Outcome
     configure(&scene, 2379)?;
     shell(
         host,
-        &code(GUIDE, "## Configure Patroni", "shell")?.concat(),
+        &code(GUIDE, "### Configure Patroni", "shell")?.concat(),
     )?;
     until("Patroni runs a primary", || {
         shell(host, "patronictl -c /etc/patroni/config.yml list")
@@ -141,7 +141,7 @@ fn patroni_keeps_its_primary_while_a_plaintext_cluster_moves_to_tls() -> Outcome
         assert!(list.contains(&peer_url), "{list}");
     }
 
-    let certificate = code(GUIDE, "## Issue certificates", "terraform")?.concat();
+    let certificate = code(GUIDE, "### Issue certificates", "terraform")?.concat();
     let lines = certificate
         .lines()
         .filter(|line| !line.contains("10.0.1.22"));

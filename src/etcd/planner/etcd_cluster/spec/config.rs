@@ -43,16 +43,16 @@ pub struct Config {
     /// Default: the root of `issuer`.
     #[tf(optional)]
     pub trusted_roots: List<String>,
-    /// Whether members reject [revoked client certificates](../guides/revocation.md). Changing it triggers a rolling restart.
+    /// Whether members reject [revoked client certificates](../guides/certificates.md#revoke-client-certificates). Changing it triggers a rolling restart.
     /// Default: `false`.
     #[tf(optional)]
     pub certificate_revocation: Attr<bool>,
     /// Which clients can connect: `cluster`, those with a certificate for this cluster; `ca`, those with any certificate from
-    /// its CA, including those of other clusters; or `password`, [anyone who logs in](../guides/password-only-clients.md). It
+    /// its CA, including those of other clusters; or `password`, [anyone who logs in](../guides/authentication.md#password-only-clients). It
     /// replaces `verify_client_name` and `password_only_clients`. Changing it triggers a rolling restart. Default: `cluster`.
     #[tf(optional)]
     pub client_admission: Attr<String>,
-    /// For a CA with [name constraints](../guides/company-pki.md#name-constraints): the domain that is appended to the
+    /// For a CA with [name constraints](../guides/own-ca.md#name-constraints): the domain that is appended to the
     /// generated names in certificates. They then contain no other names than `address`, `advertise` and `server_sans`. It
     /// cannot be changed.
     #[tf(optional)]
@@ -116,7 +116,7 @@ pub struct Config {
     /// reject client certificates that have `sans`. Changing it triggers a rolling restart. Default: `false`.
     #[tf(optional)]
     pub http_gateway: Attr<bool>,
-    /// Whether clients [log in with only a password](../guides/password-only-clients.md), over TLS. Members then ignore
+    /// Whether clients [log in with only a password](../guides/authentication.md#password-only-clients), over TLS. Members then ignore
     /// client certificates, so clients that are identified by one, such as kube-apiserver, lose access. Authentication must
     /// already be enabled. Changing it triggers a rolling restart. Default: `false`.
     #[tf(optional)]
@@ -250,8 +250,8 @@ fn issuer_description() -> String {
     format!(
         "The CA that signs the cluster's certificates. Set it to \
                  `etcd_step_ca.<name>.issuer`, or describe [your own \
-                 step-ca](../guides/your-own-ca.md). Changing it [moves the members to the new \
-                 CA](../guides/lost-ca.md) while they keep serving. {ISSUER_REFERENCE}"
+                 step-ca](../guides/own-ca.md#use-an-external-step-ca). Changing it [moves the members to the new \
+                 CA](../guides/when-hosts-die.md#recover-a-lost-ca) while they keep serving. {ISSUER_REFERENCE}"
     )
 }
 

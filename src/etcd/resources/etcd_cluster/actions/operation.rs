@@ -271,7 +271,7 @@ impl Action for OperationAction {
                 description: format!(
                     "{summary}\n\n~> **Note:** {effect}\n\nThe action repairs no drift, and uses the cluster's \
                      `timeouts.update`. It needs Terraform 1.14 or later; see \
-                     [Run a one-off operation](../guides/on-call.md#run-a-one-off-operation)."
+                     [Run a one-off operation](../guides/maintenance.md#run-a-one-off-operation)."
                 ),
                 attributes,
                 blocks: Vec::new(),

@@ -22,7 +22,7 @@ const DESCRIPTION: &str = "Takes a single encrypted snapshot of a cluster, and p
     destinations and the encryption of [the resource `etcd_snapshot`](../resources/snapshot.md), but records nothing in \
     the state.\n\n~> **Note:** Set write-only attributes from ephemeral values. Terraform stores any other value of an \
     action in a saved plan.\n\nThe action needs Terraform 1.14 or later; see \
-    [Run a one-off operation](../guides/on-call.md#run-a-one-off-operation).";
+    [Run a one-off operation](../guides/maintenance.md#run-a-one-off-operation).";
 
 /// The argument in which the action differs from the resource.
 #[derive(Clone, Debug, Default, PartialEq, Model)]

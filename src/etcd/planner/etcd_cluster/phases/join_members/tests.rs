@@ -113,8 +113,8 @@ fn nothing_is_installed_after_an_interrupted_destroy() {
         half,
         &expect![[r#"
             blocked: node 3 (10.0.1.13) cannot become healthy yet: 1 of 3 members are known to have their data, and quorum requires 2
-            blocked: node 1 (10.0.1.11) has no data, and no member with quorum can confirm that it may rejoin; if a destroy was interrupted, see "A destroy was interrupted" in the guide "On-call runbook"
-            blocked: node 2 (10.0.1.12) has no data, and no member with quorum can confirm that it may rejoin; if a destroy was interrupted, see "A destroy was interrupted" in the guide "On-call runbook"
+            blocked: node 1 (10.0.1.11) has no data, and no member with quorum can confirm that it may rejoin; if a destroy was interrupted, see "A destroy was interrupted" in the guide "Troubleshooting"
+            blocked: node 2 (10.0.1.12) has no data, and no member with quorum can confirm that it may rejoin; if a destroy was interrupted, see "A destroy was interrupted" in the guide "Troubleshooting"
         "#]],
     );
 }
