@@ -221,16 +221,24 @@ fn a_change_of_tuning_rolls_through_one_member_at_a_time() -> Outcome {
     plan.expect_output("restart nodes 1, 2, 3 one at a time (the leader last); ");
     // The README shows this plan for a cluster named k8s.
     let readme = code("README.md", "## Example", "text")?;
-    let printed: Vec<&str> = plan.text.lines().map(unframed).collect();
-    for line in readme[0].replace("k8s", "demo").lines() {
-        assert!(printed.contains(&line.trim()), "{line:?} is not in {plan}");
+    let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
+    let printed: Vec<String> = plan.text.lines().map(words).collect();
+    let shown = readme[0].replace("k8s", "demo");
+    for line in shown.lines().filter(|line| line.trim() != "...") {
+        assert!(printed.contains(&words(line)), "{line:?} is not in {plan}");
     }
-    let listed = "steps of this change";
-    assert_eq!(plan.text.matches(listed).count(), 1, "{plan}");
-    site.apply()?.expect_ok();
+    assert_eq!(plan.text.matches("one at a time").count(), 1, "{plan}");
+    assert!(!plan.text.contains("Warning"), "{plan}");
+    assert!(plan.text.lines().count() <= 40, "{plan}");
+    let mut apply = site.command(&["apply", "-auto-approve", "-no-color"])?;
+    let applied = Run::from(apply.env("TF_LOG_PROVIDER", "info").output()?);
+    applied.expect_ok();
+    for node in 1..=3 {
+        let step = format!(": etcd_cluster demo: restart node {node}: done in ");
+        assert_eq!(applied.text.matches(&step).count(), 1, "{applied}");
+    }
+    assert!(!applied.text.contains("tf_req_id"), "{applied}");
     site.expect_no_change()?;
-    let empty = site.plan()?;
-    assert!(!empty.text.contains(listed), "{empty}");
     let conf = site.hosts()[1].root_text(&["cat", "/etc/etcd/etcd-demo-2-conf.yaml"])?;
     assert!(conf.contains("snapshot-count: 20000"), "{conf}");
     site.down()

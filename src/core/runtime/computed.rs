@@ -26,10 +26,10 @@ pub fn warn_unannounced(
              the dependencies with -target, and then plan again.");
 }
 
-/// Lists the steps of an update in one warning, unless there are none or the plan has failed.
+/// Lists the steps that are already known while `change_plan` is not, unless there are none or the plan has failed.
 ///
-/// The diff of `change_plan` mixes them with the steps of the previous change, and a warning is the only other output
-/// that a provider can add to a plan. `what` names the resource, because the CLI merges warnings with the same summary.
+/// A warning is the only other output that a provider can add to a plan. `what` names the resource, because the CLI merges
+/// warnings with the same summary.
 pub fn list_steps(what: &str, steps: &[String], diagnostics: &mut Problems) {
     if steps.is_empty() || diagnostics.has_errors() {
         return;

@@ -143,7 +143,7 @@ impl Resource<Config> for EtcdRbac {
             planned.reports.status = READY.into();
         }
         let mut diagnostics = problems;
-        if !change.is_creation() {
+        if !change.is_creation() && planned.reports.change_plan.is_unknown() {
             computed::list_steps(&what, &steps, &mut diagnostics);
         }
         Plan {

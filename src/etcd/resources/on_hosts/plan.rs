@@ -303,7 +303,9 @@ async fn plan_change<K: Kind>(
     let has_steps = !outlook.steps.is_empty() || has_drift;
     let what = titled::<K::Desired>(desired.name().as_str());
     if has_steps {
-        computed::list_steps(&what, &outlook.steps, diagnostics);
+        if !machines.pending.is_empty() {
+            computed::list_steps(&what, &outlook.steps, diagnostics);
+        }
         planned
             .common_mut()
             .reports

@@ -5,7 +5,6 @@ use std::{sync::Arc, time::Duration};
 use model::{Attr, Problem, Problems, Value};
 use planning::config::reports::Reports;
 use runtime::{
-    computed,
     diagnostics::{ToProblem, sentence},
     setup::ready,
 };
@@ -153,7 +152,6 @@ async fn plan_update<K: Kind>(
         planned.common_mut().reports.change_plan = Attr::unknown();
     } else {
         let sentences = planner_artifact::sentences(&plan.steps);
-        computed::list_steps(&display_name(desired), &sentences, diagnostics);
         planned
             .common_mut()
             .reports
