@@ -53,35 +53,120 @@ pub(crate) async fn remove(hosts: &Hosts, state: &Common, owner: &str, holds: &s
         async move { (key, tokio::time::timeout(limit, removal).await) }
     });
     let mut diagnostics = Problems::new();
-    // Core shows only the first of several warnings with the same summary, so these name the owner.
+    let (mut kept, mut forgotten) = (Vec::new(), Vec::new());
     for (key, removal) in join_all(removals).await {
-        let host = &hosts.target(key).host;
+        let host = hosts.target(key).host.as_str();
         match removal {
-            Ok(Ok(response)) => {
-                for kept in response.kept {
-                    tracing::info!(host, path = kept, "data was moved aside");
-                    diagnostics.warning(Path::NONE, format!("Data of {owner} is kept on {host}"), format!(
-                            "It was moved to {kept}.{holds} Delete it when you no longer need it."
-                        ));
-                }
+            Ok(Ok(response)) => kept.extend(response.kept.into_iter().map(|path| (host, path))),
+            Ok(Err(error)) if forget && error.is_unreachable() => {
+                forgotten.push((host, error.line()));
             }
-            Ok(Err(error)) if forget && error.is_unreachable() => diagnostics.warning(Path::NONE, format!("Host {host} of {owner} was forgotten"), format!("The host is unreachable ({}). Its files and units were not removed, and the \
-                     units will start if it comes back.", error.line())).hint(format!("If the host comes back, run this \
-                     command on it:\n  {}", names::leave_command(owner, id))),
             Ok(Err(error)) => {
                 let mut diagnostic = error.problem(format!("Deleting from {host} failed"));
                 if error.is_unreachable() {
-                    diagnostic.add_line("If the host is permanently lost, set forget_unreachable = true and \
+                    diagnostic.add_line(
+                        "If the host is permanently lost, set forget_unreachable = true and \
                          apply. If you were destroying the resource, then run the destroy again.",
                     );
                 }
                 diagnostics.push(diagnostic);
             }
-            Err(_) => { diagnostics.error(Path::NONE, format!("Deleting from {host} timed out"), format!(
+            Err(_) => {
+                diagnostics.error(Path::NONE, format!("Deleting from {host} timed out"), format!(
                     "The deletion did not finish within {} s. Run the destroy again to resume it.",
                     limit.as_secs()
-                )); },
+                ));
+            }
         }
     }
+    diagnostics.extend(warn_kept(owner, holds, &kept));
+    diagnostics.extend(warn_forgotten(owner, id, &forgotten));
     diagnostics
+}
+
+/// One warning for the data on all hosts. Its summary names the owner, because Core shows only the first of several
+/// warnings with the same summary.
+fn warn_kept(owner: &str, holds: &str, paths: &[(&str, String)]) -> Problems {
+    let mut problems = Problems::new();
+    if !paths.is_empty() {
+        let detail = format!(
+            "It was moved aside.{holds} Delete it when you no longer need it:\n{}",
+            by_host(paths)
+        );
+        problems.warning(Path::NONE, format!("Data of {owner} is kept"), detail);
+    }
+    problems
+}
+
+fn warn_forgotten(owner: &str, id: &str, errors: &[(&str, String)]) -> Problems {
+    let mut problems = Problems::new();
+    let summary = match errors {
+        [] => return problems,
+        [(host, _)] => format!("Host {host} of {owner} was forgotten"),
+        _ => format!("{} hosts of {owner} were forgotten", errors.len()),
+    };
+    let detail = format!(
+        "Files and units were not removed, and the units will start when an unreachable host comes back:\n{}",
+        by_host(errors)
+    );
+    let command = names::leave_command(owner, id);
+    problems.warning(Path::NONE, summary, detail).hint(format!(
+        "If a host comes back, run this command on it:\n  {command}"
+    ));
+    problems
+}
+
+/// The CLI does not wrap indented lines.
+fn by_host(entries: &[(&str, String)]) -> String {
+    let lines: Vec<String> = entries
+        .iter()
+        .map(|(host, text)| format!("  {host}: {text}"))
+        .collect();
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn texts(problems: &Problems) -> Vec<String> {
+        let texts = problems
+            .iter()
+            .map(|problem| format!("{}: {}", problem.summary, problem.detail()));
+        texts.collect()
+    }
+
+    #[test]
+    fn one_warning_lists_the_kept_data_of_all_hosts() {
+        let paths = [
+            ("a", "/deleted/1".to_owned()),
+            ("b", "/deleted/2".to_owned()),
+        ];
+        assert_eq!(
+            texts(&warn_kept("etcd_cluster/k8s", "", &paths)),
+            [
+                "Data of etcd_cluster/k8s is kept: It was moved aside. Delete it when you no longer need it:\n  \
+              a: /deleted/1\n  b: /deleted/2"
+            ]
+        );
+        assert_eq!(texts(&warn_kept("etcd_cluster/k8s", "", &[])), [""; 0]);
+    }
+
+    #[test]
+    fn one_warning_lists_all_forgotten_hosts() {
+        let errors = [("a", "timed out".to_owned()), ("b", "no route".to_owned())];
+        let warnings = texts(&warn_forgotten("etcd_cluster/k8s", "00", &errors));
+        let [warning] = &warnings[..] else {
+            panic!("{warnings:?}");
+        };
+        assert!(
+            warning.starts_with("2 hosts of etcd_cluster/k8s were forgotten"),
+            "{warning}"
+        );
+        assert!(
+            warning.contains("\n  a: timed out\n  b: no route\n"),
+            "{warning}"
+        );
+        assert_eq!(warning.matches("etcd-node leave").count(), 1, "{warning}");
+    }
 }
