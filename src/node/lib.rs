@@ -24,6 +24,7 @@ mod imager;
 mod install;
 mod observe;
 mod pki;
+mod progress;
 mod proxy;
 mod remove;
 mod secret;

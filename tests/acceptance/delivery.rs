@@ -55,8 +55,7 @@ fn count(log: &str, parts: &[&str]) -> usize {
 
 /// How many archives took each route, in the order upload, relay, direct.
 fn routes(log: &str) -> [usize; 3] {
-    ["route=upload", "route=relay", "route=direct"]
-        .map(|route| count(log, &["archive delivered", route]))
+    [" by upload", " by relay", " by direct"].map(|route| count(log, &[": delivered ", route]))
 }
 
 /// Creates the CA and the members, and checks that `uploaded` crossed the link once, recompressed.

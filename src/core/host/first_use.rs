@@ -78,7 +78,7 @@ impl FirstUse {
             let mut state = self.state();
             if state.keys.is_empty() {
                 let fingerprint = crate::host_key::fingerprint(presented);
-                tracing::info!(host, fingerprint, "pinned the host key on first use");
+                tracing::info!("pinned the host key of {host} on first use: {fingerprint}");
                 state.keys.push(HostKey::Key(Box::new(presented.clone())));
                 state.learned = Some((host.to_owned(), presented.clone()));
             }

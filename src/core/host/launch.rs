@@ -313,12 +313,7 @@ impl Launch<'_> {
         received: &mut Received,
     ) -> Result<(), Error> {
         let gzip = helper.gzip();
-        info!(
-            host = self.host,
-            sha256 = helper.sha256(),
-            size_bytes = gzip.len(),
-            "sending the helper"
-        );
+        info!("sending the helper to {}", self.host);
         let mut pieces = vec![Bytes::from(format!("{}\n", gzip.len()))];
         pieces.extend(
             (0..gzip.len())

@@ -169,7 +169,7 @@ impl Connect for Connections {
                 if node.is_alive().await {
                     return Ok(node.clone());
                 }
-                info!(host = target.host, "the connection is dead; reconnecting");
+                info!("the connection to {} is dead; reconnecting", target.host);
             }
             state.node = None;
             let is_due = state

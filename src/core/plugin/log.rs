@@ -26,6 +26,9 @@ const TIMESTAMP: &[BorrowedFormatItem<'_>] =
 /// Core reads lines of at most 64 KiB.
 const MAX_LINE_BYTES: usize = 60_000;
 
+/// The field of a span that names a resource. It starts the message of every event in that span.
+const SUBJECT: &str = "subject";
+
 /// Sends `tracing` events to standard error. The level comes from `TF_LOG_PROVIDER_<NAME>`,
 /// `TF_LOG_PROVIDER` or `TF_LOG`, in that order. Without any of them, nothing is logged.
 pub(crate) fn install(name: &'static str, variable: impl Fn(&str) -> Option<String>) {
@@ -158,6 +161,10 @@ fn compose(level: Level, module: &str, mut fields: BTreeMap<String, Json>) -> St
         Some(Json::String(message)) => message,
         Some(other) => other.to_string(),
     };
+    let message = match fields.remove(SUBJECT) {
+        Some(Json::String(subject)) => format!("{subject}: {message}"),
+        _ => message,
+    };
     let level = match level {
         Level::ERROR => "error",
         Level::WARN => "warn",
@@ -223,6 +230,16 @@ mod tests {
         );
         assert_eq!(json["port"], 22);
         assert_eq!(line([])["@message"], "");
+    }
+
+    #[test]
+    fn the_subject_starts_the_message() {
+        let json = line([
+            ("message", "restart".into()),
+            (SUBJECT, "etcd_cluster k8s".into()),
+        ]);
+        assert_eq!(json["@message"], "etcd_cluster k8s: restart");
+        assert_eq!(json.get(SUBJECT), None);
     }
 
     #[test]

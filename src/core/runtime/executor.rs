@@ -5,6 +5,7 @@
 
 use std::{
     collections::BTreeMap,
+    convert::Infallible,
     fmt::{Debug, Display},
     sync::Mutex,
     time::Duration,
@@ -14,9 +15,11 @@ use async_trait::async_trait;
 use futures::future::{join, join_all};
 use tokio::{
     sync::watch,
-    time::{Instant, timeout_at},
+    time::{Instant, sleep_until, timeout_at},
 };
-use tracing::{debug, info, warn};
+use tracing::{Level, debug, enabled, info, warn};
+
+use crate::{mutex::held, progress::beside};
 
 /// The interface between a resource and the executor.
 #[async_trait]
@@ -177,6 +180,9 @@ const MAX_REPEATS: usize = 3;
 /// The initial and the maximum delay between retries.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
 
+/// When the log first says that a step is still running, and how often it repeats that.
+const REMINDERS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(10));
+
 /// Runs `work` to completion, and returns the steps that changed something, in order.
 ///
 /// # Errors
@@ -318,12 +324,15 @@ async fn in_order<W: Work>(
 ) -> Result<(), Error<W::Step, W::Error>> {
     for step in steps.iter().copied() {
         let began = Instant::now();
-        let ensure = run_step(work, step, deadline, limits).await?;
+        let obstacle = Mutex::default();
+        let running = run_step(work, step, deadline, limits, &obstacle);
+        let ensure = beside(running, remind(step, &obstacle)).await?;
         let elapsed_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
         if ensure == Ensure::NotNeeded {
             debug!(step = %step, step_index = round, elapsed_ms, "step was not needed");
         } else {
-            info!(step = %step, step_index = round, elapsed_ms, "step done");
+            debug!(step = %step, step_index = round, elapsed_ms, "step done");
+            info!("{step:#}: done in {:.1} s", began.elapsed().as_secs_f32());
         }
         let mut ended = ended.lock().expect("no holder panics");
         ended.push((step.clone(), ensure));
@@ -331,11 +340,32 @@ async fn in_order<W: Work>(
     Ok(())
 }
 
+/// Logs that a step is still running, with the error of its last attempt.
+async fn remind(step: &(impl Display + Sync), obstacle: &Mutex<Option<String>>) -> Infallible {
+    if !enabled!(Level::INFO) {
+        return std::future::pending().await;
+    }
+    let (began, mut elapsed) = (Instant::now(), REMINDERS.0);
+    loop {
+        sleep_until(began + elapsed).await;
+        let reason = held(obstacle)
+            .as_ref()
+            .map(|error| format!(" (last attempt: {error})"));
+        info!(
+            "{step:#}: running for {} s{}",
+            elapsed.as_secs(),
+            reason.unwrap_or_default()
+        );
+        elapsed += REMINDERS.1;
+    }
+}
+
 async fn run_step<W: Work>(
     work: &W,
     step: &W::Step,
     deadline: Instant,
     limits: &Limits,
+    obstacle: &Mutex<Option<String>>,
 ) -> Result<Ensure, Error<W::Step, W::Error>> {
     let mut pause = PAUSES.0;
     let mut attempt = 1_u32;
@@ -379,6 +409,10 @@ async fn run_step<W: Work>(
             return Err(failed(error));
         }
         debug!(step = %step, attempt, error = %error, "retrying the step");
+        *held(obstacle) = formats::error::chain(&error)
+            .lines()
+            .next()
+            .map(str::to_owned);
         last = Some(error);
         attempt += 1;
         back_off(&mut pause, limits).await;

@@ -7,6 +7,7 @@ pub mod diagnostics;
 pub mod executor;
 pub mod hosts;
 pub mod mutex;
+pub mod progress;
 pub mod session;
 pub mod setup;
 pub mod ssh;

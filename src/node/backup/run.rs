@@ -25,6 +25,7 @@ use crate::{
     clock, disk_space,
     failure::Failed,
     files::root::Root,
+    progress::Tracker,
     proto::{BackUpRequest, BackUpResponse, failure::Kind},
     state::lock,
 };
@@ -376,8 +377,13 @@ async fn take(
             clock::now_ms(),
         )
     };
+    let tracker = Tracker::new(job.cluster.as_str(), draft.size);
+    let track = |chunk: Vec<u8>| {
+        tracker.add(chunk.len());
+        chunk
+    };
     let (read, written) = tokio::join!(
-        snapshot::read(root, source, sender, |chunk| chunk),
+        snapshot::read(root, source, sender, track),
         store::back_up(
             places,
             job.name.as_str(),

@@ -12,6 +12,7 @@ use crate::{
     failure::Failed,
     files::root::Root,
     install::Chunks,
+    progress::Tracker,
     proto::{ReplayDeltasResponse, ReplayHeader, failure::Kind},
     state::ledger::{Ledger, Ownership},
     system::account,
@@ -33,7 +34,9 @@ pub(crate) fn replay(
     }
     let ids = account::ids(root, &staged.user, &staged.group)?;
     let deltas = BufReader::new(Pieces::new(chunks));
-    let replayed = database::recover(&place, deltas, header.revision).map_err(|error| match error {
+    let tracker = Tracker::new(&staged.path, header.revision.unsigned_abs());
+    let report = |revision: i64| tracker.set(revision.unsigned_abs());
+    let replayed = database::recover(&place, deltas, header.revision, report).map_err(|error| match error {
         ReplayError::Io(error) => Failed::io("applying the deltas to", &place, &error),
         other => Failed::new(Kind::ChecksumMismatch, &staged.path, format!("the deltas cannot be applied: {other}"))
             .hint("Choose an earlier time or revision, or set restore.from to a snapshot without a target."),

@@ -16,6 +16,7 @@ use crate::{
     failure::Failed,
     files::{atomic, ownership::Ids, root::Root},
     install::{self, Chunks},
+    progress::Tracker,
     proto::{KeepSnapshotRequest, Outcome, StageHeader, StageSnapshotResponse, failure::Kind},
     state::{
         ledger::{ItemKind, Ledger, Ownership},
@@ -72,11 +73,13 @@ fn receive(
     let mut file = options.open(&part).map_err(|error| failed(&error))?;
     atomic::protect_file(&part, ids, 0o400)?;
     let mut content = Checked::default();
+    let tracker = Tracker::new(&header.path, 0);
     let written = loop {
         match chunks.blocking_recv() {
             None => break Ok(()),
             Some(Err(error)) => break Err(error),
             Some(Ok(chunk)) => {
+                tracker.add(chunk.len());
                 content.take(&chunk);
                 if let Err(error) = file.write_all(&chunk) {
                     break Err(error);
@@ -84,6 +87,7 @@ fn receive(
             }
         }
     };
+    drop(tracker);
     let checked = written.map_err(|error| failed(&error)).and_then(|()| {
         let verify = || {
             check(root, header, content)?;

@@ -27,6 +27,7 @@ use crate::{
     failure::Failed,
     files::root::Root,
     pki::{renew, x509},
+    progress,
     proto::{IssuerFact, ObserveRequest, ObserveResponse, OwnerFact, UserFact},
     state::{
         audit_log, journal,
@@ -42,6 +43,12 @@ pub(crate) async fn observe(
     root: &Root,
     request: ObserveRequest,
 ) -> Result<ObserveResponse, Failed> {
+    if !request.progress_of.is_empty() {
+        return Ok(ObserveResponse {
+            progress: progress::of(&request.progress_of),
+            ..ObserveResponse::default()
+        });
+    }
     if let Ok(address) = request.listen_on.parse() {
         listener::hold(address, Duration::from_millis(request.listen_ms.into())).await;
     }

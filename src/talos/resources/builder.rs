@@ -9,7 +9,7 @@ use host::proto::{
 };
 use model::Problems;
 use planning::config::node::NodeConfig;
-use runtime::{diagnostics::HostError, executor::Retry, hosts::Hosts};
+use runtime::{diagnostics::HostError, executor::Retry, hosts::Hosts, progress::Progress};
 use sha2::{Digest, Sha256};
 use talos_planner::{BuilderConfig, Config, ImagerInputs, ImagerOutput};
 use tokio::{fs::File, io::AsyncWriteExt};
@@ -18,7 +18,6 @@ use tonic::{Response, Status};
 use super::{
     cache::{self, Fetched, IMAGE_LIMIT_BYTES},
     error::ArtifactError,
-    progress::Progress,
 };
 use crate::context::Context;
 
@@ -101,11 +100,11 @@ impl Builder {
                         Event::Phase(phase) => {
                             let phase = match Phase::try_from(phase).unwrap_or_default() {
                                 Phase::Pulling => "pulling the imager",
-                                Phase::Building => "building",
+                                Phase::Building => "running the imager",
                             };
-                            tracing::info!(what, phase, "build progress");
+                            tracing::info!("building {what}: {phase}");
                         }
-                        Event::Percent(percent) => tracing::info!(what, percent, "build progress"),
+                        Event::Percent(percent) => tracing::info!("building {what}: {percent}%"),
                         Event::Line(line) => tracing::debug!(what, line, "imager output"),
                         Event::SizeBytes(size_bytes) => {
                             if image.expected_bytes > 0 || size_bytes > IMAGE_LIMIT_BYTES {
@@ -177,7 +176,7 @@ impl ImageWriter {
             digest: Sha256::new(),
             size_bytes: 0,
             expected_bytes: 0,
-            progress: Progress::new(format!("fetching {what} from the build host")),
+            progress: Progress::bytes(format!("fetching {what} from the build host")),
         }
     }
 

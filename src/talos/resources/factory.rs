@@ -10,15 +10,13 @@ use std::{
 
 use host::Secret;
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
+use runtime::progress::Progress;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 use talos_planner::FactoryUrl;
 use tokio::{fs::File, io::AsyncWriteExt};
 
-use super::{
-    cache::{Fetched, Hashing},
-    progress::Progress,
-};
+use super::cache::{Fetched, Hashing};
 use store::web as http;
 
 /// The connection settings of a factory.

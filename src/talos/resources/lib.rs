@@ -13,7 +13,6 @@ mod kind;
 mod lifecycle;
 mod local_file;
 mod observe;
-mod progress;
 mod publish;
 mod resource;
 mod services;

@@ -88,7 +88,7 @@ fn two_machines_that_build_at_once_have_one_image() -> Outcome {
         workdir.init()?;
         let apply = Apply::start(workdir)?;
         // The imager's progress is logged at level info.
-        apply.until_logged("percent=50")?;
+        apply.until_logged(": 50%")?;
         applies.push(apply);
     }
     build_host::hold(shop.host(), false)?;
@@ -124,7 +124,7 @@ fn killing_the_provider_stops_the_build_and_the_next_apply_rebuilds() -> Outcome
     workdir.init()?;
     build_host::hold(shop.host(), true)?;
     let mut killed = Apply::start(&workdir)?;
-    killed.until_logged("phase=building")?;
+    killed.until_logged("running the imager")?;
     tests::plugin::kill_provider(&killed.child)?;
     killed.child.wait()?;
     until("no container is left", || {
@@ -159,7 +159,7 @@ fn two_applies_of_a_factory_image_give_one_upload() -> Outcome {
         scene.proxmox.count("POST", "/upload") == 1
     })?;
     let other = Apply::start(&second)?;
-    other.until_logged("another operation has locked the image: waiting")?;
+    other.until_logged("waiting for the image")?;
     scene.proxmox.release_tasks();
     one.end()?;
     other.end()?;

@@ -131,7 +131,6 @@ fn in_the_middle_of_an_upload() -> Outcome {
             let sent = calls.iter().rposition(|call| call.path == path);
             sent.is_some_and(|sent| calls[sent..].iter().any(is_whole))
         };
-        // Progress is logged at level info.
         let log = std::fs::read_to_string(&log).unwrap_or_default();
         let expected = percents(&log, "uploading to local on pve03");
         let is_on_its_way = expected.iter().any(|percent| (50..100).contains(percent));

@@ -40,6 +40,11 @@ impl Sent for proto::ObserveResponse {
         self.firewall.make_printable();
         self.peer_ports.make_printable();
         self.ca_backup_jobs.make_printable();
+        self.progress.make_printable();
+    }
+}
+impl Sent for proto::ProgressFact {
+    fn make_printable(&mut self) {
     }
 }
 impl Sent for proto::FirewallFact {

@@ -234,6 +234,10 @@ pub struct ObserveRequest {
     /// How long to listen after the response. 0 closes the listener of an earlier request.
     #[prost(uint32, tag = "47")]
     pub listen_ms: u32,
+    /// The path of a snapshot that this helper is receiving or replaying deltas onto, or the name of a
+    /// cluster that it is backing up. If set, the response has only `progress`.
+    #[prost(string, tag = "48")]
+    pub progress_of: ::prost::alloc::string::String,
 }
 /// The listen addresses of a member.
 #[allow(clippy::all)]
@@ -425,6 +429,19 @@ pub struct ObserveResponse {
     /// The `jobs` that back a CA up.
     #[prost(string, repeated, tag = "190")]
     pub ca_backup_jobs: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Absent unless the work that `progress_of` names is running.
+    #[prost(message, optional, tag = "48")]
+    pub progress: ::core::option::Option<ProgressFact>,
+}
+/// In revisions for a replay, and otherwise in bytes.
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ProgressFact {
+    #[prost(uint64, tag = "1")]
+    pub done: u64,
+    /// 0 if it is unknown.
+    #[prost(uint64, tag = "2")]
+    pub total: u64,
 }
 /// The firewall that filters incoming connections.
 #[allow(clippy::all)]

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use model::{Problem, Problems, Severity, Type, Value, json};
+use tracing::Instrument as _;
 
 use super::{Rpc, catalog::Entry, decode, decode_config, encode, unknown_type};
 use crate::{
@@ -351,6 +352,11 @@ pub(super) async fn apply(
     };
     let object = Arc::clone(&entry.object);
     let current = before.clone();
+    let [planned, prior] = [&change.planned, &change.prior].map(|state| state.get("name").as_str());
+    let subject = match planned.or(prior) {
+        Some(name) => format!("{} {name}", request.type_name),
+        None => request.type_name.clone(),
+    };
     let work = async move {
         if change.planned.is_null() {
             object.delete(current).await
@@ -360,6 +366,8 @@ pub(super) async fn apply(
             object.update(change).await
         }
     };
+    // Created inside the task, so that its parent is the span of the RPC.
+    let work = async move { work.instrument(tracing::info_span!("apply", subject)).await };
     let failed = |failed| Outcome::unchanged(before.clone(), failed);
     let outcome = rpc
         .work

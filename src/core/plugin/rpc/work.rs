@@ -72,7 +72,8 @@ impl Work {
         let running = Running(self.running.clone());
         let started = Instant::now();
         let number = NUMBER.fetch_add(1, Ordering::Relaxed).to_string();
-        let span = tracing::info_span!(
+        // At level info, these fields would bury the progress of an apply.
+        let span = tracing::debug_span!(
             "rpc",
             tf_rpc = rpc,
             tf_resource_type = type_name,

@@ -3,6 +3,7 @@ use std::{collections::VecDeque, fmt, future::pending};
 use tokio::sync::Notify;
 
 use super::*;
+use crate::progress::tests::InfoLog;
 
 /// A step, identified by its lane and number.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -227,4 +228,62 @@ async fn aborts_a_hanging_step_on_timeout_or_interrupt() {
         };
         assert!(is_right, "{error}");
     }
+}
+
+/// One step that fails until this time.
+struct Converging(Instant);
+
+#[async_trait]
+impl Work for Converging {
+    type Step = Step;
+    type Error = Broken;
+
+    async fn next(&self) -> Result<Next<Step>, Broken> {
+        let wave = Vec::from_iter((Instant::now() < self.0).then_some(Step("a", 1)));
+        Ok(Next {
+            left: wave.clone(),
+            wave,
+            blocked: Vec::new(),
+        })
+    }
+
+    async fn apply(&self, _: &Step) -> Result<Ensure, Broken> {
+        tokio::time::sleep(Duration::from_secs(3)).await;
+        if Instant::now() < self.0 {
+            Err(Broken)
+        } else {
+            Ok(Ensure::Updated)
+        }
+    }
+
+    fn lane(&self, _: &Step) -> String {
+        String::new()
+    }
+
+    fn retry(&self, _: &Broken) -> Retry {
+        Retry::NotYet
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn logs_what_a_long_step_waits_for() {
+    let log = InfoLog::start();
+    let work = Converging(Instant::now() + Duration::from_secs(12));
+    let (_sender, stop) = watch::channel(false);
+    let timeout = Duration::from_secs(30);
+    run(&work, Limits { timeout, stop })
+        .await
+        .expect("it converges");
+    let lines = log.lines();
+    assert_eq!(
+        lines[..2],
+        [
+            "a1: running for 2 s",
+            "a1: running for 12 s (last attempt: it broke)"
+        ]
+    );
+    assert!(
+        lines.len() == 3 && lines[2].starts_with("a1: done in 12."),
+        "{lines:?}"
+    );
 }

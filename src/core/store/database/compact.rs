@@ -15,7 +15,7 @@ use prost::Message;
 use super::{
     bolt::{Appender, Database},
     mvcc::{COMPACTED, KEYS, META, record_key, revision_of},
-    replay::{ReplayError, Replayed, replay},
+    replay::{ReplayError, Replayed, replay_reporting},
 };
 
 /// Bounds the memory to about 20 MB. More records take more passes over the file.
@@ -28,9 +28,15 @@ struct Named {
     key: Vec<u8>,
 }
 
-/// Like [`replay`], and keeps only the data at `target`. The copy is written to `<path>.part`, and then renamed. Blocks.
-pub fn recover(path: &Path, deltas: impl BufRead, target: i64) -> Result<Replayed, ReplayError> {
-    replay(path, deltas, target)?;
+/// Like [`replay`](super::replay()), and keeps only the data at `target`. The copy is written to `<path>.part`, and then renamed.
+/// `report` receives the revision after each delta. Blocks.
+pub fn recover(
+    path: &Path,
+    deltas: impl BufRead,
+    target: i64,
+    report: impl Fn(i64),
+) -> Result<Replayed, ReplayError> {
+    replay_reporting(path, deltas, target, report)?;
     let part = path.with_added_extension("part");
     let _ = fs::remove_file(&part);
     let compacted =

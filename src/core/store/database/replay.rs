@@ -84,7 +84,17 @@ pub struct Replayed {
 
 /// Brings the snapshot at `path` to revision `target` with `deltas`, which are concatenated in order.
 /// After an error, the file has no valid checksum or is unchanged. Blocks.
-pub fn replay(path: &Path, mut deltas: impl BufRead, target: i64) -> Result<Replayed, ReplayError> {
+pub fn replay(path: &Path, deltas: impl BufRead, target: i64) -> Result<Replayed, ReplayError> {
+    replay_reporting(path, deltas, target, |_| {})
+}
+
+/// Like [`replay`], and reports the revision after each delta.
+pub(super) fn replay_reporting(
+    path: &Path,
+    mut deltas: impl BufRead,
+    target: i64,
+    report: impl Fn(i64),
+) -> Result<Replayed, ReplayError> {
     let mut replay = Replay::open(path, target)?;
     let mut timeline = None;
     while let Some(line) = replay.read(&mut deltas)? {
@@ -104,6 +114,7 @@ pub fn replay(path: &Path, mut deltas: impl BufRead, target: i64) -> Result<Repl
             return Err(ReplayError::OtherHistory(from));
         }
         replay.apply(&mut deltas, from, to)?;
+        report(replay.revision);
     }
     replay.finish()
 }

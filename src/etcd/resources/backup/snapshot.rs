@@ -18,7 +18,7 @@ use planner::{
     etcd_cluster::server_name,
     name::NodeKey,
 };
-use runtime::diagnostics::HostError;
+use runtime::{diagnostics::HostError, progress::Progress};
 use store::{Bucket, Credentials, Directory, Places, Written, back_up};
 use tokio::sync::mpsc;
 use tonic::{Response, Status};
@@ -169,10 +169,13 @@ pub(crate) async fn take_on_host(
     let request = BackUpRequest {
         job: serde_json::to_string(&job).expect("a job serializes to JSON"),
     };
-    let answer = hosts
-        .call(node, "BackUp", |mut client| async move {
-            client.back_up(request).await
-        })
+    let taking = hosts.call(node, "BackUp", |mut client| async move {
+        client.back_up(request).await
+    });
+    let progress = Progress::bytes(format!("saving a snapshot on node {node}"));
+    let subject = (job.cluster.as_str(), None);
+    let answer = progress
+        .follow(&hosts.node(node).await?, subject, taking)
         .await?;
     let manifest: Result<Manifest, _> = serde_json::from_str(&answer.manifest);
     let folder = format!("{}/{}/", job.directory.unwrap_or_default(), job.cluster);
@@ -241,6 +244,8 @@ async fn receive(
         ));
     };
     let (sender, snapshot) = mpsc::channel(QUEUED_CHUNKS);
+    let progress = Progress::bytes(format!("saving a snapshot of node {}", source.node));
+    let total = source.size;
     let reading = async move {
         let mut size = 0;
         while let Some(message) = stream.message().await? {
@@ -251,6 +256,7 @@ async fn receive(
             if size > MAX_BYTES {
                 return Err(Status::internal("the snapshot is larger than 100 GiB"));
             }
+            progress.at(size, Some(total));
             // The writer failed and returns its own error.
             if sender.send(chunk.to_vec()).await.is_err() {
                 break;

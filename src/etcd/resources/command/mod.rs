@@ -25,7 +25,7 @@ use clap::{
     error::{ContextKind, ContextValue, ErrorKind},
 };
 use planner::etcd_status::Health;
-use runtime::diagnostics::chain;
+use runtime::{diagnostics::chain, progress};
 use tempfile::NamedTempFile;
 
 use self::arguments::{Arguments, Command};
@@ -82,6 +82,7 @@ pub fn run(
 }
 
 fn execute(command: Command) -> CommandResult {
+    progress::show_bars();
     match command {
         Command::Status(arguments) => status::run(&arguments),
         Command::Doctor(arguments) => doctor::run(&arguments),

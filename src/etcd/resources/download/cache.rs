@@ -7,6 +7,7 @@ use std::{
 };
 
 use reqwest::Method;
+use runtime::progress::Progress;
 use sha2::{Digest, Sha256};
 
 use super::{Archive, Error, ExpectedChecksum, retries::Retries, source};
@@ -102,7 +103,9 @@ impl LockedArchive {
             .map_err(failed)?;
         let mut hasher = Sha256::new();
         let cut = |error| source::failed(url, error);
-        let mut length = 0;
+        let name = url.rsplit('/').next().unwrap_or_default();
+        let progress = Progress::bytes(format!("downloading {name}"));
+        let (mut length, total) = (0, response.content_length());
         while let Some(chunk) = response.chunk().await.map_err(cut)? {
             length += chunk.len();
             if length > ARCHIVE_MIB << 20 {
@@ -111,6 +114,7 @@ impl LockedArchive {
                     limit_mib: ARCHIVE_MIB,
                 });
             }
+            progress.at(length as u64, total);
             hasher.update(&chunk);
             file.write_all(&chunk).map_err(failed)?;
         }

@@ -13,6 +13,7 @@ use planner::{
 use runtime::{
     diagnostics::{self, HostError},
     executor::Ensure,
+    progress::Progress,
 };
 use tokio::io::AsyncRead;
 use tracing::{info, warn};
@@ -307,6 +308,12 @@ impl<'a> Route<'a> {
     ) -> Result<InstallResponse, HostError> {
         let route = route_name(&header);
         let node = self.hosts.node(self.key).await?;
+        let what = format!(
+            "uploading {} to node {}",
+            self.release.file_name(),
+            self.key
+        );
+        let archive = Progress::bytes(what).reader(archive, None);
         let response = Box::pin(node.install(header, archive)).await;
         let response = response.map_err(|source| HostError::Call {
             key: self.key.clone(),
@@ -328,7 +335,7 @@ impl<'a> Route<'a> {
             );
             return;
         }
-        info!(node, archive, route, "archive delivered");
+        info!("delivered {archive} to node {node} by {route}");
         if !error.is_empty() {
             warn!(
                 node,

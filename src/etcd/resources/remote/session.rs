@@ -154,11 +154,7 @@ pub(crate) async fn settle_id(
             unfinished_id.get_or_insert_with(|| journal.id.clone());
             continue;
         }
-        tracing::info!(
-            host = hosts.target(key).host,
-            owner,
-            "removing an unfinished creation"
-        );
+        tracing::info!("removing an unfinished creation from node {key}");
         let request = RemoveRequest {
             owner: owner.to_owned(),
             id: journal.id.clone(),

@@ -67,7 +67,12 @@ impl RestoreTest<'_> {
         let (sender, pieces) = mpsc::channel(4);
         let (snapshot, revision) = (self.snapshot(), recovery.revision);
         let replayed = spawn_blocking(move || {
-            recover(&snapshot, BufReader::new(Pieces::new(pieces)), revision)
+            recover(
+                &snapshot,
+                BufReader::new(Pieces::new(pieces)),
+                revision,
+                |_| {},
+            )
         });
         let fed = Box::pin(self.feed(bucket, secrets, recovery, sender)).await;
         let replayed = replayed

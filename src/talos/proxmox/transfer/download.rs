@@ -129,7 +129,7 @@ impl Client {
         let volume = self
             .read_back(node, storage, *content, file_name, download.size_bytes)
             .await?;
-        info!(node, storage, volume_id = %volume.volume_id, size_bytes = volume.size_bytes, "downloaded");
+        info!("downloaded {} to {storage} on {node}", volume.volume_id);
         Ok(volume)
     }
 

@@ -118,7 +118,7 @@ impl Transfer<'_> {
                 })
             })
             .inspect(|volume| {
-                info!(node, storage, volume_id = %volume.volume_id, size_bytes = volume.size_bytes, "uploaded");
+                info!("uploaded {} to {storage} on {node}", volume.volume_id);
             })
     }
 

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use runtime::progress::Progress;
 use talos_planner::{Config, CopyConfig, Handle, Origin, Source, StepOutcome};
 
 use super::{ArtifactWork, bytes, listener};
@@ -11,7 +12,6 @@ use crate::{
     factory::{Factory, Keep},
     local_file,
     observe::reference,
-    progress::Progress,
 };
 
 impl ArtifactWork<'_> {
@@ -89,7 +89,7 @@ impl ArtifactWork<'_> {
         slot: &LockedImage,
     ) -> Result<Fetched, ArtifactError> {
         let to = slot.unfinished();
-        let progress = Progress::new(format!("fetching {}", self.desired.file_name));
+        let progress = Progress::bytes(format!("fetching {}", self.desired.file_name));
         let (fetched, is_compressed) = match origin {
             Origin::Factory(url) => (self.fetch_url(url, &to, &progress).await?, is_zstd(url)),
             Origin::Artifact(text) => (self.fetch_artifact(text, &to, progress).await?, false),
@@ -156,7 +156,7 @@ impl ArtifactWork<'_> {
     }
 
     pub(super) async fn hash_url(&self, url: &str) -> Result<Fetched, ArtifactError> {
-        let progress = Progress::new(format!("hashing {}", self.desired.file_name));
+        let progress = Progress::bytes(format!("hashing {}", self.desired.file_name));
         let is_compressed = is_zstd(url);
         self.fetch_or_hash(url, Keep::Nothing { is_compressed }, &progress)
             .await

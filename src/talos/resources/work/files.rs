@@ -7,7 +7,7 @@ use std::{
 
 use model::Problem;
 use proxmox::{Distribution, Target, Transfer, Watch};
-use runtime::mutex::held;
+use runtime::{mutex::held, progress::Progress};
 use talos_planner::{Bytes, Common, ContentKind, FilePlace, RecordedFile, Source, StepOutcome};
 
 use super::{ArtifactWork, fetch::is_zstd};
@@ -15,7 +15,6 @@ use crate::{
     cache::{self, JournalEntry},
     claims::Place,
     error::ArtifactError,
-    progress::Progress,
 };
 
 /// How often an interrupted transfer is restarted.
@@ -243,7 +242,7 @@ fn watch() -> Watch {
         let mut progress_by_target = held(&progress_by_target);
         progress_by_target
             .entry(what.clone())
-            .or_insert_with(|| Progress::new(what))
+            .or_insert_with(|| Progress::bytes(what))
             .at(actual.done_bytes, Some(actual.total_bytes));
     })
 }

@@ -21,6 +21,7 @@ use model::{Problem, Problems};
 use runtime::{
     executor::{Ensure, Next, Retry, Work},
     mutex::held,
+    progress::Progress,
 };
 use talos_planner::{
     self as planner_artifact, Bytes, Desired, Observed, Recorded, RecordedFile, Step, StepOutcome,
@@ -33,7 +34,6 @@ use super::{
     cache::{self, Fetched, JournalEntry, LockedImage},
     error::ArtifactError,
     observe::{self, Depth},
-    progress::Progress,
 };
 use crate::context::Context;
 
@@ -176,7 +176,7 @@ impl<'a> ArtifactWork<'a> {
         if let Err(cache::Error::Busy { by }) = &slot
             && !self.has_waited.swap(true, Ordering::Relaxed)
         {
-            tracing::info!(by, "another operation has locked the image: waiting");
+            tracing::info!("waiting for the image, which is locked by {by}");
         }
         Ok(slot?)
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use model::Problem;
 use registry::{Artifact, Image, Outcome, Pushed, Reference};
-use runtime::diagnostics::sentence;
+use runtime::{diagnostics::sentence, progress::Progress};
 use talos_planner::{Source, StepOutcome, Tagged};
 use tokio::time::sleep;
 
@@ -13,7 +13,6 @@ use crate::{
     cache::LockedImage,
     error::ArtifactError,
     observe::{self, reference},
-    progress::Progress,
     publish,
 };
 
@@ -66,7 +65,7 @@ impl ArtifactWork<'_> {
         let content = self.desired.installer_content().unwrap_or_default();
         let notes = publish::annotations(&content);
         let image = Image::open(&path).await?.with_annotations(notes);
-        let progress = listener(Progress::new(format!("pushing {place}")));
+        let progress = listener(Progress::bytes(format!("pushing {place}")));
         let to = reference(&place.to_string())?;
         // Even with `overwrite_tag`, a tag that has appeared since the last observation may hold a concurrent build.
         let pushed = registries.push(&image, &to, replaces, &progress).await;
@@ -80,7 +79,7 @@ impl ArtifactWork<'_> {
         replaces: bool,
     ) -> Result<StepOutcome, ArtifactError> {
         let registries = self.context.services.registries()?;
-        let progress = listener(Progress::new(format!("copying {from} to {place}")));
+        let progress = listener(Progress::bytes(format!("copying {from} to {place}")));
         let (from, to) = (reference(from)?, reference(&place.to_string())?);
         let pushed = registries.copy(&from, &to, replaces, &progress).await?;
         Ok(done(&pushed))
@@ -108,7 +107,7 @@ impl ArtifactWork<'_> {
             file_name: self.desired.variant.fetched_name(self.desired.format),
             annotations: publish::annotations(&content),
         };
-        let progress = listener(Progress::new(format!("pushing the image to {place}")));
+        let progress = listener(Progress::bytes(format!("pushing the image to {place}")));
         let to = reference(&place.to_string())?;
         let pushed = registries
             .push_artifact(&artifact, &to, replaces, &progress)

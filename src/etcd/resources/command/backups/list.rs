@@ -95,7 +95,7 @@ async fn list(access: &HostAccess, place: Place<'_>, limit: u32) -> BackupListin
     let hosts = place
         .host
         .map_or(place.schedule.hosts.as_slice(), std::slice::from_ref);
-    let listed = call_any(access, hosts, CALL, |mut client| async move {
+    let listed = call_any(access, hosts, CALL, None, |mut client| async move {
         client.list_backups(request.clone()).await
     });
     let mut listing = BackupListing {

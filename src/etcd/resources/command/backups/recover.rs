@@ -11,6 +11,7 @@ use planner::{
     etcd_status::{BackupListing, RecoveryWindow, StoredBackup, Timestamp},
     name::Name,
 };
+use runtime::progress::Progress;
 use store::{Bucket, Checked, Pieces, database};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -164,13 +165,17 @@ async fn write(backup: &Backup, output: &Path) -> Result<(), Failure> {
     let (file, path) =
         tempfile::NamedTempFile::new_in(output.parent().unwrap_or(output))?.into_parts();
     let (mut file, mut content) = (tokio::fs::File::from_std(file), Checked::default());
+    let (progress, mut done) = (Progress::bytes("downloading the snapshot"), 0);
     each_piece(backup, async |piece| {
+        done += piece.len() as u64;
+        progress.at(done, Some(backup.size()));
         content.take(&piece);
         Ok(file.write_all(&piece).await?)
     })
     .await?;
     file.flush().await?;
     file.sync_all().await?;
+    drop(progress);
     let (found, expected) = (content.finish()?.sha256, backup.sha256());
     if !expected.is_empty() && found != expected {
         return Err("the snapshot's checksum does not match its manifest".into());
@@ -179,7 +184,11 @@ async fn write(backup: &Backup, output: &Path) -> Result<(), Failure> {
         let ((sender, pieces), place, revision) =
             (mpsc::channel(4), path.to_path_buf(), backup.replay.revision);
         let replay = tokio::task::spawn_blocking(move || {
-            database::recover(&place, BufReader::new(Pieces::new(pieces)), revision)
+            let progress = Progress::revisions("replaying the deltas");
+            let deltas = BufReader::new(Pieces::new(pieces));
+            database::recover(&place, deltas, revision, |reached| {
+                progress.at(reached.unsigned_abs(), Some(revision.unsigned_abs()));
+            })
         });
         for delta in backup
             .replay

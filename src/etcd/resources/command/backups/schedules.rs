@@ -6,7 +6,7 @@ use host::Client;
 use planner::{
     config::node::NodeConfig, etcd_backup_schedule, name::NodeKey, observation::facts::Fact,
 };
-use runtime::diagnostics::chain;
+use runtime::{diagnostics::chain, progress::Progress};
 use tonic::{Response, Status};
 
 use crate::{
@@ -108,6 +108,7 @@ pub(super) async fn call_any<'a, T, F>(
     access: &HostAccess,
     hosts: &'a [Host],
     (name, limit): (&'static str, Duration),
+    progress: Option<(&Progress, &str)>,
     call: impl Fn(Client) -> F,
 ) -> Result<(&'a Host, T), String>
 where
@@ -122,7 +123,11 @@ where
             let target = (access.route)(&host.node).map_err(|bad| bad.cause)?;
             let node = access.pool.node(&target).await;
             let node = node.map_err(|error| chain(&error))?;
-            let response = node.call_within(limit, name, &call).await;
+            let calling = Box::pin(node.call_within(limit, name, &call));
+            let response = match progress {
+                Some((progress, subject)) => progress.follow(&node, (subject, None), calling).await,
+                None => calling.await,
+            };
             response.map_err(|error| error.to_string())
         };
         match Box::pin(attempt).await {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures::{StreamExt as _, stream};
 use host::proto::RunBackupScheduleRequest;
 use planner::{etcd_status::BackupRun, lifecycle::on_hosts::OnHosts as _};
+use runtime::progress::Progress;
 
 use super::schedules::{CONCURRENCY, Schedule, call_any, select};
 use crate::{
@@ -47,9 +48,16 @@ async fn take(access: &HostAccess, schedule: &Schedule) -> BackupRun {
         owner: schedule.desired.owner(),
         schedule: schedule.desired.name.to_string(),
     };
-    let taken = call_any(access, &schedule.hosts, CALL, |mut client| async move {
-        client.run_backup_schedule(request.clone()).await
-    });
+    let cluster = schedule.cluster();
+    let progress = Progress::bytes(format!("backing up {cluster}"));
+    let followed = Some((&progress, cluster.as_str()));
+    let taken = call_any(
+        access,
+        &schedule.hosts,
+        CALL,
+        followed,
+        |mut client| async move { client.run_backup_schedule(request.clone()).await },
+    );
     let mut run = BackupRun {
         cluster: schedule.cluster(),
         schedule: Some(request.schedule.clone()),

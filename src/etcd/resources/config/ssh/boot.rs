@@ -78,10 +78,8 @@ async fn until_ready(context: &Context, target: &Target, last_reason: &mut Strin
         let Some(reason) = obstacle else { return };
         let elapsed_s = started.elapsed().as_secs();
         tracing::info!(
-            host = target.host,
-            elapsed_s,
-            reason,
-            "waiting for the host to become ready"
+            "waiting for the host {} ({elapsed_s} s so far): {reason}",
+            target.host
         );
         (*last_reason, has_waited) = (reason, true);
         sleep(pause).await;

@@ -3,7 +3,7 @@
 use futures::future::try_join_all;
 use host::proto::{DownloadSnapshotRequest, StageHeader, StageSnapshotResponse, failure::Kind};
 use planner::name::NodeKey;
-use runtime::diagnostics::HostError;
+use runtime::{diagnostics::HostError, progress::Progress};
 
 use super::ClusterWork;
 use crate::restore::{Backup, point_in_time::CONCURRENT_CHECKS};
@@ -41,13 +41,20 @@ impl ClusterWork<'_> {
         let Some(mut request) = self.link(backup).await? else {
             return Ok(None);
         };
+        let path = header.path.clone();
         request.header = Some(header);
         let staged = self
             .hosts
             .call(key, "DownloadSnapshot", |mut client| async move {
                 client.download_snapshot(request).await
             });
-        unless_download_failed(staged.await)
+        let progress = Progress::bytes(format!("downloading the backup on node {key}"));
+        let node = self.hosts.node(key).await?;
+        unless_download_failed(
+            progress
+                .follow(&node, (&path, Some(backup.size())), staged)
+                .await,
+        )
     }
 
     /// The downloads of all deltas, or none if they must be streamed.

@@ -373,11 +373,7 @@ impl ClusterWork<'_> {
                     client.set_data_aside(request).await
                 })
                 .await?;
-            tracing::info!(
-                host = self.hosts.target(key).host,
-                path = response.moved_to,
-                "data moved aside"
-            );
+            tracing::info!("moved the data of node {key} to {}", response.moved_to);
             moved_to.insert(0, response.moved_to);
         }
         Ok(moved_to)

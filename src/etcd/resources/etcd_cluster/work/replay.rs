@@ -7,7 +7,7 @@ use planner::{
     host::item::Item,
     name::NodeKey,
 };
-use runtime::diagnostics::HostError;
+use runtime::{diagnostics::HostError, progress::Progress};
 use tokio::io::{DuplexStream, duplex};
 
 use super::{ClusterWork, download::unless_download_failed};
@@ -75,7 +75,7 @@ impl ClusterWork<'_> {
         let header = ReplayHeader {
             staged: Some(StageHeader {
                 owner: self.owner(),
-                path: restoration.snapshot,
+                path: restoration.snapshot.clone(),
                 binary: restoration.binary,
                 user: self.desired.user.clone(),
                 group: names::GROUP.to_owned(),
@@ -92,8 +92,10 @@ impl ClusterWork<'_> {
             &[]
         };
         let (reader, writer) = duplex(BUFFER_BYTES);
+        let progress = Progress::revisions(format!("replaying the deltas on node {key}"));
+        let replaying = Box::pin(node.replay_deltas(header, reader));
         let (replayed, fed) = tokio::join!(
-            Box::pin(node.replay_deltas(header, reader)),
+            progress.follow(&node, (&restoration.snapshot, None), replaying),
             Box::pin(feed(streamed, writer))
         );
         fed?;

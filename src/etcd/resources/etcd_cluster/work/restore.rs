@@ -9,7 +9,7 @@ use planner::{
     host::item::Item,
     name::NodeKey,
 };
-use runtime::{diagnostics::HostError, executor::Ensure};
+use runtime::{diagnostics::HostError, executor::Ensure, progress::Progress};
 
 use super::{ClusterWork, held};
 use crate::{
@@ -59,8 +59,10 @@ impl ClusterWork<'_> {
                 },
             )
         };
+        tracing::info!("verified the backup on every host");
         try_join_all(prepared.iter().copied().map(prepare)).await?;
         if stops {
+            tracing::info!("stopping all members to replace their data");
             try_join_all(nodes.iter().map(|key| self.mark(key, &in_progress, false))).await?;
             let shutdown = cluster::shutdown(self.desired, &held(&self.last));
             for (action, nodes) in shutdown {
@@ -194,6 +196,8 @@ impl ClusterWork<'_> {
         let refused = |why: String, hint: String| HostError::refused(why, hint);
         let (snapshot, feeding) = backup.read().await?;
         let node = self.hosts.node(key).await?;
+        let progress = Progress::bytes(format!("sending the backup to node {key}"));
+        let snapshot = progress.reader(snapshot, Some(backup.size()));
         let staged = node.stage_snapshot(header, snapshot).await;
         if let Ok(Err(why)) = feeding.await {
             let hint = "Nothing was changed. Choose another backup, or set restore.identity to the key of this one.";
