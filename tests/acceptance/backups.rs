@@ -294,7 +294,12 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
         include_str!("alerts.yaml"),
     )?;
     watched.root_text(&["promtool", "test", "rules", "/root/cases.yaml"])?;
-    let link = code("docs/guides/monitoring.md", "## 8.", "shell")?.concat();
+    let link = code(
+        "docs/guides/monitoring.md",
+        "## Prometheus and Grafana",
+        "shell",
+    )?
+    .concat();
     let link = link.replace("sudo ", "").replace("k8s", "demo");
     watched.root_text(&["sh", "-ec", &link])?;
     let read = ["curl", "--silent", "http://127.0.0.1:9100/metrics"];

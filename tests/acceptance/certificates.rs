@@ -35,13 +35,16 @@ fn client_certificates_are_valid_for_one_cluster_only() -> Outcome {
     shell(host, "root", "useradd -m ada; useradd -m eve")?;
     let plain = fs::read_to_string(site.directory().join("main.tf"))?;
     let ca = "resource \"etcd_step_ca\" \"main\" {\n";
-    let may_issue = code(GUIDE, "## For an operator", "terraform")?.concat();
+    let may_issue = code(GUIDE, "## Certificates for operators", "terraform")?.concat();
     site.write("main.tf", &plain.replace(ca, &format!("{ca}{may_issue}")))?;
-    site.write("run.tf", &code(GUIDE, "## For CI", "terraform")?.concat())?;
+    site.write(
+        "run.tf",
+        &code(GUIDE, "## Certificates for CI", "terraform")?.concat(),
+    )?;
     site.apply()?.expect_ok();
     keeps_no_key(&site)?;
 
-    let commands = code(GUIDE, "## For an operator", "shell")?
+    let commands = code(GUIDE, "## Certificates for operators", "shell")?
         .concat()
         .replace("ssh 10.0.1.10 ", "");
     let commands = commands.replace("10.0.1.10", &host.address().to_string());
@@ -53,7 +56,11 @@ fn client_certificates_are_valid_for_one_cluster_only() -> Outcome {
     )?;
     gets_no_more(&site)?;
 
-    let timers = shell(host, "root", &code(GUIDE, "## Renewal", "shell")?.concat())?;
+    let timers = shell(
+        host,
+        "root",
+        &code(GUIDE, "## Renew certificates", "shell")?.concat(),
+    )?;
     assert!(timers.contains("3 timers listed"), "{timers}");
     meets_faults_at_renewal(host)?;
     shell(
@@ -64,7 +71,7 @@ fn client_certificates_are_valid_for_one_cluster_only() -> Outcome {
     site.write("main.tf", &plain)?;
     site.write(
         "main.tf",
-        &site.with(&code(GUIDE, "## Renewal", "terraform")?.concat())?,
+        &site.with(&code(GUIDE, "## Renew certificates", "terraform")?.concat())?,
     )?;
     let apply = site.apply()?;
     apply.expect_ok();

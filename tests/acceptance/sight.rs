@@ -35,14 +35,14 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     get_started(&newcomer, |text| text)?;
     let commands = |section: &str| code(SEE, section, "shell");
 
-    follow(&newcomer, &commands("## 1.")?[0])?.expect_ok();
-    let all = follow(&newcomer, &commands("## 2.")?[0])?;
+    follow(&newcomer, &commands("## Install the command")?[0])?.expect_ok();
+    let all = follow(&newcomer, &commands("## Check all clusters")?[0])?;
     all.expect_ok();
     for words in ["ready k8s 3 of 3", "ready main", "none none"] {
         all.expect_output(words);
     }
-    follow(&newcomer, &commands("## 3.")?[0])?.expect_output("follower");
-    let anywhere = follow(&newcomer, &commands("## 5.")?[0])?;
+    follow(&newcomer, &commands("## Check one cluster")?[0])?.expect_output("follower");
+    let anywhere = follow(&newcomer, &commands("## Use a remote state, or none")?[0])?;
     anywhere.expect_ok();
     assert_eq!(anywhere.text.matches("3 of 3").count(), 3, "{anywhere}");
 
@@ -78,21 +78,21 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     // Problems appear in the output and in the exit code.
     let host = &site.hosts()[1];
     host.root_text(&["systemctl", "stop", "etcd-k8s-2"])?;
-    let stopped = follow(&newcomer, &commands("## 2.")?[0])?;
+    let stopped = follow(&newcomer, &commands("## Check all clusters")?[0])?;
     assert_eq!(stopped.code, 1, "{stopped}");
     stopped.expect_output("unit etcd-k8s-2.service is stopped");
-    let doctor = follow(&newcomer, &code(SEE, "## 4.", "shell")?[0])?;
+    let doctor = follow(&newcomer, &code(SEE, "## Diagnose a cluster", "shell")?[0])?;
     assert_eq!(doctor.code, 1, "{doctor}");
     doctor.expect_output("unit etcd-k8s-2.service is stopped tofu plan tofu apply");
     host.root_text(&["systemctl", "start", "etcd-k8s-2"])?;
-    follow(&newcomer, &commands("## 6.")?[0])?.expect_ok();
+    follow(&newcomer, &commands("## Export HTML or JSON")?[0])?.expect_ok();
     let json: Json = serde_json::from_slice(&fs::read(newcomer.home().join("etcd.json"))?)?;
     assert_eq!(json["clusters"][0]["healthy_members"], 3, "{json}");
     let page = fs::read_to_string(newcomer.home().join("etcd.html"))?;
     assert!(page.contains("No problems found"), "{page}");
 
     // The data source reports the same problems.
-    let check = newcomer.read(&code(SEE, "## 7.", "terraform")?.concat());
+    let check = newcomer.read(&code(SEE, "## Warn in every plan", "terraform")?.concat());
     fs::write(newcomer.home().join("check.tf"), check)?;
     let plan = newcomer.follow("tofu plan -detailed-exitcode")?;
     plan.expect_ok();
@@ -106,7 +106,11 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
                  --listen-peer-urls=http://127.0.0.1:12380";
     host.root_text(&["sh", "-c", other])?;
     add_unmanaged_units(host)?;
-    let commands = code(TAKE_OVER, "## 1.", "shell")?;
+    let commands = code(
+        TAKE_OVER,
+        "## Import a cluster that this provider created",
+        "shell",
+    )?;
     follow(&newcomer, &commands[0])?.expect_ok();
     newcomer.follow("tofu fmt -check -diff")?.expect_ok();
     let found = fs::read_to_string(newcomer.home().join("main.tf"))?;
@@ -132,7 +136,7 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
             "rm /var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json",
         ])?;
     }
-    let anywhere = code(SEE, "## 5.", "shell")?.concat();
+    let anywhere = code(SEE, "## Use a remote state, or none", "shell")?.concat();
     let of_hosts = anywhere
         .lines()
         .find(|line| line.contains("--host"))

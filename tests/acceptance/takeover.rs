@@ -372,9 +372,13 @@ fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
     let (site, before) = (&older.site, older.ids()?);
     let (starts, first) = (older.starts()?, &site.hosts()[0]);
     // The quickstart's variables are not needed.
-    let discovery = code(GUIDE, "## 1.", "terraform")?
-        .concat()
-        .replace("10.0.1.10", &first.address().to_string());
+    let discovery = code(
+        GUIDE,
+        "## Import a cluster that this provider created",
+        "terraform",
+    )?
+    .concat()
+    .replace("10.0.1.10", &first.address().to_string());
     site.set(&serde_json::json!({}))?;
     site.write("main.tf", &(site.head() + &discovery))?;
     site.apply()?.expect_ok();

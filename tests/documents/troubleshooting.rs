@@ -1,8 +1,8 @@
-//! The troubleshooting guide quotes only messages that the product can print.
+//! The troubleshooting guide quotes only messages that the product can print, and messages cite only guides that exist.
 
 use std::{fs, path::Path};
 
-use crate::root;
+use crate::{links::pages, root};
 
 /// Files and directories that only tests compile.
 const TEST_ONLY: [&str; 4] = ["tests", "fixture", "loopback", "target"];
@@ -58,4 +58,32 @@ fn every_quoted_message_occurs_in_the_source() {
     let strings = strings(&root().join("src"));
     quotes.retain(|quote| !strings.iter().any(|text| contains_quote(text, quote)));
     assert!(quotes.is_empty(), "not in any string of src: {quotes:?}");
+}
+
+#[test]
+fn every_guide_and_heading_that_a_message_cites_exists() {
+    let guides = pages(&root().join("docs/guides"));
+    let guides: Vec<String> = guides
+        .iter()
+        .map(|page| fs::read_to_string(page).expect("a guide"))
+        .collect();
+    let mut count = 0;
+    for text in strings(&root().join("src")) {
+        let Some((before, rest)) = text.split_once("the guide \\\"") else {
+            continue;
+        };
+        let title = rest.split("\\\"").next().unwrap_or_default();
+        let title = format!("page_title: \"{title}\"");
+        let guide = guides.iter().find(|guide| guide.contains(&title));
+        let guide = guide.unwrap_or_else(|| panic!("no such guide: {text}"));
+        let heading = before
+            .strip_suffix("\\\" in ")
+            .and_then(|before| before.rsplit("\\\"").next());
+        assert!(
+            heading.is_none_or(|heading| guide.contains(&format!("# {heading}\n"))),
+            "no such heading: {text}"
+        );
+        count += 1;
+    }
+    assert!(count >= 8, "only {count} messages cite a guide");
 }

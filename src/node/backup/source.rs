@@ -151,7 +151,7 @@ fn fault(fact: &EtcdFact) -> Option<String> {
     };
     if !fact.denied.is_empty() {
         let guide =
-            "see \"Authentication (RBAC) is enabled\" in the guide \"Authentication and RBAC\"";
+            "see \"Give the provider the root role\" in the guide \"Authentication and RBAC\"";
         Some(format!(
             "snapshots require the root role ({}); {guide}",
             fact.denied

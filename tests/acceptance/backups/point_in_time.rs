@@ -60,7 +60,7 @@ impl Scene {
 
     /// The schedule with the guide's block and more lines.
     pub(crate) fn schedule(&self, interval: &str, lines: &str) -> Result<String, Box<dyn Error>> {
-        let block = code(GUIDE, "## Enable it", "terraform")?
+        let block = code(GUIDE, "## Enable point-in-time recovery", "terraform")?
             .concat()
             .replace("1m", interval);
         let blocks = format!("\n\n{block}\n{lines}\n  s3 {{");
@@ -69,7 +69,7 @@ impl Scene {
 
     /// Saves a delta on a host, counted from 1, and returns once its time has passed.
     pub(crate) fn point(&self, host: usize) -> Result<Point, Box<dyn Error>> {
-        let command = code(GUIDE, "## Enable it", "shell")?.concat();
+        let command = code(GUIDE, "## Enable point-in-time recovery", "shell")?.concat();
         let command = command.replace("sudo ", "").replace("k8s", "demo");
         let text = self.site.hosts()[host - 1].root_text(&["sh", "-ec", &command])?;
         let (revision, time) = text

@@ -50,7 +50,7 @@ impl Scene {
 
     /// Writes the guide's `etcd_rbac`, with more lines.
     pub(crate) fn configure_users(&self, lines: &str) -> Outcome {
-        let rbac = code(GUIDE, "### Switch it on", "terraform")?.concat();
+        let rbac = code(GUIDE, "### Switch to passwords", "terraform")?.concat();
         let rbac = rbac.replace("  cluster =", &format!("{lines}\n  cluster ="));
         self.site.write("rbac.tf", &rbac)
     }

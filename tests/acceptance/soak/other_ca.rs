@@ -110,9 +110,13 @@ fn three_applies_refuse_no_client() -> Outcome {
     let site = Site::running("both-cas")?;
     let third = &site.hosts()[2];
     third.root_text(&["sh", "-ec", SERVICE])?;
-    let app = code(GUIDE, "## For a service", "terraform")?
-        .concat()
-        .replace("10.0.2.10", &third.address().to_string());
+    let app = code(
+        "docs/guides/clients.md",
+        "## Connect an application",
+        "terraform",
+    )?
+    .concat()
+    .replace("10.0.2.10", &third.address().to_string());
     site.write(
         "app.tf",
         &app.replace("\n}", "\nreload_unit = \"app.service\"\n}"),

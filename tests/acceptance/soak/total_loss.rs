@@ -84,7 +84,7 @@ fn set_up(scene: &Scene) -> Result<String, Box<dyn Error>> {
     let (site, first) = (&scene.site, &scene.site.hosts()[0]);
     let of_ca = code(
         "docs/guides/when-hosts-die.md",
-        "### Prepare for a lost CA",
+        "## Back up the CA",
         "terraform",
     )?
     .concat();

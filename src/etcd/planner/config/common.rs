@@ -29,7 +29,7 @@ pub struct Common {
     #[tf(flatten)]
     pub reports: Reports,
     /// Increases with each completed apply that reaches the hosts, which record it too. A [state that is behind
-    /// them](../guides/change-members.md#when-a-state-is-out-of-date) cannot change or destroy the resource. After an import, it
+    /// them](../guides/many-clusters.md#when-a-state-is-out-of-date) cannot change or destroy the resource. After an import, it
     /// is null until the next such apply.
     #[tf(computed)]
     pub generation: Attr<i64>,
