@@ -66,9 +66,10 @@ resource "etcd_step_ca" "main" {
 }
 
 resource "etcd_cluster" "main" {
-  name   = "main"
-  issuer = etcd_step_ca.main.issuer
-  nodes  = local.nodes
+  name    = "main"
+  version = "3.7.3"
+  issuer  = etcd_step_ca.main.issuer
+  nodes   = local.nodes
 
   lifecycle {
     postcondition {

@@ -50,7 +50,10 @@ mod soak {
             .split_once("resource \"etcd_cluster\"")
             .ok_or("no cluster")?;
         site.write("main.tf", with_ca)?;
-        let map = code(GUIDE, "## One map", "terraform")?.concat();
+        // The clusters start with an older default, which is then upgraded.
+        let map = code(GUIDE, "## One map", "terraform")?
+            .concat()
+            .replace("3.7.3", "3.5.35");
         site.write("map.tf", &map.replace("snapshot_count", "snapshots"))?;
         site.init()?;
         site.plan()?.expect_output("Unknown settings: snapshots");

@@ -22,7 +22,10 @@ fn check_lifecycle(site: &Site) -> Outcome {
     variables["protected"] = true.into();
     site.set(&variables)?;
     site.init()?;
-    site.apply()?.expect_ok();
+    let created = site.apply()?;
+    created.expect_ok();
+    let notice = "A new cluster without version gets etcd 3.5.";
+    assert_eq!(created.text.matches(notice).count(), 1, "{created}");
     assert_eq!(site.state(CLUSTER)?["status"], "ready");
     assert_eq!(site.state(CA)?["status"], "ready");
     let member = Member {

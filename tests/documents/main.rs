@@ -13,6 +13,7 @@ mod named;
 mod postconditions;
 mod trees;
 mod troubleshooting;
+mod versions;
 
 use std::{
     fs,

@@ -75,8 +75,12 @@ pub fn ensure(home: &Home) -> Result<PathBuf, Error> {
 
 /// Packs only the archives of the default versions, and returns their directory.
 pub fn ensure_defaults(home: &Home) -> Result<PathBuf, Error> {
-    for program in defaults()? {
-        create(home, &program)?;
+    ensure_these(home, &defaults()?)
+}
+
+pub(crate) fn ensure_these(home: &Home, programs: &[Program]) -> Result<PathBuf, Error> {
+    for program in programs {
+        create(home, program)?;
     }
     Ok(home.archives())
 }
@@ -94,13 +98,21 @@ pub fn ensure_for_members(home: &Home, architecture: Architecture) -> Result<Pat
 }
 
 /// The binaries that a configuration without versions needs.
-pub(crate) fn defaults() -> Result<Vec<Program>, program::Error> {
+fn defaults() -> Result<Vec<Program>, program::Error> {
     let mut programs = Vec::new();
     for name in RELEASED {
         let mut versions = Program::named(name)?;
         versions.retain(|program| name != "etcd" || program.version.starts_with(DEFAULT_LINE));
         programs.extend(versions.pop());
     }
+    Ok(programs)
+}
+
+/// The binaries that the quickstart needs.
+pub(crate) fn quickstart() -> Result<Vec<Program>, program::Error> {
+    let mut programs = defaults()?;
+    programs.retain(|program| program.name != "etcd");
+    programs.push(Program::newest("etcd")?);
     Ok(programs)
 }
 

@@ -102,7 +102,7 @@ struct ClientCertificate {
 
 /// Creates the demo, or updates an existing one.
 pub fn create(home: &Home) -> Result<Demo, Error> {
-    let programs = archive::defaults()?;
+    let programs = archive::quickstart()?;
     let mut times = Vec::new();
     timed(&mut times, "Debian packages", || {
         prerequisite::for_hosts(home)?;
@@ -114,7 +114,7 @@ pub fn create(home: &Home) -> Result<Demo, Error> {
             thread::scope(|scope| {
                 let base = scope.spawn(|| base::ensure(home, Release::Bookworm));
                 let cli = scope.spawn(|| choose_cli(home));
-                let archives = scope.spawn(|| archive::ensure_defaults(home));
+                let archives = scope.spawn(|| archive::ensure_these(home, &programs));
                 let provider = Provider::ensure(home)?;
                 base.join().expect(NO_PANIC)?;
                 Ok((

@@ -87,13 +87,23 @@ impl Site {
         Ok(self.lab.down()?)
     }
 
-    /// Puts an example of the repository into the working directory, with variables for these hosts.
+    /// Puts an example of the repository into the working directory. The quickstart's cluster loses its `version`, so that
+    /// tests cover the default and can set their own.
     pub fn example(&self, name: &str) -> Result<(), Box<dyn Error>> {
         let from = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("../examples")
             .join(name)
             .join("main.tf");
-        fs::copy(from, self.directory().join("main.tf"))?;
+        let version = format!(
+            "  version             = \"{}\"\n",
+            lab::program::Program::newest("etcd")?.version
+        );
+        let text = fs::read_to_string(from)?;
+        assert!(
+            name != "quickstart" || text.contains(&version),
+            "the quickstart sets the lab's newest etcd"
+        );
+        fs::write(self.directory().join("main.tf"), text.replace(&version, ""))?;
         Ok(())
     }
 

@@ -18,8 +18,9 @@ resource "etcd_backup_schedule" "k8s" {
 }
 
 resource "etcd_cluster" "k8s" {
-  name   = "k8s"
-  issuer = etcd_step_ca.main.issuer
+  name    = "k8s"
+  version = "3.7.3"
+  issuer  = etcd_step_ca.main.issuer
 
   nodes = {
     "1" = { host = "10.0.1.10" }

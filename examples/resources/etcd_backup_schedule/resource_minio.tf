@@ -37,9 +37,10 @@ resource "etcd_backup_schedule" "events" {
 }
 
 resource "etcd_cluster" "events" {
-  name   = "events"
-  issuer = etcd_step_ca.main.issuer
-  nodes  = { "1" = { host = "10.0.1.10" } }
+  name    = "events"
+  version = "3.7.3"
+  issuer  = etcd_step_ca.main.issuer
+  nodes   = { "1" = { host = "10.0.1.10" } }
 }
 
 resource "etcd_step_ca" "main" {

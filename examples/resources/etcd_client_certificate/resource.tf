@@ -26,8 +26,9 @@ resource "etcd_client_certificate" "metrics" {
 }
 
 resource "etcd_cluster" "k8s" {
-  name   = "k8s"
-  issuer = etcd_step_ca.main.issuer
+  name    = "k8s"
+  version = "3.7.3"
+  issuer  = etcd_step_ca.main.issuer
 
   nodes = {
     "1" = { host = "10.0.1.10" }

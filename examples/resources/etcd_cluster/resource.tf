@@ -1,6 +1,7 @@
 resource "etcd_cluster" "k8s" {
-  name   = "k8s"
-  issuer = etcd_step_ca.main.issuer
+  name    = "k8s"
+  version = "3.7.3"
+  issuer  = etcd_step_ca.main.issuer
 
   nodes = {
     "1" = { host = "10.0.1.10" }
@@ -23,7 +24,7 @@ resource "etcd_step_ca" "main" {
   active_node = "1"
 }
 
-# The flags that connect kube-apiserver to the cluster.
+# The flags for kube-apiserver on the first node's host. For the other hosts, use `members`.
 output "apiserver_flags" {
   value = {
     etcd-servers  = join(",", etcd_cluster.k8s.endpoints)

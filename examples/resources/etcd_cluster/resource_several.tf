@@ -16,9 +16,10 @@ resource "etcd_step_ca" "main" {
 }
 
 resource "etcd_cluster" "k8s" {
-  name   = "k8s"
-  issuer = etcd_step_ca.main.issuer
-  nodes  = local.nodes
+  name    = "k8s"
+  version = "3.7.3"
+  issuer  = etcd_step_ca.main.issuer
+  nodes   = local.nodes
 }
 
 # Each additional cluster needs its own two ports, and can have its own version and tuning.

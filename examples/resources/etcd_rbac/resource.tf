@@ -39,6 +39,7 @@ resource "etcd_client_certificate" "app" {
 
 resource "etcd_cluster" "shared" {
   name       = "shared"
+  version    = "3.7.3"
   issuer     = etcd_step_ca.main.issuer
   admin_user = "root"
 

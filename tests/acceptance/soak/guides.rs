@@ -51,7 +51,12 @@ fn readme(user: &Newcomer<'_>) -> Outcome {
 fn guides(site: &Site, user: &Newcomer<'_>, bucket: &Bucket) -> Outcome {
     let with =
         |text: &str, lines: &str| text.replace("\n  issuer ", &format!("\n{lines}\n  issuer "));
-    let cluster = get_started(user, |text| text.replace("k8s", "demo"))?;
+    // The guide to upgrades needs an older version to start from.
+    let older = "  version = \"3.5.35\"";
+    let cluster = get_started(user, |text| {
+        text.replace("k8s", "demo")
+            .replace("  version = \"3.7.3\"", older)
+    })?;
     let first = site.member(1);
     first.etcdctl(&["put", "color", "green"])?;
 
@@ -63,7 +68,7 @@ fn guides(site: &Site, user: &Newcomer<'_>, bucket: &Bucket) -> Outcome {
     apply(&with(&cluster, &guide("## 5.", bucket, &age)?))?;
 
     let upgrade = code("docs/guides/upgrade.md", "# Upgrade etcd", "terraform")?.concat();
-    let cluster = with(&cluster, upgrade.lines().nth(1).ok_or("a version")?);
+    let cluster = cluster.replace(older, upgrade.lines().nth(1).ok_or("a version")?);
     apply(&cluster)?;
 
     let (dead, spare) = (&site.hosts()[1], site.hosts()[3].address().to_string());

@@ -68,6 +68,11 @@ pub fn default_version() -> Version {
     LINES[0].newest_version()
 }
 
+/// The newest release that the provider knows.
+pub fn latest_version() -> Version {
+    LINES[LINES.len() - 1].newest_version()
+}
+
 /// The line of a version, or `None` if it is unsupported.
 pub fn line(version: &Version) -> Option<&'static Line> {
     (version.major == 3)

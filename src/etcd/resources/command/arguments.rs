@@ -177,7 +177,7 @@ pub(super) struct DiscoverArguments {
 pub(super) struct MirrorArguments {
     /// The mirror directory. It is created if necessary, and other files in it are kept
     pub(super) directory: String,
-    /// The etcd versions to download (default: the provider's default version)
+    /// The etcd versions to download (default: the latest 3.5, which a cluster without a version gets)
     #[arg(value_name = "VERSION")]
     pub(super) versions: Vec<String>,
     /// The architectures of the hosts, separated by commas

@@ -74,6 +74,10 @@ impl Kind for EtcdCluster {
         problems
     }
 
+    fn check_defaults(config: &Config) -> Problems {
+        config.check_default_version()
+    }
+
     fn check_change(prior: &Config, planned: &Config) -> Problems {
         restore::check_change(&prior.restore.or_default(), &planned.restore.or_default())
     }

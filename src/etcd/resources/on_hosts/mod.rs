@@ -100,6 +100,11 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Problems::new()
     }
 
+    /// Warns about defaults that a new resource gets, and that the user should choose.
+    fn check_defaults(_config: &Self::Config) -> Problems {
+        Problems::new()
+    }
+
     /// Problems with values that differ from the prior state, even if others are unknown.
     fn check_change(_prior: &Self::Config, _planned: &Self::Config) -> Problems {
         Problems::new()

@@ -49,6 +49,9 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change<K::Config>) -> P
             diagnostics.extend(protected);
         } else {
             plan_creation::<K>(setup, &change.config, &mut planned, &read, &mut diagnostics).await;
+            if !diagnostics.has_errors() {
+                diagnostics.extend(K::check_defaults(&change.config));
+            }
         }
     } else {
         match Observed::load(&change.private) {

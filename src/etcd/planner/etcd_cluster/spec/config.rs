@@ -32,7 +32,7 @@ use crate::{
 pub struct Config {
     #[tf(flatten = common())]
     pub common: Common,
-    /// The etcd version, such as `3.5.35`. Changing it performs a rolling upgrade or downgrade in one apply, through every
+    /// The etcd version, such as `3.7.3`. Changing it performs a rolling upgrade or downgrade in one apply, through every
     /// minor version in between. Default: the latest 3.5 release that the provider knows when the cluster is created.
     #[tf(optional, computed)]
     pub version: Attr<String>,

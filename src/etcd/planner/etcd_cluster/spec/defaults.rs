@@ -1,6 +1,6 @@
 //! Plans the attributes that the provider chooses if the user omits them.
 
-use model::Attr;
+use model::{Attr, Problems};
 
 use super::config::Config;
 use crate::{
@@ -34,6 +34,20 @@ impl Config {
         }
     }
 
+    /// Says which version a new cluster gets if this configuration sets none. One that adopts or joins members has to match
+    /// their version instead, which other checks report.
+    pub fn check_default_version(&self) -> Problems {
+        let mut problems = Problems::new();
+        if self.version.is_null() && !self.take_over.is_true() && self.join_endpoints.is_null() {
+            let (default, latest) = (version::default_version(), version::latest_version());
+            // Without the cluster's name, the CLI merges the warnings about several clusters.
+            problems
+                .warning(Self::VERSION, format!("A new cluster without version gets etcd {default}"), "That is the oldest supported release line.")
+                .hint(format!("Set version = \"{latest}\" for the latest release, or version = \"{default}\" to confirm the default."));
+        }
+        problems
+    }
+
     /// Whether a new restore may be triggered, so that the plan must select a backup again.
     fn may_restore_again(&self, prior: &Self) -> bool {
         let trigger = |config: &Self| config.restore.member(|restore| &restore.trigger);
@@ -52,4 +66,39 @@ fn dedicated_user(name: &Attr<String>) -> Attr<String> {
     }
     let name = name.known().and_then(|name| Name::parse(name).ok());
     name.map(|name| names::user(&name)).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warns_about_the_default_version_only_if_the_user_can_choose() {
+        let warnings = |change: fn(&mut Config)| {
+            let mut config = Config::default();
+            change(&mut config);
+            config.check_default_version().0
+        };
+        let [warning] = &warnings(|_| {})[..] else {
+            panic!("one warning");
+        };
+        assert!(!warning.is_error());
+        assert!(
+            warning
+                .summary
+                .ends_with(&version::default_version().to_string())
+        );
+        assert!(
+            warning
+                .detail()
+                .contains(&version::latest_version().to_string())
+        );
+        assert_eq!(warnings(|config| config.version = "3.5.35".into()), []);
+        assert_eq!(warnings(|config| config.version = Attr::unknown()), []);
+        assert_eq!(warnings(|config| config.take_over = true.into()), []);
+        assert_eq!(
+            warnings(|config| config.join_endpoints = Attr::unknown()),
+            []
+        );
+    }
 }
