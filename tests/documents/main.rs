@@ -4,6 +4,7 @@
 
 mod cli;
 mod dependencies;
+mod groups;
 mod layers;
 mod limits;
 mod links;
@@ -92,6 +93,7 @@ fn the_provider_has_its_page() {
         subcategory: "",
         examples: &[example("provider/provider.tf")],
         import: "",
+ groups: &[],
     };
     check("index.md", &page(&about, &EtcdProvider::new().schema()));
 }
@@ -115,6 +117,7 @@ fn every_resource_has_its_page_and_example() {
             subcategory: subcategory(name),
             examples: &examples(name),
             import: &import,
+ groups: groups::of(name),
         };
         let short = name.strip_prefix("etcd_").unwrap_or(name);
         check(
@@ -143,6 +146,7 @@ fn every_data_source_and_ephemeral_resource_has_its_page_and_example() {
                 subcategory: subcategory(name),
                 examples: &[example(&format!("{stem}s/{name}/{stem}.tf"))],
                 import: "",
+ groups: &[],
             };
             let short = name.strip_prefix("etcd_").unwrap_or(name);
             check(
@@ -164,6 +168,7 @@ fn every_list_resource_has_its_page_and_example() {
             subcategory: subcategory(name),
             examples: &[example(&path)],
             import: "",
+ groups: &[],
         };
         let short = name.strip_prefix("etcd_").unwrap_or(name);
         check(
@@ -183,6 +188,7 @@ fn every_action_has_its_page_and_example() {
             subcategory: subcategory(name),
             examples: &[example(&format!("actions/{name}/action.tf"))],
             import: "",
+ groups: &[],
         };
         let short = name.strip_prefix("etcd_").unwrap_or(name);
         check(

@@ -44,10 +44,7 @@ pub trait Model: Clone + Default + PartialEq + Send + Sync + 'static {
     fn mark_computed_unknown(&mut self);
 
     fn schema() -> Schema {
-        let mut block = Self::block();
-        // By convention, a reference page describes this block last.
-        block.blocks.sort_by_key(|nested| nested.name == "timeouts");
-        Schema { version: 0, block }
+        Schema { version: 0, block: Self::block() }
     }
 
     /// Decodes a value that has been validated before.

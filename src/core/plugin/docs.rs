@@ -19,7 +19,12 @@ pub struct Page<'a> {
     pub examples: &'a [String],
     /// The shell command that imports the resource; empty if it cannot be imported.
     pub import: &'a str,
+    /// All attributes and blocks by purpose, the essential ones first. If it is empty, they are grouped by mode.
+    pub groups: &'a [Group<'a>],
 }
+
+/// A heading, and the names under it.
+pub type Group<'a> = (&'a str, &'a [&'a str]);
 
 /// Renders a page as markdown with the front matter that registries read.
 pub fn page(page: &Page<'_>, schema: &Schema) -> String {
@@ -29,6 +34,7 @@ pub fn page(page: &Page<'_>, schema: &Schema) -> String {
         subcategory,
         examples,
         import,
+        groups,
     } = page;
     let summary = first_sentence(&schema.block.description);
     let title = if *kind == "Provider" {
@@ -39,9 +45,11 @@ pub fn page(page: &Page<'_>, schema: &Schema) -> String {
     let mut text = format!(
         "---\npage_title: \"{title}\"\nsubcategory: \"{subcategory}\"\ndescription: |-\n  {summary}\n---\n\n\
          <!-- Generated from the schema: change the schema, not this page. -->\n\n\
-         # {title}\n\n{}\n\n## Example Usage\n\n",
+         # {title}\n\n{}\n\n",
         schema.block.description,
     );
+    overview(&mut text, &schema.block, groups);
+    text.push_str("## Example Usage\n\n");
     for (index, example) in examples.iter().enumerate() {
         let heading = example.strip_prefix("# ").filter(|_| index > 0);
         let hcl = match heading.and_then(|text| text.split_once("\n\n")) {
@@ -54,7 +62,11 @@ pub fn page(page: &Page<'_>, schema: &Schema) -> String {
         let _ = write!(text, "```terraform\n{}\n```\n\n", hcl.trim_end());
     }
     text.push_str("## Schema\n\n");
-    block(&mut text, &schema.block, "");
+    if groups.is_empty() {
+        block(&mut text, &schema.block, "");
+    } else {
+        grouped(&mut text, &schema.block, groups);
+    }
     if !import.is_empty() {
         let _ = write!(
             text,
@@ -120,8 +132,8 @@ fn block(text: &mut String, block: &Block, parent: &str) {
             .filter(|attribute| modes.contains(&attribute.mode))
             .collect();
         found.sort_by_key(|attribute| attribute.name);
-        let nested: Vec<&NestedBlock> = if heading == "Optional" {
-            block.blocks.iter().collect()
+        let nested = if heading == "Optional" {
+            nested_blocks(block)
         } else {
             Vec::new()
         };
@@ -130,26 +142,110 @@ fn block(text: &mut String, block: &Block, parent: &str) {
         }
         let _ = write!(text, "### {heading}\n\n");
         for attribute in found {
-            line(text, attribute);
+            line(text, attribute, None);
         }
         for nested in nested {
-            let path = join(parent, nested.name);
-            let cardinality = match nested.nesting {
-                Nesting::Single => "block, at most one",
-                Nesting::List => "block, any number",
-                Nesting::Map => "labeled block, any number",
-            };
-            let _ = writeln!(
-                text,
-                "- `{}` ({cardinality}): {} See [below](#{}).",
-                nested.name,
-                first_sentence(&nested.block.description),
-                anchor(&path)
-            );
+            block_line(text, nested, parent);
         }
         text.push('\n');
     }
-    for nested in &block.blocks {
+    block_sections(text, block, parent);
+}
+
+/// Summarises the first group, and links to the others.
+fn overview(text: &mut String, block: &Block, groups: &[Group<'_>]) {
+    let [(_, essential), others @ ..] = groups else {
+        return;
+    };
+    text.push_str("Most configurations need only these arguments:\n\n");
+    for attribute in essential.iter().filter_map(|name| attribute(block, name)) {
+        let _ = writeln!(
+            text,
+            "- `{}`: {}",
+            attribute.name,
+            first_sentence(&attribute.description)
+        );
+    }
+    let link = |(heading, _): &Group<'_>| {
+        format!("[{heading}](#{})", heading.to_lowercase().replace(' ', "-"))
+    };
+    let links: Vec<String> = others.iter().map(link).collect();
+    let _ = write!(
+        text,
+        "\nThe others are grouped by purpose: {}.\n\n",
+        links.join(", ")
+    );
+}
+
+/// Like [`block`], in the given groups.
+///
+/// # Panics
+/// Unless the groups have each attribute and block exactly once.
+fn grouped(text: &mut String, block: &Block, groups: &[Group<'_>]) {
+    let mut listed: Vec<&str> = groups
+        .iter()
+        .flat_map(|(_, names)| *names)
+        .copied()
+        .collect();
+    let mut all: Vec<&str> = block
+        .attributes
+        .iter()
+        .map(|attribute| attribute.name)
+        .collect();
+    all.extend(block.blocks.iter().map(|nested| nested.name));
+    listed.sort_unstable();
+    all.sort_unstable();
+    assert_eq!(listed, all, "the groups must list every name once");
+    for (heading, names) in groups {
+        let _ = write!(text, "### {heading}\n\n");
+        for name in *names {
+            if let Some(attribute) = attribute(block, name) {
+                let mode = match attribute.mode {
+                    Mode::Required => Some("required"),
+                    Mode::Computed => Some("read-only"),
+                    Mode::Optional | Mode::OptionalComputed => None,
+                };
+                line(text, attribute, mode);
+            } else if let Some(nested) = block.blocks.iter().find(|nested| nested.name == *name) {
+                block_line(text, nested, "");
+            }
+        }
+        text.push('\n');
+    }
+    block_sections(text, block, "");
+}
+
+fn attribute<'a>(block: &'a Block, name: &str) -> Option<&'a Attribute> {
+    block
+        .attributes
+        .iter()
+        .find(|attribute| attribute.name == name)
+}
+
+/// By convention, a page describes `timeouts` last.
+fn nested_blocks(block: &Block) -> Vec<&NestedBlock> {
+    let mut blocks: Vec<&NestedBlock> = block.blocks.iter().collect();
+    blocks.sort_by_key(|nested| nested.name == "timeouts");
+    blocks
+}
+
+fn block_line(text: &mut String, nested: &NestedBlock, parent: &str) {
+    let cardinality = match nested.nesting {
+        Nesting::Single => "block, at most one",
+        Nesting::List => "block, any number",
+        Nesting::Map => "labeled block, any number",
+    };
+    let _ = writeln!(
+        text,
+        "- `{}` ({cardinality}): {} See [below](#{}).",
+        nested.name,
+        first_sentence(&nested.block.description),
+        anchor(&join(parent, nested.name))
+    );
+}
+
+fn block_sections(text: &mut String, block: &Block, parent: &str) {
+    for nested in nested_blocks(block) {
         let path = join(parent, nested.name);
         let _ = write!(text, "<a id=\"{}\"></a>\n## `{path}`\n\n", anchor(&path));
         let description = &nested.block.description;
@@ -160,8 +256,9 @@ fn block(text: &mut String, block: &Block, parent: &str) {
     }
 }
 
-fn line(text: &mut String, attribute: &Attribute) {
+fn line(text: &mut String, attribute: &Attribute, mode: Option<&str>) {
     let mut notes = vec![type_name(&attribute.ty)];
+    notes.extend(mode.map(str::to_owned));
     if attribute.sensitive {
         notes.push("sensitive".to_owned());
     }
@@ -300,6 +397,7 @@ mod tests {
                     "# Another use\n\nresource { a = 1 }\n".to_owned(),
                 ],
                 import: "",
+                groups: &[],
             },
             &schema,
         );

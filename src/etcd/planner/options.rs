@@ -388,7 +388,7 @@ const OPTIONS: &[EtcdOption] = &[
     extra(
         "auth-token-ttl",
         at_least(1),
-        "Lifetime in seconds of a simple token, or of a token with `password_only_clients`.",
+        "Lifetime in seconds of a simple token, or of a token in password-only mode.",
     ),
     extra(
         "bcrypt-cost",

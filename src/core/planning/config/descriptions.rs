@@ -12,7 +12,7 @@ pub const AWS_CREDENTIALS: &str = "the default AWS credential chain (environment
 
 /// Closes the description of an attribute that takes the `cluster` output of `etcd_cluster`.
 pub const CLUSTER_REFERENCE: &str = "Set it to `etcd_cluster.<name>.cluster`. It has the \
-    same attributes as [that output](../resources/cluster.md#read-only).";
+    same attributes as [that output](../resources/cluster.md#outputs).";
 
 /// Closes the description of an attribute that takes the `issuer` output of `etcd_step_ca`.
 pub const ISSUER_REFERENCE: &str = "It has the same attributes as [`issuer` of \
