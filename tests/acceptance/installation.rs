@@ -87,7 +87,10 @@ mod soak {
         ))?;
         let change = newcomer.follow("tofu plan")?;
         change.expect_ok();
-        change.expect_output("restart nodes 1, 2, 3 one at a time (the leader last) ");
+        change.expect_output("restart nodes 1, 2, 3 one at a time (the leader last)");
+        let applied = newcomer.follow(&code(GUIDE, "## 7.", "shell")?[0])?;
+        applied.expect_ok();
+        applied.expect_output("etcd_cluster k8s: restart node 2: done in ");
         write(&expected.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;
         newcomer
             .follow(&code(GUIDE, "## 8.", "shell")?[0])?
