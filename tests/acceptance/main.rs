@@ -20,6 +20,7 @@ mod drift;
 mod examples;
 mod fleet;
 mod full;
+mod guide_blocks;
 mod installation;
 mod killed;
 mod logins;

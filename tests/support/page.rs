@@ -22,7 +22,8 @@ pub fn code(page: &str, heading: &str, language: &str) -> Result<Vec<String>, Bo
     Ok(blocks(&section(page, heading)?, language))
 }
 
-fn blocks(text: &str, language: &str) -> Vec<String> {
+/// The blocks of code in this language in a text.
+pub fn blocks(text: &str, language: &str) -> Vec<String> {
     let mut blocks = Vec::new();
     let mut lines = text.lines();
     while let Some(line) = lines.next() {
