@@ -359,7 +359,9 @@ pub(super) async fn apply(
     };
     let work = async move {
         if change.planned.is_null() {
-            object.delete(current).await
+            let mut outcome = object.delete(current).await;
+            outcome.diagnostics = with_one_warning(outcome.diagnostics);
+            outcome
         } else if change.prior.is_null() {
             object.create(change).await
         } else {
@@ -394,6 +396,26 @@ pub(super) async fn apply(
         new_identity,
         ..Default::default()
     }
+}
+
+/// Merges the warnings into the first, so that a destroy lists what it has left behind in one place.
+fn with_one_warning(problems: Problems) -> Problems {
+    let (mut merged, warnings): (Vec<Problem>, Vec<Problem>) =
+        problems.0.into_iter().partition(Problem::is_error);
+    let warning = warnings.into_iter().reduce(|first, next| {
+        let heading = if next.summary == first.summary {
+            String::new()
+        } else {
+            format!("{}. ", next.summary)
+        };
+        Problem {
+            cause: format!("{}\n\n{heading}{}", first.detail(), next.detail()),
+            hint: String::new(),
+            ..first
+        }
+    });
+    merged.extend(warning);
+    Problems(merged)
 }
 
 pub(super) async fn import(
@@ -444,5 +466,23 @@ pub(super) async fn import(
         imported_resources: imported,
         diagnostics: to_wire::diagnostics(diagnostics),
         deferred: None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn merges_warnings_and_keeps_errors() {
+        let error = Problem::error("Failed", "Why.");
+        let problems = Problems(vec![
+            Problem::warning("Saved", "In a.").with_hint("Delete it."),
+            error.clone(),
+            Problem::warning("Saved", "In b."),
+            Problem::warning("Kept", "On c."),
+        ]);
+        let merged = Problem::warning("Saved", "In a.\nHint: Delete it.\n\nIn b.\n\nKept. On c.");
+        assert_eq!(with_one_warning(problems).0, [error, merged]);
     }
 }

@@ -16,17 +16,14 @@ pub(crate) const OLDEST_SYSTEMD: u32 = 239;
 /// Collects the problems that prevent a creation. An unreachable host is only a warning.
 pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
     let desired = &view.desired;
+    let mut unreachable = Vec::new();
     for (key, node) in desired.nodes() {
         let place = NodeConfig::path(key.as_str(), NodeConfig::HOST);
         let host = match view.observed.hosts.get(key) {
             None => continue,
             Some(Fact::Known(host)) => host,
             Some(Fact::Unknown(_)) => {
-                problems.warning(
-                    place.clone(),
-                    format!("Host {} cannot be checked yet", node.host),
-                    "This is expected if the same apply creates the host.",
-                );
+                unreachable.push((node.host.as_str(), place));
                 continue;
             }
         };
@@ -36,6 +33,15 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
             refuse_existing(&capitalize(D::WHAT), desired.name(), &node.host, problems);
         }
         unmanaged::check_units(&node.host, host, |_| true, &place, problems);
+    }
+    if let Some((_, first)) = unreachable.first() {
+        let hosts: Vec<&str> = unreachable.iter().map(|(host, _)| *host).collect();
+        let noun = if hosts.len() == 1 { "Host" } else { "Hosts" };
+        problems.warning(
+            first.clone(),
+            format!("{noun} {} cannot be checked yet", hosts.join(", ")),
+            "This is expected if the same apply creates the machines. Otherwise, check the addresses and SSH access.",
+        );
     }
 }
 
