@@ -8,7 +8,7 @@ use crate::{
     etcd_cluster::{
         blocker::Blocker,
         change::Desired,
-        forecast::projection::{as_planned, converged, reached_by, rejected, serving},
+        forecast::projection::{as_planned, converged, reached_by, reconnected, rejected, serving},
         phases::{
             detect_split_brain::before_full_restart,
             draft::Ca,
@@ -129,6 +129,17 @@ impl Forecast {
             }
         } else {
             self.walk(stage, facts);
+            // The table stops at a removal while there is no member list. The reconnection brings it back.
+            let awaits_list = matches!(self.blocked[..], [Blocker::UnsafeRemoval { .. }]);
+            if awaits_list
+                && self
+                    .steps
+                    .iter()
+                    .any(|step| matches!(step, Step::Reconnect { .. }))
+            {
+                self.blocked.clear();
+                self.walk(stage, &reconnected(stage, facts));
+            }
         }
         if may_hide_members(&ClusterState::new(stage, facts)) {
             self.blocked.retain(holds_with_hidden_members);

@@ -11,6 +11,7 @@ use crate::{
         change::{Desired, nodes::joining},
         findings::Findings,
         names,
+        phases::reconnect::stranded,
         render::files::{InitialState, files, fingerprint},
         spec::restore::Restored,
         state::{
@@ -109,6 +110,41 @@ pub(crate) fn converged(stage: &Desired, observed: &Observed, nodes: &[&NodeKey]
             write_files(stage, key, host);
             start_member(stage, key, host);
             mark_certificates(stage, key, host, stage.is_leaving_its_ca());
+        }
+    }
+    expected
+}
+
+/// The facts once the members that have lost their addresses are a quorum again (ADR 34). They have yet to restart without their
+/// proxies, and the former members are still listed.
+pub(crate) fn reconnected(stage: &Desired, observed: &Observed) -> Observed {
+    let cluster = ClusterState::new(stage, observed);
+    let with_data: Vec<&NodeKey> = cluster
+        .nodes()
+        .filter(|key| cluster.has_data(key))
+        .collect();
+    let mut expected = converged(stage, observed, &with_data);
+    let former = stage
+        .change
+        .former
+        .iter()
+        .zip(1..)
+        .map(|(former, id)| MemberFact {
+            id,
+            name: names::member(&stage.name, &former.key),
+            peer_urls: vec![former.peer_url.clone()],
+            is_learner: false,
+            has_served: true,
+        });
+    let stranded = stranded(&cluster);
+    for (key, fact) in &mut expected.hosts {
+        let Fact::Known(host) = fact else { continue };
+        if let Some(etcd) = &mut host.etcd {
+            etcd.members.extend(former.clone());
+        }
+        if let Some(before) = observed.host(key).filter(|_| stranded.contains(&key)) {
+            host.owner.clone_from(&before.owner);
+            host.files.clone_from(&before.files);
         }
     }
     expected

@@ -4,7 +4,10 @@ use semver::Version;
 use super::*;
 use crate::{
     etcd_cluster::{
-        fixture::{bare, desired, host_mut, id, key, lose_data, observed, silence, stop},
+        fixture::{
+            bare, crash_loop, desired, host_mut, id, key, lose_data, observed, silence, stop,
+            without_quorum,
+        },
         phases::transitions::change_version::at_version,
         spec::restore::Restore,
         state::{cluster::ClusterState, configuration_file::other_trusted_roots},
@@ -170,4 +173,45 @@ fn a_resumed_rotation_reports_a_split_brain() {
         matches!(blocked[..], [Blocker::SplitBrain(_)]),
         "{blocked:?}"
     );
+}
+
+#[test]
+fn a_lost_member_is_replaced_after_the_others_have_reconnected() {
+    let before = desired(3);
+    let (mut after, mut facts) = (before.clone(), observed(&before));
+    for (name, node) in &mut after.nodes {
+        node.advertise = format!("10.0.2.1{name}");
+        node.address = node.advertise.parse().expect("an address");
+    }
+    for name in ["1", "2"] {
+        host_mut(&mut facts, name).addresses = vec![format!("10.0.2.1{name}")];
+        crash_loop(&mut facts, name);
+    }
+    after.nodes.get_mut(&key("3")).expect("a node").host = "10.0.2.13".to_owned();
+    *host_mut(&mut facts, "3") = bare(&after, &key("3"));
+    without_quorum(&mut facts);
+    let forecast = forecast(&before, after, facts);
+    expect![[r#"
+        issue the peer certificate of node 1
+        issue the server certificate of node 1
+        issue the peer certificate of node 2
+        issue the server certificate of node 2
+        reconnect nodes 1, 2 at the new addresses through a temporary proxy; the outage lasts until then
+        wait until nodes 1, 2 are healthy
+        set https://10.0.2.11:2380 as the peer URL of node 1
+        set https://10.0.2.12:2380 as the peer URL of node 2
+        prepare the host of node 3
+        install etcd 3.5.35 on node 3
+        issue the peer certificate of node 3
+        issue the server certificate of node 3
+        issue the client certificate of node 3
+        write configuration and units on node 3
+        enable the unit and timers on node 3
+        remove node 3 (10.0.1.13) from the cluster, which then has 2 members and tolerates no failure
+        record on node 3 that the cluster exists
+        add node 3 as a learner
+        start node 3
+        promote node 3 when it has caught up
+        reconfigure and restart nodes 1, 2 one at a time (the leader last); 0 further failures tolerated meanwhile"#]].assert_eq(&forecast.lines.join("\n"));
+    assert_eq!(forecast.blocked, []);
 }
