@@ -6,7 +6,7 @@ use std::thread;
 
 use serde_json::json;
 
-use super::{Error, Figures, disk, memory, place, restore, timed};
+use super::{Error, Figures, Goal, disk, memory, place, restore, timed};
 use crate::bridge::Family;
 use crate::bucket::{self, Bucket};
 use crate::command;
@@ -63,11 +63,11 @@ pub(super) fn measure(
 
     let small = take()?;
     let what = "Backup of a small cluster, until the store has confirmed it";
-    figures.seconds(what, "1 s", small, None);
+    figures.seconds(what, Goal::None, small, None);
     let away = place("again", others)?;
     let seconds = away.apply("a cluster from a backup", &["-var=restore=new hosts"])?;
     let what = "A CA and 3 members on new hosts, with the data of that backup";
-    figures.seconds(what, "15 s", seconds, None);
+    figures.seconds(what, Goal::None, seconds, None);
 
     shell(host, &fill(0, 2000))?;
     for host in hosts {
@@ -78,9 +78,9 @@ pub(super) fn measure(
     let (large, peak) = memory::watched(&helper, take);
     let baseline = ("etcdctl, sha256sum and curl, not encrypted", plain);
     let what = "Backup of 2 GB, encrypted";
-    figures.seconds(what, "1.25 times the baseline", large?, Some(baseline));
+    figures.seconds(what, Goal::Ratio(1.25), large?, Some(baseline));
     let what = "Resident memory of the helper meanwhile";
-    figures.add((what, "MiB", peak), "64 MiB", None);
+    figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
 
     discard(&bucket)?;
     let alone = times(&shell(host, WRITE)?);
@@ -95,7 +95,7 @@ pub(super) fn measure(
         ("The slowest of 200 such writes", "without a backup", 100),
     ] {
         let [beside, alone] = [&beside, &alone].map(|times| times[(times.len() - 1) * share / 100]);
-        figures.add((what, "ms", beside), "", Some((baseline, alone)));
+        figures.add((what, "ms", beside), Goal::None, Some((baseline, alone)));
     }
 
     let plain = restore::fetch(hosts, &bucket)?;
@@ -115,15 +115,15 @@ pub(super) fn measure(
         plain,
     );
     let what = "Restore of 2 GB in place";
-    figures.seconds(what, "1.3 times the baseline", seconds, Some(baseline));
+    figures.seconds(what, Goal::None, seconds, Some(baseline));
     let baseline = (
         "curl, age, etcdutl and etcd on the 3 hosts at once, until a write succeeds",
         restore::recover(home, hosts, &bucket, &key[0])?,
     );
     let what = "The same restore, beside a complete manual recovery";
-    figures.seconds(what, "", seconds, Some(baseline));
+    figures.seconds(what, Goal::Ratio(1.3), seconds, Some(baseline));
     let what = "Resident memory of a helper in that restore";
-    figures.add((what, "MiB", peak), "64 MiB", None);
+    figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
 
     // The restore removed the schedule.
     cluster.apply("a schedule with compression", &["-var=compression=zstd"])?;
@@ -131,9 +131,9 @@ pub(super) fn measure(
     disk::settle();
     let (seconds, peak) = memory::watched(&helper, take);
     let what = "Backup of 2 GB of incompressible values, with zstd";
-    figures.seconds(what, "", seconds?, None);
+    figures.seconds(what, Goal::None, seconds?, None);
     let what = "Resident memory of the helper in that backup with zstd";
-    figures.add((what, "MiB", peak), "64 MiB", None);
+    figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
     let (restored, outage) = restore::outage(host, &bucket, || in_place("-var=restore=compressed"));
     let (seconds, peak) = restored?;
     let baseline = (
@@ -142,13 +142,13 @@ pub(super) fn measure(
     );
     figures.seconds(
         "Outage in a restore of 2 GB",
-        "1.3 times the baseline",
+        Goal::Ratio(1.3),
         outage,
         Some(baseline),
     );
-    figures.seconds("Restore of that backup in place", "", seconds, None);
+    figures.seconds("Restore of that backup in place", Goal::None, seconds, None);
     let what = "Resident memory of a helper in that restore with zstd";
-    figures.add((what, "MiB", peak), "64 MiB", None);
+    figures.add((what, "MiB", peak), Goal::Limit(64.0), None);
     Ok(lab.down()?)
 }
 

@@ -30,7 +30,7 @@ pub(super) fn login(lab: &Lab) -> Result<f64, Error> {
     })
 }
 
-/// Seconds of a plain copy of the archives to all hosts at once: etcd to each, step-ca and step to the first.
+/// Seconds of copying and unpacking the archives on all hosts at once: etcd to each, step-ca and step to the first.
 pub(super) fn copy(lab: &Lab, archives: &Path) -> Result<f64, Error> {
     let what = "a copy of the archives";
     timed(|| {
@@ -53,7 +53,11 @@ pub(super) fn copy(lab: &Lab, archives: &Path) -> Result<f64, Error> {
                             scp.arg(archives.join("step-ca")).arg(archives.join("step"));
                         }
                         scp.arg(format!("{}@{}:/root/", host.user(), host.address()));
+                        let mut unpack = host.ssh();
+                        unpack
+                            .arg("find /root -name '*.tar.gz' | xargs -n 1 -P 3 tar -C /root -xzf");
                         command::output(&mut scp)
+                            .and_then(|_| command::output(&mut unpack))
                             .map(drop)
                             .map_err(|source| Error::Measure { what, source })
                     })
@@ -68,7 +72,8 @@ pub(super) fn copy(lab: &Lab, archives: &Path) -> Result<f64, Error> {
     })
 }
 
-/// Seconds from the start of three members, without TLS, until a write succeeds.
+/// Seconds from the start of three members, without TLS, until a write succeeds. That includes their first election,
+/// with the provider's default timeouts.
 pub(super) fn bare_etcd(home: &Home, lab: &Lab) -> Result<f64, Error> {
     let what = "etcd alone";
     let programs = Program::named("etcd")?;

@@ -4,7 +4,7 @@ use std::{path::Path, process::Command};
 
 use serde_json::json;
 
-use super::{Error, Figures, backup, place, timed};
+use super::{Error, Figures, Goal, backup, place, timed};
 use crate::{command, home::Home, program::Program, provider::Provider};
 
 /// Runs a member's renewal service ten times.
@@ -40,7 +40,11 @@ pub(super) fn measure(
     place.apply("a CA with a backup", &[&format!("-var=desired={expected}")])?;
     let renew = || Ok(hosts[0].root_text(&["sh", "-ec", RENEW]).map(drop)?);
     let what = "Renewal of a certificate on its host";
-    figures.add((what, "ms", timed(renew)? * 1000.0 / 10.0), "300 ms", None);
+    figures.add(
+        (what, "ms", timed(renew)? * 1000.0 / 10.0),
+        Goal::None,
+        None,
+    );
 
     let what = "Restore of the CA on a clean host, while its former host is dead";
     let mut unpack = Command::new("sh");
@@ -59,6 +63,6 @@ pub(super) fn measure(
     let expected = json!({ "ca_nodes": ["4", "5"], "active_node": "5" });
     let applied = place.apply(what, &[&format!("-var=desired={expected}")])?;
     renew()?;
-    figures.seconds(what, "60 s", unpacked + applied, None);
+    figures.seconds(what, Goal::None, unpacked + applied, None);
     Ok(lab.down()?)
 }

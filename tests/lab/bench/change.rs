@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value as Json, json};
 
-use super::{Error, Figures, place, timed};
+use super::{Error, Figures, Goal, place, timed};
 use crate::{home::Home, provider::Provider};
 
 /// Runs the benchmark on dedicated hosts.
@@ -44,53 +44,42 @@ pub(super) fn measure(
         "systemctl restart of 3 members, one after the other",
         restarts,
     ));
-    for (what, goal, baseline, name, value) in [
+    for (what, baseline, name, value) in [
         (
             "Upgrade of 3 members within a minor version",
-            "25 s",
             restarts,
             "version",
             json!("3.5.35"),
         ),
         (
             "An option rolled through 3 members",
-            "the baseline plus 5 s",
             restarts,
             "snapshot_count",
             json!(20_000),
         ),
         (
             "Grow by one member on a clean host",
-            "8 s",
             None,
             "members",
             json!(4),
         ),
-        ("Shrink by one member", "", None, "members", json!(3)),
+        ("Shrink by one member", None, "members", json!(3)),
         (
             "Reissuing three certificates on 3 hosts, the whole apply",
-            "1 s",
             None,
             "renew_trigger",
             json!("now"),
         ),
-        (
-            "Failover of the CA",
-            "15 s",
-            None,
-            "active_node",
-            json!("2"),
-        ),
+        ("Failover of the CA", None, "active_node", json!("2")),
         (
             "19 more clusters on the same 3 hosts",
-            "",
             None,
             "more_clusters",
             json!(19),
         ),
     ] {
         let seconds = place.apply(what, &[&with(name, value)])?;
-        figures.seconds(what, goal, seconds, baseline);
+        figures.seconds(what, Goal::None, seconds, baseline);
     }
     let (what, twenty) = (
         "Plan without change of 20 clusters",
@@ -100,22 +89,27 @@ pub(super) fn measure(
         "the same with -refresh=false, beside 60 members",
         place.plan(what, &[&twenty, "-refresh=false"])?,
     );
-    figures.seconds(what, "2 s", place.plan(what, &[&twenty])?, Some(unread));
+    figures.seconds(
+        what,
+        Goal::None,
+        place.plan(what, &[&twenty])?,
+        Some(unread),
+    );
     // The first refresh also closes the journals, and systemd looks up the state of every unit file again after a reload.
     let what = "The same plan, repeated";
     figures.seconds(
         what,
-        "twice the baseline",
+        Goal::Ratio(2.0),
         place.plan(what, &[&twenty])?,
         Some(unread),
     );
     let what = "Status of 20 clusters on 3 hosts";
     let seconds = place.on_call(what, &lab.hosts()[0], &["status"])?;
-    figures.seconds(what, "1 s", seconds, None);
+    figures.seconds(what, Goal::None, seconds, None);
     let what = "Removing 17 of them";
     figures.seconds(
         what,
-        "15 s",
+        Goal::None,
         place.apply(what, &[&with("more_clusters", json!(2))])?,
         None,
     );

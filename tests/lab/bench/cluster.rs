@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Instant;
 
-use super::{Error, Figures, baseline, memory, place};
+use super::{Error, Figures, Goal, baseline, memory, place};
 use crate::command::command;
 use crate::home::Home;
 use crate::provider::Provider;
@@ -36,8 +36,10 @@ pub(super) fn measure(
     let place = place::Place::new(home, provider, directory, "clusters.tf", &variables)?;
     let (create, peak) = memory::watched(&provider.binary, || place.apply("create", &[]));
     let create = create?;
+    // The first refresh also closes the journals of the creation.
+    place.plan("plan", &[])?;
+    let plan = place.plan("plan", &[])?;
     let second = place.apply("second cluster", &["-var=desired={more_clusters=1}"])?;
-    let plan = place.plan("plan", &["-var=desired={more_clusters=1}"])?;
     let host = &lab.hosts()[0];
     let status = place.on_call("status", host, &["status"])?;
     let discovery = place.on_call(
@@ -48,26 +50,41 @@ pub(super) fn measure(
     let handshake = handshake(&provider.binary)?;
     lab.down()?;
 
-    let etcd = Some(("etcd alone: start of 3 members to healthy", alone));
-    let what = "Create a CA and 3 members from clean hosts";
-    figures.seconds(what, "5 s", create, etcd);
-    figures.seconds("Second cluster on the same hosts", "3 s", second, etcd);
+    let what = "Create a CA and 3 members on clean hosts";
+    let baseline = (
+        "scp and tar of the archives, then etcd alone until its first write",
+        copy + alone,
+    );
+    figures.seconds(what, Goal::Ratio(1.5), create, Some(baseline));
+    let baseline = ("etcd alone until its first write", alone);
+    figures.seconds(
+        "Second cluster on the same hosts",
+        Goal::None,
+        second,
+        Some(baseline),
+    );
     let baseline = ("tofu plan of nothing and one SSH login", nothing + login);
-    figures.seconds("Plan without change", "0.5 s", plan, Some(baseline));
+    figures.seconds(
+        "Plan without changes",
+        Goal::Ratio(1.5),
+        plan,
+        Some(baseline),
+    );
     let baseline = Some(("one SSH login", login));
-    figures.seconds("Status of 2 clusters", "1 s", status, baseline);
+    figures.seconds("Status of 2 clusters", Goal::None, status, baseline);
     figures.seconds(
         "Discovery of a host, and of the 2 that it leads to",
-        "0.5 s",
+        Goal::None,
         discovery,
         baseline,
     );
     let what = "Start of the provider to its handshake";
-    figures.add((what, "ms", handshake * 1000.0), "50 ms", None);
-    figures.add(("Resident memory in apply", "MiB", peak), "60 MiB", None);
-    let what = "Extra time for the first: a CA and binaries on the hosts";
-    let baseline = ("scp of the same archives", copy);
-    figures.seconds(what, "", create - second, Some(baseline));
+    figures.add((what, "ms", handshake * 1000.0), Goal::None, None);
+    figures.add(
+        ("Resident memory in apply", "MiB", peak),
+        Goal::Limit(64.0),
+        None,
+    );
     Ok(())
 }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::backup::{self, FREE_MEMORY, HELPER};
-use super::{Error, Figures, disk, place};
+use super::{Error, Figures, Goal, disk, place};
 use crate::bridge::Family;
 use crate::bucket::Bucket;
 use crate::home::Home;
@@ -99,12 +99,12 @@ pub(super) fn measure(
         let [mib, ms] = cost(&format!("{HELPER} delta first --now"))?;
         figures.add(
             (heap, "MiB", mib),
-            "256 MiB",
+            Goal::Limit(256.0),
             Some(("3 s without a delta", idle_mib)),
         );
         figures.add(
             (latency, "ms", ms),
-            "",
+            Goal::None,
             Some(("3 s without a delta", idle_ms)),
         );
     }

@@ -4,34 +4,34 @@ use std::path::Path;
 
 use serde_json::json;
 
-use super::{Error, Figures, place};
+use super::{Error, Figures, Goal, place};
 use crate::home::Home;
 use crate::link::Link;
 use crate::mirror;
 use crate::provider::Provider;
 
-/// A value of `download.delivery`, with the row and the goal of the duration and of the bytes sent.
+/// A value of `download.delivery`, with the rows of the duration and of the bytes sent.
 struct Case {
     delivery: &'static str,
-    duration: (&'static str, &'static str),
-    sent: (&'static str, &'static str),
+    duration: (&'static str, Goal),
+    sent: &'static str,
 }
 
 const CASES: [Case; 3] = [
     Case {
         delivery: "upload",
-        duration: ("Create a CA and 3 members, far, `upload`", ""),
-        sent: ("Sent with `upload`", ""),
+        duration: ("Create a CA and 3 members, far, `upload`", Goal::None),
+        sent: "Sent with `upload`",
     },
     Case {
         delivery: "relay",
-        duration: ("Create a CA and 3 members, far, `relay`", "30 s"),
-        sent: ("Sent with `relay`", "60 MB"),
+        duration: ("Create a CA and 3 members, far, `relay`", Goal::Ratio(1.5)),
+        sent: "Sent with `relay`",
     },
     Case {
         delivery: "direct",
-        duration: ("Create a CA and 3 members, far, `direct`", "15 s"),
-        sent: ("Sent with `direct`", "15 MB"),
+        duration: ("Create a CA and 3 members, far, `direct`", Goal::None),
+        sent: "Sent with `direct`",
     },
 ];
 
@@ -70,9 +70,9 @@ pub(super) fn measure(
         let floor = Some(("the bytes sent, at 20 Mbit/s", sending));
         figures.seconds(case.duration.0, case.duration.1, create, floor);
         let megabytes = f64::from(bytes) / 1e6;
-        figures.add((case.sent.0, "MB", megabytes), case.sent.1, None);
+        figures.add((case.sent, "MB", megabytes), Goal::None, None);
         if case.delivery == "upload" {
-            figures.seconds("Plan without change, far", "1.2 s", plan, None);
+            figures.seconds("Plan without change, far", Goal::None, plan, None);
         }
     }
     Ok(())

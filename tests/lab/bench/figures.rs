@@ -23,11 +23,20 @@ impl Figure {
     }
 }
 
+/// The most that a figure should reach.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Goal {
+    None,
+    /// A multiple of the baseline of the same run. Times depend on the machine, so their goals are ratios.
+    Ratio(f64),
+    /// A value in the figure's unit.
+    Limit(f64),
+}
+
 #[derive(Debug)]
 struct Row {
     figure: Figure,
-    /// The target, with its unit.
-    goal: &'static str,
+    goal: Goal,
     baseline: Option<Figure>,
 }
 
@@ -40,7 +49,7 @@ impl Figures {
     pub(super) fn seconds(
         &mut self,
         what: &'static str,
-        goal: &'static str,
+        goal: Goal,
         value: f64,
         baseline: Option<(&'static str, f64)>,
     ) {
@@ -51,7 +60,7 @@ impl Figures {
     pub(super) fn add(
         &mut self,
         (what, unit, value): (&'static str, &'static str, f64),
-        goal: &'static str,
+        goal: Goal,
         baseline: Option<(&'static str, f64)>,
     ) {
         // A later failure must not lose what took minutes to measure.
@@ -87,7 +96,7 @@ impl Figures {
         let head = format!(
             "Medians of {} runs on {cores} cores, Debian 12 hosts, OpenTofu, \
              the {build} build of the provider.\nThe baseline is the same work, or a part of it, done with standard tools on the same machine.\n\n\
-             | What | Measured | Goal | Baseline | Baseline method |\n|---|---|---|---|---|\n",
+             | What | Measured | Baseline | Ratio | Goal | Baseline method |\n|---|---|---|---|---|---|\n",
             runs.unwrap_or_default()
         );
         head + &self.0.iter().map(line).collect::<String>()
@@ -95,13 +104,26 @@ impl Figures {
 }
 
 fn line(row: &Row) -> String {
-    let baseline = row.baseline.as_ref();
+    let (median, baseline) = (row.figure.median(), row.baseline.as_ref());
+    let least = baseline
+        .and_then(Figure::median)
+        .filter(|least| *least > 0.0);
+    let ratio = median.zip(least).map(|(median, least)| median / least);
+    let (goal, is_missed) = match row.goal {
+        Goal::None => (String::new(), false),
+        Goal::Ratio(most) => (most.to_string(), ratio.is_none_or(|ratio| ratio > most)),
+        Goal::Limit(most) => (
+            format!("{most} {}", row.figure.unit).trim_end().to_owned(),
+            median.is_none_or(|median| median > most),
+        ),
+    };
     format!(
-        "| {} | {} | {} | {} | {} |\n",
+        "| {} | {} | {} | {} | {goal}{} | {} |\n",
         row.figure.what,
         row.figure.shown(),
-        row.goal,
         baseline.map(Figure::shown).unwrap_or_default(),
+        ratio.map(|ratio| format!("{ratio:.2}")).unwrap_or_default(),
+        if is_missed { ", **missed**" } else { "" },
         baseline.map_or("", |baseline| baseline.what),
     )
 }
@@ -111,20 +133,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_row_has_the_medians_of_all_runs() {
+    fn a_row_has_the_medians_of_all_runs_and_marks_a_missed_goal() {
         let mut figures = Figures::default();
         for (value, baseline) in [(3.0, 1.0), (1.0, 0.5), (2.0, 0.7)] {
-            figures.seconds("A plan", "1 s", value, Some(("a login", baseline)));
+            figures.seconds(
+                "A plan",
+                Goal::Ratio(1.5),
+                value,
+                Some(("a login", baseline)),
+            );
         }
-        figures.add(("Memory", "MiB", 4.0), "", None);
-        figures.add(("Memory", "MiB", 1.0), "", None);
+        figures.add(("Memory", "MiB", 4.0), Goal::Limit(2.0), None);
+        figures.add(("Memory", "MiB", 1.0), Goal::Limit(2.0), None);
         let text = figures.markdown(false);
         let lines: Vec<&str> = text.lines().skip(5).collect();
         assert_eq!(
             lines,
             [
-                "| A plan | 2.0 s | 1 s | 0.7 s | a login |",
-                "| Memory | 1.0 MiB |  |  |  |"
+                "| A plan | 2.0 s | 0.7 s | 2.86 | 1.5, **missed** | a login |",
+                "| Memory | 1.0 MiB |  |  | 2 MiB |  |"
             ]
         );
     }

@@ -5,7 +5,7 @@
 
 use std::{fs, io, path::Path};
 
-use super::{Error, Figures, memory, place};
+use super::{Error, Figures, Goal, memory, place};
 use crate::{home::Home, provider::Provider};
 
 const HOSTS: usize = 8;
@@ -19,12 +19,10 @@ struct Size {
     plan: &'static str,
     processor: &'static str,
     memory: &'static str,
-    plan_goal: &'static str,
-    memory_goal: &'static str,
 }
 
 macro_rules! size {
-    ($clusters:literal, $plan_goal:literal, $memory_goal:literal) => {
+    ($clusters:literal) => {
         Size {
             clusters: $clusters,
             plan: concat!("Plan without change of ", $clusters, " clusters on 8 hosts"),
@@ -38,18 +36,11 @@ macro_rules! size {
                 $clusters,
                 " clusters"
             ),
-            plan_goal: $plan_goal,
-            memory_goal: $memory_goal,
         }
     };
 }
 
-const SIZES: [Size; 4] = [
-    size!(4, "", ""),
-    size!(10, "", ""),
-    size!(20, "", ""),
-    size!(40, "5 s", "143 MiB"),
-];
+const SIZES: [Size; 4] = [size!(4), size!(10), size!(20), size!(40)];
 
 /// Runs the benchmark on dedicated hosts.
 pub(super) fn measure(
@@ -77,19 +68,19 @@ pub(super) fn measure(
         let (least_seconds, least_processor, least_peak) = cost(&[&desired, "-refresh=false"])?;
         figures.seconds(
             size.plan,
-            size.plan_goal,
+            Goal::None,
             seconds,
             Some((BASELINE, least_seconds)),
         );
         figures.seconds(
             size.processor,
-            "",
+            Goal::None,
             processor,
             Some((BASELINE, least_processor)),
         );
         figures.add(
             (size.memory, "MiB", peak),
-            size.memory_goal,
+            Goal::Limit(64.0),
             Some((BASELINE, least_peak)),
         );
     }

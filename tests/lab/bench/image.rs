@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value as Json, json};
 
 use super::place::Place;
-use super::{Error, Figures, baseline, memory, timed};
+use super::{Error, Figures, Goal, baseline, memory, timed};
 use crate::command::{self, command};
 use crate::home::{self, Home};
 use crate::program::Program;
@@ -180,18 +180,21 @@ pub(super) fn measure(
 
     let baseline = ("tofu plan of nothing", nothing);
     let what = "Plan without change of an image on 3 nodes";
-    figures.seconds(what, "0.5 s", plan, Some(baseline));
+    figures.seconds(what, Goal::None, plan, Some(baseline));
     let baseline = "curl and sha256sum: fetch it, send it to 3 nodes at once";
     let what = "An image of 1 GiB from the factory to 3 storages";
-    figures.seconds(
-        what,
-        "1.25 times the baseline",
-        apply,
-        Some((baseline, curl)),
+    figures.seconds(what, Goal::Ratio(1.25), apply, Some((baseline, curl)));
+    figures.add(
+        ("Resident memory of that", "MiB", peak),
+        Goal::Limit(64.0),
+        None,
     );
-    figures.add(("Resident memory of that", "MiB", peak), "64 MiB", None);
     let what = "Builds and uploads for a second cluster on that image";
-    figures.add((what, "", f64::from(after - before)), "0", None);
+    figures.add(
+        (what, "", f64::from(after - before)),
+        Goal::Limit(0.0),
+        None,
+    );
     Ok(())
 }
 

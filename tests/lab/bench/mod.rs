@@ -26,6 +26,7 @@ use std::time::{Duration, Instant};
 use clap::ValueEnum;
 
 pub use figures::Figures;
+use figures::Goal;
 
 use crate::archive;
 use crate::bucket;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{Error, Figures, place};
+use super::{Error, Figures, Goal, place};
 use crate::{
     base::Release,
     clients,
@@ -73,25 +73,25 @@ pub(super) fn measure(
     for (what, goal, seconds, baseline) in [
         (
             "Longest time with status 503, in an apply",
-            "3 s",
+            Goal::Ratio(0.2),
             applied.longest_503_s,
             plain.longest_503_s,
         ),
         (
             "Longest time with status 503, with systemctl restart",
-            "3 s",
+            Goal::Ratio(0.2),
             manual.longest_503_s,
             plain.longest_503_s,
         ),
         (
             "Slowest write, in an apply",
-            "",
+            Goal::None,
             applied.slowest_write_s,
             plain.slowest_write_s,
         ),
         (
             "Slowest write, with systemctl restart",
-            "",
+            Goal::None,
             manual.slowest_write_s,
             plain.slowest_write_s,
         ),

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{Error, Figures, backup, disk, memory, place, timed};
+use super::{Error, Figures, Goal, backup, disk, memory, place, timed};
 use crate::bridge::Family;
 use crate::bucket::Bucket;
 use crate::home::Home;
@@ -92,16 +92,16 @@ pub(super) fn measure(
         disk::settle();
         let (seconds, peak) = memory::watched(&helper, || backup::take(host));
         let baseline = ("etcdctl, sha256sum and curl, not encrypted", saved_by_hand);
-        figures.seconds(saved, "1.25 times the baseline", seconds?, Some(baseline));
-        figures.add((saving, "MiB", peak), "64 MiB", None);
+        figures.seconds(saved, Goal::Ratio(1.25), seconds?, Some(baseline));
+        figures.add((saving, "MiB", peak), Goal::Limit(64.0), None);
 
         shell(WIPE)?;
         disk::settle();
         let trigger = format!("-var=restore={gigabytes} GB");
         let (seconds, peak) = memory::watched(&helper, || cluster.apply("a restore", &[&trigger]));
         let baseline = ("curl and etcdutl, with no member started", restored_by_hand);
-        figures.seconds(restored, "1.3 times the baseline", seconds?, Some(baseline));
-        figures.add((restoring, "MiB", peak), "64 MiB", None);
+        figures.seconds(restored, Goal::None, seconds?, Some(baseline));
+        figures.add((restoring, "MiB", peak), Goal::Limit(64.0), None);
     }
     Ok(lab.down()?)
 }
