@@ -8,6 +8,7 @@ mod delivery;
 pub(crate) mod recompress;
 mod retries;
 pub(crate) mod settings;
+mod slow_uploads;
 mod source;
 
 use std::{
@@ -162,6 +163,7 @@ pub(crate) struct Downloads {
     // calculation.
     transfers: Mutex<BTreeMap<String, Arc<Transfer>>>,
     delivery: Delivery,
+    pub(crate) slow_uploads: slow_uploads::SlowUploads,
 }
 
 /// What this process has learned about one archive.
@@ -193,6 +195,7 @@ impl Downloads {
             client: OnceCell::new(),
             transfers: Mutex::default(),
             delivery: Delivery::default(),
+            slow_uploads: slow_uploads::SlowUploads::default(),
         }
     }
 

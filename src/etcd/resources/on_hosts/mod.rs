@@ -19,7 +19,7 @@ use std::{collections::BTreeMap, marker::PhantomData, sync::Arc, time::Duration}
 
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
-use model::{AttributeName, Model as _, Problems, Schema};
+use model::{AttributeName, Model, Problems, Schema};
 use planner::{
     consent::Consent,
     etcd_cluster::names,
@@ -44,7 +44,7 @@ pub(crate) use steps::{Steps, run_steps};
 pub(crate) use target::{Read, Target};
 
 use crate::{
-    context::{Context, Shared},
+    context::{Context, Setup, Shared},
     lifecycle::{identity, import, outcome::present},
     remote::{
         facts::Facts,
@@ -325,6 +325,16 @@ fn titled<D: OnHosts>(name: &str) -> String {
     format!("{}{rest} {name}", first.to_uppercase())
 }
 
+/// Adds what the apply has learned about the link to the hosts.
+fn with_advice<M: Model>(setup: &Setup, mut outcome: Outcome<M>) -> Outcome<M> {
+    if let Setup::Ready(context) = setup {
+        outcome
+            .diagnostics
+            .extend(context.downloads.slow_uploads.warn());
+    }
+    outcome
+}
+
 /// The state after a run.
 fn stored<K: Kind>(
     change: &Change<K::Config>,
@@ -403,11 +413,13 @@ impl<K: Kind> Resource<K::Config> for HostResource<K> {
     }
 
     async fn create(&self, change: Change<K::Config>) -> Outcome<K::Config> {
-        create::create::<K>(&self.shared.get(), change).await
+        let setup = self.shared.get();
+        with_advice(&setup, create::create::<K>(&setup, change).await)
     }
 
     async fn update(&self, change: Change<K::Config>) -> Outcome<K::Config> {
-        update::update::<K>(&self.shared.get(), change).await
+        let setup = self.shared.get();
+        with_advice(&setup, update::update::<K>(&setup, change).await)
     }
 
     async fn delete(&self, current: Current<K::Config>) -> Outcome<K::Config> {

@@ -15,7 +15,7 @@ use runtime::{
     executor::Ensure,
     progress::Progress,
 };
-use tokio::io::AsyncRead;
+use tokio::{io::AsyncRead, time::Instant};
 use tracing::{info, warn};
 
 use crate::{
@@ -183,7 +183,12 @@ impl<'a> Route<'a> {
         let path = self.archive().await?.path;
         let file = tokio::fs::File::open(&path).await;
         let file = file.map_err(|source| download::Error::File { path, source })?;
-        self.call(self.header.clone(), file).await
+        let started = Instant::now();
+        let response = self.call(self.header.clone(), file).await?;
+        if self.downloads().delivery() == Delivery::Upload {
+            self.downloads().slow_uploads.record(started.elapsed());
+        }
+        Ok(response)
     }
 
     /// Lets the host download the archive if it needs to and may. Returns `None` if it still needs the archive.

@@ -1,0 +1,65 @@
+//! Tells the user of a slow link that `download.delivery` has a faster route.
+
+use std::{
+    sync::{
+        OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use model::{Path, Problems};
+
+/// An archive takes a few seconds on a LAN.
+const SLOW: Duration = Duration::from_secs(20);
+
+#[derive(Debug, Default)]
+pub(crate) struct SlowUploads {
+    first: OnceLock<Duration>,
+    is_reported: AtomicBool,
+}
+
+impl SlowUploads {
+    /// Records how long an upload with the default route took.
+    pub(crate) fn record(&self, elapsed: Duration) {
+        if elapsed >= SLOW {
+            self.first.get_or_init(|| elapsed);
+        }
+    }
+
+    /// A warning after a slow upload, once in each apply.
+    pub(crate) fn warn(&self) -> Problems {
+        let mut problems = Problems::new();
+        if let Some(elapsed) = self.first.get()
+            && !self.is_reported.swap(true, Ordering::Relaxed)
+        {
+            let cause = format!(
+                "Uploading an archive took {} s. By default, every host receives its own copy from this machine.",
+                elapsed.as_secs()
+            );
+            problems.warning(Path::NONE, "Uploads to the hosts are slow", cause).hint(
+                "In the provider's download block, set delivery = \"relay\" to upload each archive once and let the hosts share it, or \"direct\" to let them download it.",
+            );
+        }
+        problems
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warns_once_after_a_slow_upload() {
+        let uploads = SlowUploads::default();
+        uploads.record(Duration::from_secs(3));
+        assert_eq!(uploads.warn().0, []);
+        uploads.record(Duration::from_secs(45));
+        let warnings = uploads.warn().0;
+        assert!(
+            warnings.len() == 1 && warnings[0].cause.contains("45 s"),
+            "{warnings:?}"
+        );
+        assert_eq!(uploads.warn().0, []);
+    }
+}
