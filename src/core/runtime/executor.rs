@@ -332,6 +332,9 @@ async fn in_order<W: Work>(
             debug!(step = %step, step_index = round, elapsed_ms, "step was not needed");
         } else {
             debug!(step = %step, step_index = round, elapsed_ms, "step done");
+        }
+        // A wait changes nothing, but its reminders need an end.
+        if ensure != Ensure::NotNeeded || began.elapsed() >= REMINDERS.0 {
             info!("{step:#}: done in {:.1} s", began.elapsed().as_secs_f32());
         }
         let mut ended = ended.lock().expect("no holder panics");

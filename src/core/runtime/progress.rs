@@ -67,15 +67,8 @@ impl Progress {
     fn new(what: String, unit: Unit) -> Self {
         let bars = BARS.get().filter(|bars| !bars.is_hidden());
         let bar = bars.map(|bars| {
-            let template = match unit {
-                Unit::Bytes => {
-                    "{msg} [{wide_bar}] {binary_bytes} of {binary_total_bytes}, {elapsed}"
-                }
-                Unit::Revisions => "{msg} [{wide_bar}] revision {pos} of {len}, {elapsed}",
-            };
-            let style = ProgressStyle::with_template(template).expect("a valid template");
             let bar = bars.add(ProgressBar::no_length());
-            let bar = bar.with_style(style.progress_chars("=> "));
+            let bar = bar.with_style(style("{msg} {spinner}"));
             let bar = bar.with_message(host::shown(&what));
             bar.enable_steady_tick(Duration::from_millis(200));
             bar.with_finish(ProgressFinish::AndClear)
@@ -99,6 +92,14 @@ impl Progress {
             .map(|total| total.max(done));
         if let Some(bar) = &self.bar {
             if let Some(total) = total {
+                if bar.length().is_none() {
+                    bar.set_style(style(match self.unit {
+                        Unit::Bytes => {
+                            "{msg} [{bar:24}] {binary_bytes} of {binary_total_bytes}, {eta} left"
+                        }
+                        Unit::Revisions => "{msg} [{bar:24}] revision {pos} of {len}",
+                    }));
+                }
                 bar.set_length(total);
             }
             bar.set_position(done);
@@ -168,6 +169,11 @@ pub(crate) async fn beside<T>(
         result = work => result,
         never = report => match never {},
     }
+}
+
+fn style(template: &str) -> ProgressStyle {
+    let style = ProgressStyle::with_template(template).expect("a valid template");
+    style.progress_chars("=> ").tick_chars("|/-\\ ")
 }
 
 fn amount(unit: Unit, done: u64, total: Option<u64>) -> String {

@@ -7,6 +7,7 @@ use planner::{
         ClusterState, Config, RestoredAccess, View, backup_in_progress, is_restore_pending,
         scope_of,
     },
+    etcd_status::units::size,
     lifecycle::check::Stage,
     timestamp::rfc3339,
 };
@@ -111,15 +112,15 @@ pub(super) async fn query(
 
 fn describe(view: &View, found: &Backup) -> String {
     let mut detail = found.manifest.as_ref().map_or_else(
-        || format!("Its size is {} bytes.", found.size()),
+        || format!("Its size is {}.", size(found.size())),
         |manifest| {
             format!(
-                "It was taken at {} from member {} with etcd {}. Its size is {} bytes, and it contains \
+                "It was taken at {} from member {} with etcd {}. Its size is {}, and it contains \
                  revision {} or later.",
                 rfc3339(manifest.taken_ms),
                 manifest.member,
                 manifest.etcd_version,
-                manifest.size,
+                size(manifest.size),
                 manifest.revision_at_least,
             )
         },
@@ -136,7 +137,7 @@ fn describe(view: &View, found: &Backup) -> String {
 
     if view.answers.is_backup_moving {
         detail = format!(
-            "{detail} The apply restores what is latest then. To pin this data, set from = \"{}\".",
+            "{detail} If a newer point is saved before the apply, that one is restored. To pin this data, set from = \"{}\".",
             found.name
         );
     }

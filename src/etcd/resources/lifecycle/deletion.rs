@@ -90,7 +90,7 @@ fn warn_kept(owner: &str, holds: &str, paths: &[(&str, String)]) -> Problems {
     let mut problems = Problems::new();
     if !paths.is_empty() {
         let detail = format!(
-            "It was moved aside.{holds} Delete it when you no longer need it:\n{}",
+            "It was moved aside, next to any earlier copies.{holds} Delete it when you no longer need it:\n{}",
             by_host(paths)
         );
         problems.warning(Path::NONE, format!("Data of {owner} is kept"), detail);
@@ -145,7 +145,7 @@ mod tests {
         assert_eq!(
             texts(&warn_kept("etcd_cluster/k8s", "", &paths)),
             [
-                "Data of etcd_cluster/k8s is kept: It was moved aside. Delete it when you no longer need it:\n  \
+                "Data of etcd_cluster/k8s is kept: It was moved aside, next to any earlier copies. Delete it when you no longer need it:\n  \
               a: /deleted/1\n  b: /deleted/2"
             ]
         );

@@ -59,7 +59,7 @@ impl ClusterWork<'_> {
                 },
             )
         };
-        tracing::info!("verified the backup on every host");
+        tracing::info!("verified {} on every host", backup.name);
         try_join_all(prepared.iter().copied().map(prepare)).await?;
         if stops {
             tracing::info!("stopping all members to replace their data");
