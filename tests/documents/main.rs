@@ -93,7 +93,7 @@ fn the_provider_has_its_page() {
         subcategory: "",
         examples: &[example("provider/provider.tf")],
         import: "",
- groups: &[],
+        groups: &[],
     };
     check("index.md", &page(&about, &EtcdProvider::new().schema()));
 }
@@ -117,7 +117,7 @@ fn every_resource_has_its_page_and_example() {
             subcategory: subcategory(name),
             examples: &examples(name),
             import: &import,
- groups: groups::of(name),
+            groups: groups::of(name),
         };
         let short = name.strip_prefix("etcd_").unwrap_or(name);
         check(
@@ -146,7 +146,7 @@ fn every_data_source_and_ephemeral_resource_has_its_page_and_example() {
                 subcategory: subcategory(name),
                 examples: &[example(&format!("{stem}s/{name}/{stem}.tf"))],
                 import: "",
- groups: &[],
+                groups: &[],
             };
             let short = name.strip_prefix("etcd_").unwrap_or(name);
             check(
@@ -168,7 +168,7 @@ fn every_list_resource_has_its_page_and_example() {
             subcategory: subcategory(name),
             examples: &[example(&path)],
             import: "",
- groups: &[],
+            groups: &[],
         };
         let short = name.strip_prefix("etcd_").unwrap_or(name);
         check(
@@ -188,7 +188,7 @@ fn every_action_has_its_page_and_example() {
             subcategory: subcategory(name),
             examples: &[example(&format!("actions/{name}/action.tf"))],
             import: "",
- groups: &[],
+            groups: &[],
         };
         let short = name.strip_prefix("etcd_").unwrap_or(name);
         check(

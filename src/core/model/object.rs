@@ -44,7 +44,10 @@ pub trait Model: Clone + Default + PartialEq + Send + Sync + 'static {
     fn mark_computed_unknown(&mut self);
 
     fn schema() -> Schema {
-        Schema { version: 0, block: Self::block() }
+        Schema {
+            version: 0,
+            block: Self::block(),
+        }
     }
 
     /// Decodes a value that has been validated before.
