@@ -101,7 +101,7 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     // The state is lost, and so is the configuration.
     newcomer.follow("rm terraform.tfstate* *.tf")?.expect_ok();
     // An unmanaged etcd is not listed.
-    let other = "systemd-run --unit=other /opt/bin/etcd-3.5.35 --name=theirs --data-dir=/run/theirs \
+    let other = "systemd-run --unit=other /opt/bin/etcd-3.* --name=theirs --data-dir=/run/theirs \
                  --listen-client-urls=http://127.0.0.1:12379 --advertise-client-urls=http://127.0.0.1:12379 \
                  --listen-peer-urls=http://127.0.0.1:12380";
     host.root_text(&["sh", "-c", other])?;
