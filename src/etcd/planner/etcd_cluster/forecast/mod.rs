@@ -130,15 +130,11 @@ impl Forecast {
         } else {
             self.walk(stage, facts);
             // The table stops at a removal while there is no member list. The reconnection brings it back.
-            let awaits_list = matches!(self.blocked[..], [Blocker::UnsafeRemoval { .. }]);
-            if awaits_list
-                && self
-                    .steps
-                    .iter()
-                    .any(|step| matches!(step, Step::Reconnect { .. }))
+            if let [Blocker::UnsafeRemoval { .. }] = self.blocked[..]
+                && let Some(expected) = reconnected(stage, facts)
             {
                 self.blocked.clear();
-                self.walk(stage, &reconnected(stage, facts));
+                self.walk(stage, &expected);
             }
         }
         if may_hide_members(&ClusterState::new(stage, facts)) {

@@ -3,7 +3,7 @@
 //! `ClusterState::after` covers the steps within one walk of the table. The next stage has another configuration, and
 //! derives its findings from these facts. An apply observes the hosts instead, so no safety decision depends on them.
 
-use formats::role::Role;
+use formats::{quorum::Quorum, role::Role};
 use semver::Version;
 
 use crate::{
@@ -116,38 +116,45 @@ pub(crate) fn converged(stage: &Desired, observed: &Observed, nodes: &[&NodeKey]
 }
 
 /// The facts once the members that have lost their addresses are a quorum again (ADR 34). They have yet to restart without their
-/// proxies, and the former members are still listed.
-pub(crate) fn reconnected(stage: &Desired, observed: &Observed) -> Observed {
+/// proxies, and the former members are still listed. `None` unless the member list can be inferred, and that quorum is certain.
+pub(crate) fn reconnected(stage: &Desired, observed: &Observed) -> Option<Observed> {
     let cluster = ClusterState::new(stage, observed);
     let with_data: Vec<&NodeKey> = cluster
         .nodes()
         .filter(|key| cluster.has_data(key))
         .collect();
+    let former = &stage.change.former;
+    // A node without data, or with the peer URL of a former member, needs a removal by an ID that is not known yet.
+    let is_inferable = stage.nodes.iter().all(|(key, node)| {
+        let is_replaced = former.iter().any(|former| former.key == *key);
+        let is_listed = former
+            .iter()
+            .any(|former| former.peer_url == stage.peer_url(node));
+        !is_listed && is_replaced != with_data.contains(&key)
+    });
+    let has_quorum = Quorum::of(with_data.len() + former.len()).is_met_by(with_data.len());
+    if stranded(&cluster).is_empty() || !is_inferable || !has_quorum {
+        return None;
+    }
     let mut expected = converged(stage, observed, &with_data);
-    let former = stage
-        .change
-        .former
-        .iter()
-        .zip(1..)
-        .map(|(former, id)| MemberFact {
-            id,
-            name: names::member(&stage.name, &former.key),
-            peer_urls: vec![former.peer_url.clone()],
-            is_learner: false,
-            has_served: true,
-        });
-    let stranded = stranded(&cluster);
+    let former = former.iter().zip(1..).map(|(former, id)| MemberFact {
+        id,
+        name: names::member(&stage.name, &former.key),
+        peer_urls: vec![former.peer_url.clone()],
+        is_learner: false,
+        has_served: true,
+    });
     for (key, fact) in &mut expected.hosts {
         let Fact::Known(host) = fact else { continue };
         if let Some(etcd) = &mut host.etcd {
             etcd.members.extend(former.clone());
         }
-        if let Some(before) = observed.host(key).filter(|_| stranded.contains(&key)) {
+        if let Some(before) = observed.host(key) {
             host.owner.clone_from(&before.owner);
             host.files.clone_from(&before.files);
         }
     }
-    expected
+    Some(expected)
 }
 
 /// The nodes' entries in the member list. An ID that is not known yet is made up, and no step shows it.

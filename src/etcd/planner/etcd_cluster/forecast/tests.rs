@@ -175,21 +175,59 @@ fn a_resumed_rotation_reports_a_split_brain() {
     );
 }
 
+/// Gives `moved` new addresses on their machines, and the last node a new machine. No member has a quorum.
+fn readdressed_and_replaced(before: &Desired, moved: &[&str]) -> (Desired, Observed) {
+    let (mut after, mut facts) = (before.clone(), observed(before));
+    let last = before.nodes.len().to_string();
+    for name in moved.iter().copied().chain([last.as_str()]) {
+        let node = after.nodes.get_mut(&key(name)).expect("a node");
+        node.advertise = format!("10.0.2.1{name}");
+        node.address = node.advertise.parse().expect("an address");
+        if name == last {
+            node.host.clone_from(&node.advertise);
+            *host_mut(&mut facts, name) = bare(&after, &key(name));
+        } else {
+            host_mut(&mut facts, name).addresses = vec![node.advertise.clone()];
+            crash_loop(&mut facts, name);
+        }
+    }
+    without_quorum(&mut facts);
+    (after, facts)
+}
+
+#[test]
+fn a_member_that_kept_its_address_restarts_on_request_after_a_reconnection() {
+    let before = desired(3);
+    let (mut after, facts) = readdressed_and_replaced(&before, &["1"]);
+    after.restart_trigger = Some("now".to_owned());
+    let forecast = forecast(&before, after, facts);
+    let is_restart =
+        |step: &Step| matches!(step, Step::RestartMember { node, .. } if *node == key("2"));
+    assert!(
+        forecast.steps.iter().any(is_restart),
+        "{:#?}",
+        forecast.lines
+    );
+    assert_eq!(forecast.blocked, []);
+}
+
+#[test]
+fn a_removal_stays_blocked_if_the_member_list_cannot_be_inferred() {
+    let before = desired(5);
+    let (after, mut facts) = readdressed_and_replaced(&before, &["1", "2", "3"]);
+    lose_data(&before, &mut facts, "4");
+    let forecast = forecast(&before, after, facts);
+    assert!(
+        matches!(forecast.blocked[..], [Blocker::UnsafeRemoval { .. }]),
+        "{:?}",
+        forecast.blocked
+    );
+}
+
 #[test]
 fn a_lost_member_is_replaced_after_the_others_have_reconnected() {
     let before = desired(3);
-    let (mut after, mut facts) = (before.clone(), observed(&before));
-    for (name, node) in &mut after.nodes {
-        node.advertise = format!("10.0.2.1{name}");
-        node.address = node.advertise.parse().expect("an address");
-    }
-    for name in ["1", "2"] {
-        host_mut(&mut facts, name).addresses = vec![format!("10.0.2.1{name}")];
-        crash_loop(&mut facts, name);
-    }
-    after.nodes.get_mut(&key("3")).expect("a node").host = "10.0.2.13".to_owned();
-    *host_mut(&mut facts, "3") = bare(&after, &key("3"));
-    without_quorum(&mut facts);
+    let (after, facts) = readdressed_and_replaced(&before, &["1", "2"]);
     let forecast = forecast(&before, after, facts);
     expect![[r#"
         issue the peer certificate of node 1
