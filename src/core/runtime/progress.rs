@@ -68,7 +68,7 @@ impl Progress {
         let bars = BARS.get().filter(|bars| !bars.is_hidden());
         let bar = bars.map(|bars| {
             let bar = bars.add(ProgressBar::no_length());
-            let bar = bar.with_style(style("{msg} {spinner}"));
+            let bar = bar.with_style(style("{msg} {elapsed}"));
             let bar = bar.with_message(host::shown(&what));
             bar.enable_steady_tick(Duration::from_millis(200));
             bar.with_finish(ProgressFinish::AndClear)
@@ -101,6 +101,8 @@ impl Progress {
                     }));
                 }
                 bar.set_length(total);
+            } else if bar.position() == 0 {
+                bar.set_style(style("{msg} {binary_bytes}"));
             }
             bar.set_position(done);
         }
@@ -173,7 +175,7 @@ pub(crate) async fn beside<T>(
 
 fn style(template: &str) -> ProgressStyle {
     let style = ProgressStyle::with_template(template).expect("a valid template");
-    style.progress_chars("=> ").tick_chars("|/-\\ ")
+    style.progress_chars("=> ")
 }
 
 fn amount(unit: Unit, done: u64, total: Option<u64>) -> String {

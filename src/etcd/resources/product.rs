@@ -48,7 +48,8 @@ impl Etcd {
 
     /// Whether `download.delivery` lets hosts pass the helper to each other.
     pub fn relays_helper(config: &EtcdConfig) -> bool {
-        read_delivery(&config.download.or_default(), &mut Problems::new()) != Delivery::Upload
+        read_delivery(&config.download.or_default(), &mut Problems::new()).unwrap_or_default()
+            != Delivery::Upload
     }
 
     /// There is no session while the configuration is unknown.

@@ -402,8 +402,9 @@ pub(super) async fn apply(
 fn with_one_warning(problems: Problems) -> Problems {
     let (mut merged, warnings): (Vec<Problem>, Vec<Problem>) =
         problems.0.into_iter().partition(Problem::is_error);
+    let mut previous = warnings.first().map(|first| first.summary.clone());
     let warning = warnings.into_iter().reduce(|first, next| {
-        let heading = if next.summary == first.summary {
+        let heading = if previous.replace(next.summary.clone()).as_ref() == Some(&next.summary) {
             String::new()
         } else {
             format!("{}. ", next.summary)
@@ -481,8 +482,12 @@ mod tests {
             error.clone(),
             Problem::warning("Saved", "In b."),
             Problem::warning("Kept", "On c."),
+            Problem::warning("Saved", "In d."),
         ]);
-        let merged = Problem::warning("Saved", "In a.\nHint: Delete it.\n\nIn b.\n\nKept. On c.");
+        let merged = Problem::warning(
+            "Saved",
+            "In a.\nHint: Delete it.\n\nIn b.\n\nKept. On c.\n\nSaved. In d.",
+        );
         assert_eq!(with_one_warning(problems).0, [error, merged]);
     }
 }

@@ -199,8 +199,14 @@ impl Downloads {
         }
     }
 
-    pub(crate) fn with_delivery(self, delivery: Delivery) -> Self {
-        Self { delivery, ..self }
+    /// A user who has chosen a route gets no advice about it.
+    pub(crate) fn with_delivery(self, chosen: Option<Delivery>) -> Self {
+        let Some(delivery) = chosen else { return self };
+        Self {
+            delivery,
+            slow_uploads: slow_uploads::SlowUploads::silent(),
+            ..self
+        }
     }
 
     pub(crate) fn delivery(&self) -> Delivery {

@@ -55,17 +55,16 @@ pub(crate) fn read_source(download: &Download) -> Source {
 }
 
 /// How archives reach hosts.
-pub(crate) fn read_delivery(download: &Download, diagnostics: &mut Problems) -> Delivery {
+pub(crate) fn read_delivery(download: &Download, diagnostics: &mut Problems) -> Option<Delivery> {
     let text = or_variable(&download.delivery, "ETCD_DOWNLOAD_DELIVERY");
-    let delivery = text.as_deref().unwrap_or("upload").parse();
-    delivery.unwrap_or_else(|detail: String| {
+    let delivery = text?.parse().map_err(|detail: String| {
         let error = Problem::error(
             "Invalid download.delivery or ETCD_DOWNLOAD_DELIVERY",
             detail,
         );
         diagnostics.push(error.at(EtcdConfig::DOWNLOAD.member(Download::DELIVERY)));
-        Delivery::default()
-    })
+    });
+    delivery.ok()
 }
 
 /// Reads the checksums that installed archives must match.

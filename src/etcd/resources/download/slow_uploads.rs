@@ -20,7 +20,14 @@ pub(crate) struct SlowUploads {
 }
 
 impl SlowUploads {
-    /// Records how long an upload with the default route took.
+    pub(crate) fn silent() -> Self {
+        Self {
+            is_reported: true.into(),
+            ..Self::default()
+        }
+    }
+
+    /// Records how long an upload took.
     pub(crate) fn record(&self, elapsed: Duration) {
         if elapsed >= SLOW {
             self.first.get_or_init(|| elapsed);
@@ -61,5 +68,8 @@ mod tests {
             "{warnings:?}"
         );
         assert_eq!(uploads.warn().0, []);
+        let silent = SlowUploads::silent();
+        silent.record(Duration::from_secs(45));
+        assert_eq!(silent.warn().0, []);
     }
 }

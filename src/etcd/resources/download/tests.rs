@@ -280,7 +280,7 @@ async fn aborts_a_download_that_exceeds_the_size_limit() {
 fn hosts_download_only_on_request_and_only_from_a_url() {
     let url = |mirror: &str, delivery: &str| {
         let delivery = delivery.parse().expect("a delivery");
-        let downloads = Downloads::new(Source::parse(mirror), None).with_delivery(delivery);
+        let downloads = Downloads::new(Source::parse(mirror), None).with_delivery(Some(delivery));
         downloads.direct_url(&release())
     };
     assert_eq!(

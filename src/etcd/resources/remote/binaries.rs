@@ -185,9 +185,7 @@ impl<'a> Route<'a> {
         let file = file.map_err(|source| download::Error::File { path, source })?;
         let started = Instant::now();
         let response = self.call(self.header.clone(), file).await?;
-        if self.downloads().delivery() == Delivery::Upload {
-            self.downloads().slow_uploads.record(started.elapsed());
-        }
+        self.downloads().slow_uploads.record(started.elapsed());
         Ok(response)
     }
 
