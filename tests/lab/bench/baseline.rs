@@ -9,6 +9,7 @@ use super::{Error, timed};
 use crate::command::{self, command};
 use crate::home::{self, Home};
 use crate::lab::Lab;
+use crate::prebuilt::archive_name;
 use crate::program::Program;
 use crate::provider::{Cli, Provider};
 
@@ -17,6 +18,12 @@ const HEALTHY_WITHIN: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The line of etcd that users get by default.
 const ETCD: &str = "3.5.35";
+
+fn etcd() -> Result<Program, Error> {
+    let mut programs = Program::named("etcd")?;
+    let index = programs.iter().position(|program| program.version == ETCD);
+    Ok(programs.swap_remove(index.unwrap_or_default()))
+}
 
 /// Seconds of one SSH login.
 pub(super) fn login(lab: &Lab) -> Result<f64, Error> {
@@ -30,9 +37,25 @@ pub(super) fn login(lab: &Lab) -> Result<f64, Error> {
     })
 }
 
-/// Seconds of copying and unpacking the archives on all hosts at once: etcd to each, step-ca and step to the first.
+/// Seconds of copying and unpacking the archives on all hosts at once: etcd and step to each, and step-ca to the first.
 pub(super) fn copy(lab: &Lab, archives: &Path) -> Result<f64, Error> {
     let what = "a copy of the archives";
+    let path = |program: Program| {
+        let release = archives
+            .join(&program.name)
+            .join(format!("v{}", program.version));
+        release.join(archive_name(
+            &program.name,
+            &program.version,
+            program.architecture,
+        ))
+    };
+    let (etcd, step, step_ca) = (
+        path(etcd()?),
+        path(Program::newest("step")?),
+        path(Program::newest("step-ca")?),
+    );
+    let (common, step_ca) = (&[etcd, step], &step_ca);
     timed(|| {
         let results: Vec<Result<(), Error>> = thread::scope(|scope| {
             let copies: Vec<_> = lab
@@ -41,21 +64,18 @@ pub(super) fn copy(lab: &Lab, archives: &Path) -> Result<f64, Error> {
                 .enumerate()
                 .map(|(number, host)| {
                     scope.spawn(move || {
-                        let mut scp = command(&["scp", "-q", "-r", "-o", "IdentitiesOnly=yes"]);
+                        let mut scp = command(&["scp", "-q", "-o", "IdentitiesOnly=yes"]);
                         scp.arg("-o").arg(format!(
                             "UserKnownHostsFile={}",
                             host.known_hosts_file().display()
                         ));
-                        scp.arg("-i")
-                            .arg(host.private_key_file())
-                            .arg(archives.join(format!("etcd/v{ETCD}")));
+                        scp.arg("-i").arg(host.private_key_file()).args(common);
                         if number == 0 {
-                            scp.arg(archives.join("step-ca")).arg(archives.join("step"));
+                            scp.arg(step_ca);
                         }
                         scp.arg(format!("{}@{}:/root/", host.user(), host.address()));
                         let mut unpack = host.ssh();
-                        unpack
-                            .arg("find /root -name '*.tar.gz' | xargs -n 1 -P 3 tar -C /root -xzf");
+                        unpack.arg("ls /root/*.tar.gz | xargs -n 1 -P 3 tar -C /root -xzf");
                         command::output(&mut scp)
                             .and_then(|_| command::output(&mut unpack))
                             .map(drop)
@@ -76,12 +96,7 @@ pub(super) fn copy(lab: &Lab, archives: &Path) -> Result<f64, Error> {
 /// with the provider's default timeouts.
 pub(super) fn bare_etcd(home: &Home, lab: &Lab) -> Result<f64, Error> {
     let what = "etcd alone";
-    let programs = Program::named("etcd")?;
-    let program = programs
-        .iter()
-        .find(|program| program.version == ETCD)
-        .unwrap_or(&programs[0]);
-    let binaries = program.ensure(home)?;
+    let binaries = etcd()?.ensure(home)?;
     let initial: Vec<String> = lab
         .hosts()
         .iter()

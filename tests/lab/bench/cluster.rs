@@ -37,7 +37,7 @@ pub(super) fn measure(
     let (create, peak) = memory::watched(&provider.binary, || place.apply("create", &[]));
     let create = create?;
     // The first refresh also closes the journals of the creation.
-    place.plan("plan", &[])?;
+    let first_plan = place.plan("plan", &[])?;
     let plan = place.plan("plan", &[])?;
     let second = place.apply("second cluster", &["-var=desired={more_clusters=1}"])?;
     let host = &lab.hosts()[0];
@@ -64,6 +64,12 @@ pub(super) fn measure(
         Some(baseline),
     );
     let baseline = ("tofu plan of nothing and one SSH login", nothing + login);
+    figures.seconds(
+        "First plan after the creation",
+        Goal::None,
+        first_plan,
+        Some(baseline),
+    );
     figures.seconds(
         "Plan without changes",
         Goal::Ratio(1.5),
