@@ -8,22 +8,22 @@ mod unknown;
 
 use std::fmt;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Check {
+named_enum! {
+    Check:
     /// No acknowledged write and no CA key is lost, and the cluster keeps its quorum.
-    Safety,
+    Safety = "safety",
     /// A successful plan is a promise.
-    Promise,
+    Promise = "promise",
     /// What could not be observed is not absent.
-    Unknown,
+    Unknown = "unknown",
     /// A state removes only what it owns.
-    Ownership,
+    Ownership = "ownership",
     /// Access never widens unannounced.
-    Access,
+    Access = "access",
     /// A restore returns everything up to its target.
-    Restore,
+    Restore = "restore",
     /// A bounded number of applies leads to an empty plan, if the user follows their hints.
-    Convergence,
+    Convergence = "convergence",
 }
 
 /// A violated invariant.
@@ -44,6 +44,6 @@ impl Check {
 
 impl fmt::Display for Finding {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{:?}: {}", self.check, self.detail.replace('\n', " "))
+        write!(out, "{}: {}", self.check, self.detail.replace('\n', " "))
     }
 }
