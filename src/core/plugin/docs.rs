@@ -158,7 +158,7 @@ fn overview(text: &mut String, block: &Block, groups: &[Group<'_>]) {
         return;
     };
     text.push_str("Most configurations need only these arguments:\n\n");
-    for attribute in essential.iter().filter_map(|name| attribute(block, name)) {
+    for attribute in essential.iter().filter_map(|name| block.attribute(name)) {
         let _ = writeln!(
             text,
             "- `{}`: {}",
@@ -199,7 +199,7 @@ fn grouped(text: &mut String, block: &Block, groups: &[Group<'_>]) {
     for (heading, names) in groups {
         let _ = write!(text, "### {heading}\n\n");
         for name in *names {
-            if let Some(attribute) = attribute(block, name) {
+            if let Some(attribute) = block.attribute(name) {
                 let mode = match attribute.mode {
                     Mode::Required => Some("required"),
                     Mode::Computed => Some("read-only"),
@@ -213,13 +213,6 @@ fn grouped(text: &mut String, block: &Block, groups: &[Group<'_>]) {
         text.push('\n');
     }
     block_sections(text, block, "");
-}
-
-fn attribute<'a>(block: &'a Block, name: &str) -> Option<&'a Attribute> {
-    block
-        .attributes
-        .iter()
-        .find(|attribute| attribute.name == name)
 }
 
 /// By convention, a page describes `timeouts` last.
