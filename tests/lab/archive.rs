@@ -66,9 +66,7 @@ const DEFAULT_LINE: &str = "3.5.";
 /// Packs the archives of all versions of etcd, step and step-ca, and returns their directory.
 pub fn ensure(home: &Home) -> Result<PathBuf, Error> {
     for name in RELEASED {
-        for program in Program::named(name)? {
-            create(home, &program)?;
-        }
+        ensure_these(home, &Program::named(name)?)?;
     }
     Ok(home.archives())
 }
