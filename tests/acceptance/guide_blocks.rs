@@ -101,7 +101,7 @@ fn context() -> String {
 }
 
 /// Blocks that need other providers, modules or files, or that configure something else. Only their syntax is checked here.
-const ELSEWHERE: [&str; 9] = [
+const ELSEWHERE: [&str; 8] = [
     "proxmox_",
     "tls_private_key",
     "module",
@@ -110,7 +110,6 @@ const ELSEWHERE: [&str; 9] = [
     "backup_secrets",
     "artifact_overrides",
     "nameservers",
-    "provider \"kubernetes\"",
 ];
 
 const TOP_LEVEL: [&str; 9] = [
