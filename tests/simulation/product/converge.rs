@@ -3,7 +3,7 @@
 use std::{mem, time::Duration};
 
 use super::{
-    blueprint::{CLUSTER, RBAC},
+    blueprint::{CLUSTER, RBAC, key},
     checks::{Check, Finding},
     run::Run,
 };
@@ -305,6 +305,13 @@ impl Run {
             error.contains(&format!("Set version to a 3.{} release", version.minor))
         }) {
             world.desired.version.clone_from(version);
+        } else if let Some((_, rest)) = error.split_once("a backup of it with gone_nodes = [") {
+            let keys = rest.split('"').skip(1).step_by(2).map(key);
+            let listed = Some(keys.collect());
+            if user.blueprint.gone_nodes.is_none() || user.blueprint.gone_nodes == listed {
+                return Ok(false);
+            }
+            user.blueprint.gone_nodes = listed;
         } else if error.contains("Also change peer_port") {
             world.desired.peer_port += 100;
         } else if error.contains("from an image without the cluster") {

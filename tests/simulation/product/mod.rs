@@ -4,13 +4,11 @@ pub(crate) mod blueprint;
 mod checks;
 mod converge;
 mod events;
-mod known;
 mod run;
 mod script;
 
 use std::{collections::BTreeSet, fmt::Write as _, fs, path::Path};
 
-use known::Known;
 use run::{Report, play};
 use script::{Event, Feature, Script};
 
@@ -25,20 +23,10 @@ fn play_seeds(seeds: impl IntoIterator<Item = u64>) -> Vec<Report> {
     })
 }
 
-/// Fails with every finding that no known fault explains. Returns the names of the known faults that did not occur.
-fn expect_only_known(reports: &[Report]) -> Vec<String> {
-    let (known, failures) = (Known::all(), || {
-        reports.iter().flat_map(|report| &report.failures)
-    });
-    let new: Vec<String> = failures()
-        .filter(|failure| !known.iter().any(|fault| fault.explains(failure)))
-        .map(ToString::to_string)
-        .collect();
-    assert!(new.is_empty(), "\n{}", new.join("\n\n"));
-    let missed = known
-        .into_iter()
-        .filter(|fault| !failures().any(|failure| fault.explains(failure)));
-    missed.map(|fault| fault.name).collect()
+fn expect_no_failure(reports: &[Report]) {
+    let failures = reports.iter().flat_map(|report| &report.failures);
+    let failures: Vec<String> = failures.map(ToString::to_string).collect();
+    assert!(failures.is_empty(), "\n{}", failures.join("\n\n"));
 }
 
 /// Writes how many runs have reached each pair to `target/tmp/simulation-coverage.tsv`, and fails if none has reached one.
@@ -67,26 +55,12 @@ fn every_feature_survives_every_event() {
         (env_number("SIMULATION_SEED"), env_number("SIMULATION_RUNS"));
     if first.or(runs).is_some() {
         let first = first.unwrap_or(0);
-        expect_only_known(&play_seeds(first..first + runs.unwrap_or(1)));
+        expect_no_failure(&play_seeds(first..first + runs.unwrap_or(1)));
     } else {
         let reports = play_seeds(DEFAULT_SEEDS);
-        expect_only_known(&reports);
+        expect_no_failure(&reports);
         expect_every_pair(&reports);
     }
-}
-
-#[test]
-fn known_faults_still_occur() {
-    let missed = in_parallel(&Known::all(), |fault| {
-        expect_only_known(&[play(&fault.script)])
-            .into_iter()
-            .find(|name| *name == fault.name)
-    });
-    let fixed: Vec<String> = missed.into_iter().flatten().collect();
-    assert!(
-        fixed.is_empty(),
-        "{fixed:?} no longer fail: move them to tests/simulation/product/regressions"
-    );
 }
 
 #[test]
@@ -101,17 +75,17 @@ fn recorded_scripts_pass() {
         let reports = [play(
             &text.parse().unwrap_or_else(|why| panic!("{name}: {why}")),
         )];
-        expect_only_known(&reports);
+        expect_no_failure(&reports);
         assert_eq!(reports[0].incomplete_rounds, 0, "{name}");
     });
 }
 
 mod soak {
-    use super::{expect_only_known, play_seeds};
+    use super::{expect_no_failure, play_seeds};
 
     #[test]
     #[ignore = "runs in `cargo lab soak`"]
-    fn more_seeds_find_every_known_fault_and_no_other() {
-        assert_eq!(expect_only_known(&play_seeds(0..100)), Vec::<String>::new());
+    fn more_seeds_find_no_fault() {
+        expect_no_failure(&play_seeds(0..100));
     }
 }

@@ -112,10 +112,17 @@ impl World {
         deltas.sort_by_key(|delta| delta.after);
         let complete =
             ending(".db.age").filter(|(stem, _)| objects.contains_key(&format!("{stem}.json")));
-        let window = |(_, bytes): (_, Vec<u8>)| {
+        let window = |(stem, bytes): (&str, Vec<u8>)| {
             let first = Snapshot::parse(&bytes).expect("a snapshot").point;
             let mut last = first;
-            for delta in &deltas {
+            // Only its marker tells which timeline a snapshot belongs to.
+            let name = stem.rsplit('/').next().unwrap_or_default();
+            let (taken, series) = name.split_once('-').expect("a time and an owner");
+            let marker = format!("/{series}/{taken}-");
+            let is_marker =
+                |key: &String| key.contains(&marker) && key.rsplit('.').next() == Some("base");
+            let has_marker = objects.keys().any(is_marker);
+            for delta in deltas.iter().filter(|_| has_marker) {
                 if delta.continues(last) {
                     last.revision = last.revision.max(delta.to);
                 }

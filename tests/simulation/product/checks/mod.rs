@@ -8,22 +8,22 @@ mod unknown;
 
 use std::fmt;
 
-named_enum! {
-    Check:
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Check {
     /// No acknowledged write and no CA key is lost, and the cluster keeps its quorum.
-    Safety = "safety",
+    Safety,
     /// A successful plan is a promise.
-    Promise = "promise",
+    Promise,
     /// What could not be observed is not absent.
-    Unknown = "unknown",
+    Unknown,
     /// A state removes only what it owns.
-    Ownership = "ownership",
+    Ownership,
     /// Access never widens unannounced.
-    Access = "access",
+    Access,
     /// A restore returns everything up to its target.
-    Restore = "restore",
+    Restore,
     /// A bounded number of applies leads to an empty plan, if the user follows their hints.
-    Convergence = "convergence",
+    Convergence,
 }
 
 /// A violated invariant.
@@ -44,6 +44,6 @@ impl Check {
 
 impl fmt::Display for Finding {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}: {}", self.check, self.detail.replace('\n', " "))
+        write!(out, "{:?}: {}", self.check, self.detail.replace('\n', " "))
     }
 }

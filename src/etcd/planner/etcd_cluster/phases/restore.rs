@@ -67,6 +67,11 @@ pub fn is_pending(state: &ClusterState<'_>) -> bool {
     pending(state).is_some()
 }
 
+/// Whether the next steps stop all members and replace their data.
+pub(crate) fn replaces_all_data(state: &ClusterState<'_>) -> bool {
+    matches!(pending(state), Some(Recovery::FromBackup(_)))
+}
+
 fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
     let desired = state.desired;
     let marks = state.restore_marks();
@@ -180,10 +185,10 @@ mod tests {
             fixture::{desired, etcd_mut, host_mut, key, lose, observed, unlist},
             phases::plan::plan,
             plan::Plan,
-            preflight::backup::{check_backup, scope},
+            preflight::backup::{check_backup, check_on_version_path, scope},
             render::restoration::{backup_in_progress, revision_bump},
             spec::restore::{Restore, Restored},
-            state::manifest::Manifest,
+            state::{cluster::ClusterState, manifest::Manifest},
         },
         lifecycle::{
             check::Stage,
@@ -498,6 +503,21 @@ mod tests {
         };
         assert!(
             check_backup(&desired, &newer).is_some_and(|refusal| refusal.cause.contains("3.6.16"))
+        );
+        let newest = backup::Manifest {
+            etcd_version: "3.7.3".to_owned(),
+            ..backup.clone()
+        };
+        let upgraded = configuration(Some("a")).with(|next| next.version = Version::new(3, 7, 3));
+        let hint_from = |running| {
+            let facts = observed(&desired.with(|next| next.version = running));
+            check_on_version_path(&ClusterState::new(&upgraded, &facts), &newest)
+                .map(|refusal| refusal.hint)
+        };
+        assert_eq!(hint_from(Version::new(3, 6, 16)), None);
+        assert!(
+            hint_from(Version::new(3, 5, 35))
+                .is_some_and(|hint| hint.contains("Upgrade in one apply"))
         );
         let large = backup::Manifest {
             size: 1 << 40,

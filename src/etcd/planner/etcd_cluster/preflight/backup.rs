@@ -4,7 +4,15 @@ use formats::role::is_scope;
 use model::Problem;
 use semver::Version;
 
-use crate::{backup, etcd_cluster::change::Desired, release::version};
+use crate::{
+    backup,
+    etcd_cluster::{
+        change::Desired,
+        phases::transitions::change_version::{at_version, version_path},
+        state::cluster::ClusterState,
+    },
+    release::version,
+};
 
 /// etcd's default for `max-request-bytes`.
 const DEFAULT_MAX_REQUEST_BYTES: u64 = 3 << 19;
@@ -19,6 +27,17 @@ pub(crate) fn too_old(desired: &Desired) -> Option<Problem> {
             "etcdutl {} does not have --bump-revision, which a restore needs (added in {FIRST_WITH_BUMP})",
             desired.version
         ), format!("Set version = \"{}\".", version::default_version())))
+}
+
+/// Refuses a backup that the configured version cannot restore, or the first version on the way to it.
+pub(crate) fn check_on_version_path(
+    state: &ClusterState<'_>,
+    backup: &backup::Manifest,
+) -> Option<Problem> {
+    check_backup(state.desired, backup).or_else(|| {
+        let first = at_version(state.desired, version_path(state).ok()?.first()?);
+        too_new(&first, &backup.etcd_version)
+    })
 }
 
 /// Refuses a backup that cannot be restored into this cluster.
@@ -48,13 +67,21 @@ pub fn check_backup(desired: &Desired, backup: &backup::Manifest) -> Option<Prob
 /// Refuses a backup that was written by a newer minor version of etcd.
 pub fn too_new(desired: &Desired, written_by: &str) -> Option<Problem> {
     let (written, running) = (version::plain(written_by)?, &desired.version);
-    ((written.major, written.minor) > (running.major, running.minor)).then(|| {
+    let reads =
+        |version: &Version| (written.major, written.minor) <= (version.major, version.minor);
+    let hint = if desired.change.final_version.as_ref().is_some_and(reads) {
+        "The restore would run before the upgrade. Upgrade in one apply, and restore in the next."
+            .to_owned()
+    } else {
+        format!(
+            "Set version to a {}.{} release or later.",
+            written.major, written.minor
+        )
+    };
+    (!reads(running)).then(|| {
         Problem::refusal(
             format!("the backup was written by etcd {written}, which etcd {running} cannot read"),
-            format!(
-                "Set version to a {}.{} release or later.",
-                written.major, written.minor
-            ),
+            hint,
         )
     })
 }

@@ -40,7 +40,7 @@ use crate::{
         names,
         preflight::{
             admission::{admit, admit_readdressed, check_name},
-            backup::{check_backup, too_old},
+            backup::{check_on_version_path, too_old},
             ca_rotation::{check_roots, is_ahead, warn},
             combinations::refuse,
             leftovers::check_leftovers,
@@ -126,7 +126,7 @@ const CHECKS: &[Row<Find>] = &[
     }),
     row(
         &[Stage::PlanCreation, Stage::Creation, Stage::PlanChange],
-        |view, _, problems| {
+        |view, state, problems| {
             let backup = view
                 .answers
                 .backup
@@ -146,7 +146,7 @@ const CHECKS: &[Row<Find>] = &[
                     detail,
                 );
             }
-            let refusal = too_old(&view.desired).or_else(|| check_backup(&view.desired, backup?));
+            let refusal = too_old(&view.desired).or_else(|| check_on_version_path(state, backup?));
             if let Some(refusal) = refusal {
                 let Problem {
                     cause: why, hint, ..

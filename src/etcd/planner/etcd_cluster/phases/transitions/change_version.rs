@@ -11,7 +11,10 @@ use semver::Version;
 use crate::{
     etcd_cluster::{
         change::Desired,
-        phases::transitions::stage::{Halt, Progress, Stage, Target, Task},
+        phases::{
+            restore::replaces_all_data,
+            transitions::stage::{Halt, Progress, Stage, Target, Task},
+        },
         state::{cluster::ClusterState, unobserved::why_unobserved},
     },
     observation::facts::EtcdFact,
@@ -84,6 +87,9 @@ pub fn version_path(state: &ClusterState<'_>) -> Result<Vec<Version>, Problem> {
             path.insert(0, highest.clone());
         }
         path
+    } else if lowest.minor + 1 == configured.minor && replaces_all_data(state) {
+        // No member of the old version runs beside the new one, and the old logs are discarded.
+        vec![configured.clone()]
     } else {
         let mut path = up(lowest, highest, configured);
         // Only a serving member can provide the snapshot that a rollback needs.
