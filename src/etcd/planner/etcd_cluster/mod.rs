@@ -36,7 +36,7 @@ pub use change::{Change, Desired};
 pub use formats::role::{Role, common_name, may_have};
 pub use phases::force_new_cluster::FORGETS_OTHERS;
 pub use phases::join_members::without_data;
-pub use phases::move_leader::limits_drain;
+pub use phases::move_leader::{limits_drain, tolerates_short_drain};
 pub use phases::operation::remaining_after;
 pub use phases::plan::{has_work_without_ca, plan};
 pub use phases::prepare_upgrade::v2_checks;

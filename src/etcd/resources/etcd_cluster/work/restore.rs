@@ -2,7 +2,8 @@
 
 use futures::future::try_join_all;
 use host::proto::{
-    RestoreDataRequest, StageHeader, StageSnapshotResponse, control_unit_request::Verb,
+    ControlUnitRequest, RestoreDataRequest, StageHeader, StageSnapshotResponse,
+    control_unit_request::Verb,
 };
 use planner::{
     etcd_cluster::{self as cluster, InitialState, Note, Restoration, Restored, Shutdown, names},
@@ -13,7 +14,7 @@ use runtime::{diagnostics::HostError, executor::Ensure, progress::Progress};
 
 use super::{ClusterWork, held};
 use crate::{
-    remote::requests::control,
+    remote::requests::control_unit,
     restore::{self, Backup},
 };
 
@@ -128,8 +129,14 @@ impl ClusterWork<'_> {
 
     async fn control_all(&self, nodes: &[&NodeKey], verb: Verb) -> Result<(), HostError> {
         let controls = nodes.iter().map(|key| async move {
-            let unit = names::unit(&self.desired.name, key);
-            control(self.hosts, key, &self.owner(), &unit, verb, true).await
+            let request = ControlUnitRequest {
+                owner: self.owner(),
+                unit: names::unit(&self.desired.name, key),
+                verb: verb.into(),
+                limits_drain: cluster::tolerates_short_drain(&held(&self.last), key),
+                ..ControlUnitRequest::default()
+            };
+            control_unit(self.hosts, key, request).await
         });
         try_join_all(controls).await.map(|_| ())
     }
