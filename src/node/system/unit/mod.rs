@@ -208,6 +208,10 @@ fn apply_verb_since(
     if !is_needed(verb, no_block, &before) {
         return Ok(Outcome::NotNeeded);
     }
+    // If this fails, the command below reports why.
+    if verb == Verb::Enable && enable(unit).is_ok() {
+        return Ok(Outcome::Updated);
+    }
     let starts = matches!(verb, Verb::Start | Verb::Restart);
     // An operator may have fixed a drop-in. systemd tracks that only for units that it could load.
     if starts && (before.needs_reload || before.load_state != "loaded") {
@@ -340,6 +344,19 @@ pub(crate) fn reload() -> Result<(), Failed> {
     RELOAD
         .run(&[], |_| command::run("systemctl", &["daemon-reload"]))
         .map(drop)
+}
+
+/// Concurrent callers share one command, and its reload of systemd.
+fn enable(unit: &str) -> Result<(), Failed> {
+    static ENABLE: Batch<()> = Batch::new();
+    ENABLE.run(&[unit.to_owned()], |all| {
+        for_all(
+            &["--no-ask-password", "enable", "--quiet"],
+            all,
+            DEFAULT_TIMEOUT,
+        )?;
+        sync_links()
+    })
 }
 
 /// Disables units. A [`reload`] must follow.
