@@ -53,6 +53,8 @@ pub(crate) struct FileBody {
     boundary: String,
     head: Option<Bytes>,
     reader: Reader,
+    /// The buffer for the next read.
+    chunk: BytesMut,
     /// The remaining bytes of the file.
     rest: u64,
     tail: Option<Bytes>,
@@ -94,6 +96,7 @@ impl FileBody {
             boundary,
             head: Some(head.into()),
             reader,
+            chunk: BytesMut::new(),
             rest: size_bytes,
             tail: Some(tail.into()),
             length,
@@ -132,11 +135,11 @@ impl Body for FileBody {
         if this.rest > 0 {
             let expected =
                 usize::try_from(this.rest).map_or(CHUNK_BYTES, |rest| rest.min(CHUNK_BYTES));
-            let mut chunk = BytesMut::zeroed(expected);
+            this.chunk.resize(expected, 0);
             let mut filled = 0;
             // Combine small reads from a pipe, to amortise the cost of each TLS write.
             while filled < expected {
-                let mut buffer = ReadBuf::new(&mut chunk[filled..]);
+                let mut buffer = ReadBuf::new(&mut this.chunk[filled..]);
                 match this.reader.as_mut().poll_read(cx, &mut buffer) {
                     Poll::Pending if filled > 0 => break,
                     poll => match ready!(poll) {
@@ -152,6 +155,7 @@ impl Body for FileBody {
                     },
                 }
             }
+            let mut chunk = std::mem::take(&mut this.chunk);
             chunk.truncate(filled);
             let count = filled as u64;
             this.rest -= count;
