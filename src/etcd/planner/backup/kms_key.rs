@@ -107,13 +107,23 @@ impl BackupKeyConfig {
             }
         }
         let limits = [
-            (Self::ROTATION_DAYS, key.rotation_days, ROTATION_PERIOD_DAYS),
-            (Self::DELETION_DAYS, key.deletion_days, DELETION_WINDOW_DAYS),
+            (
+                Self::ROTATION_DAYS,
+                &self.rotation_days,
+                ROTATION_PERIOD_DAYS,
+            ),
+            (
+                Self::DELETION_DAYS,
+                &self.deletion_days,
+                DELETION_WINDOW_DAYS,
+            ),
         ];
         for (attribute, days, allowed) in limits {
-            if !allowed.contains(&days) {
+            let is_allowed =
+                |days: &Number| days.as_i64().is_some_and(|days| allowed.contains(&days));
+            if !days.known().is_none_or(is_allowed) {
                 let (least, most) = (allowed.start(), allowed.end());
-                let detail = format!("KMS accepts {least} to {most} days.");
+                let detail = format!("KMS accepts {least} to {most} whole days.");
                 problems.error(attribute, "Invalid number of days", detail);
             }
         }
@@ -178,6 +188,12 @@ mod tests {
         );
         assert_eq!(
             summaries_after(|key| key.deletion_days = Number::from(1_i64).into()),
+            "Invalid number of days"
+        );
+        assert_eq!(
+            summaries_after(
+                |key| key.deletion_days = Number::parse("7.5").expect("a number").into()
+            ),
             "Invalid number of days"
         );
         assert_eq!(
