@@ -30,5 +30,6 @@ locals {
 
   # The networks on which the Proxmox nodes use Ceph, BGP and VXLAN. Set them together with firewall_enabled, so that
   # their rules stay for as long as the firewall does. If the datacenter has rules of its own, set [] and add these there.
+  # null stands for admin_networks, while firewall_enabled is true.
   node_networks = null
 }

@@ -28,25 +28,25 @@ variable "enabled" {
 }
 
 variable "node_networks" {
-  description = "Networks on which the Proxmox nodes use Ceph, BGP and VXLAN. If null, admin_networks, and only while enabled is true. Set [] if you manage the datacenter's firewall rules yourself."
+  description = "Networks on which the Proxmox nodes use Ceph, BGP and VXLAN. The module adds datacenter rules that accept this traffic. Leave it empty if you manage those rules yourself."
   type        = list(string)
-  default     = null
+  default     = []
+  nullable    = false
 }
 
 locals {
-  node_networks = var.node_networks == null ? var.admin_networks : var.node_networks
-  bgp           = { name = "BGP", proto = "tcp", dport = "179" }
-  services      = [{ name = "Ceph", proto = "tcp", dport = "3300,6789,6800:7568" }, local.bgp, { name = "VXLAN", proto = "udp", dport = "4789" }]
+  bgp      = { name = "BGP", proto = "tcp", dport = "179" }
+  services = [{ name = "Ceph", proto = "tcp", dport = "3300,6789,6800:7568" }, local.bgp, { name = "VXLAN", proto = "udp", dport = "4789" }]
 
   # Talos nodes peer with their gateway over link-local addresses.
   node_rules = concat(
-    [for pair in setproduct(local.services, local.node_networks) : merge(pair[0], { source = pair[1] })],
+    [for pair in setproduct(local.services, var.node_networks) : merge(pair[0], { source = pair[1] })],
     [merge(local.bgp, { source = "fe80::/10" })],
   )
 }
 
 resource "proxmox_virtual_environment_firewall_rules" "nodes" {
-  count = (var.enabled || var.node_networks != null) && length(local.node_networks) > 0 ? 1 : 0
+  count = length(var.node_networks) > 0 ? 1 : 0
 
   dynamic "rule" {
     for_each = local.node_rules

@@ -35,11 +35,7 @@ impl Earlier {
     ///
     /// The releases share one target directory, which is removed when all of them are built.
     pub fn ensure(home: &Home, name: &str) -> Result<Self, Error> {
-        let (_, commit) = COMMITS
-            .into_iter()
-            .find(|(known, _)| *known == name)
-            .ok_or_else(|| Error::UnknownRelease(name.to_owned()))?;
-        let release = Self::at(home, commit);
+        let release = Self::at(home, commit(name)?);
         // A built release does not wait for the build of another.
         if release.provider.exists() {
             return Ok(release);
@@ -48,7 +44,7 @@ impl Earlier {
         let _lock = home.lock("releases")?;
         let target = home.releases().join("target");
         if !release.provider.exists() {
-            release.check_out(commit)?;
+            Self::check_out(name, &release.sources)?;
             release.build(&target)?;
         }
         let mut all = COMMITS
@@ -68,17 +64,19 @@ impl Earlier {
         }
     }
 
+    /// Replaces the directory `sources` with the files of a release.
+    ///
     /// Cargo identifies a crate by its version and its path in the workspace, and compares modification times. With the
-    /// times of the commit, it would take the crates of another release for these. So every build gets new files.
-    fn check_out(&self, commit: &str) -> Result<(), Error> {
-        remove(&self.sources)?;
-        home::make_directory(&self.sources)?;
-        let archive = self.sources.with_extension("tar");
+    /// times of the commit, it would take the crates of another release for these. So the files get the current time.
+    pub fn check_out(name: &str, sources: &Path) -> Result<(), Error> {
+        remove(sources)?;
+        home::make_directory(sources)?;
+        let archive = sources.with_extension("tar");
         let mut git = command(&["git", "archive", "--output"]);
-        git.arg(&archive).arg(commit);
+        git.arg(&archive).arg(commit(name)?);
         command::output(git.current_dir(repository::root()))?;
         let mut tar = command(&["tar", "--extract", "--touch", "--file"]);
-        command::output(tar.arg(&archive).current_dir(&self.sources))?;
+        command::output(tar.arg(&archive).current_dir(sources))?;
         fs::remove_file(&archive).map_err(failed(&archive))
     }
 
@@ -90,6 +88,12 @@ impl Earlier {
             .and_then(|_| fs::rename(&unfinished, &self.provider))
             .map_err(failed(&self.provider))
     }
+}
+
+fn commit(name: &str) -> Result<&'static str, Error> {
+    let found = COMMITS.into_iter().find(|(known, _)| *known == name);
+    let (_, commit) = found.ok_or_else(|| Error::UnknownRelease(name.to_owned()))?;
+    Ok(commit)
 }
 
 fn remove(directory: &Path) -> Result<(), Error> {

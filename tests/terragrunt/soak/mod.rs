@@ -10,4 +10,5 @@ mod modules;
 mod networks;
 mod overrides;
 mod plans;
+mod releases;
 mod state;

@@ -7,6 +7,8 @@ locals {
   live     = dirname(find_in_parent_folders("root.hcl"))
   proxmox  = read_terragrunt_config("${local.live}/common/proxmox.hcl").locals
   clusters = read_terragrunt_config("${local.live}/common/cluster-index.hcl").locals
+
+  default_networks = local.proxmox.firewall_enabled ? local.proxmox.admin_networks : []
 }
 
 terraform {
@@ -40,6 +42,6 @@ generate "provider" {
 inputs = {
   cluster_ids    = local.clusters.ids
   admin_networks = local.proxmox.admin_networks
-  node_networks  = try(local.proxmox.node_networks, null)
+  node_networks  = try(coalesce(local.proxmox.node_networks, local.default_networks), [])
   enabled        = local.proxmox.firewall_enabled
 }
