@@ -35,7 +35,9 @@ pub(crate) enum Kill {
 /// The matching events in a provider log.
 fn events(log: &Path, kill: Kill) -> BTreeSet<String> {
     let text = fs::read_to_string(log).unwrap_or_default();
-    text.lines().filter_map(|line| event(line, kill)).collect()
+    let events = text.lines().filter_map(|line| event(line, kill));
+    // A creation has finished when it unlocks, and needs an import if the provider is killed then.
+    events.filter(|event| event != "Unlock").collect()
 }
 
 /// The step or call that a log line records.

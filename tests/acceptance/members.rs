@@ -77,6 +77,13 @@ mod soak {
         for name in ["main.tf", "test.auto.tfvars.json", "terraform.tfstate"] {
             fs::copy(site.directory().join(name), copy.join(name))?;
         }
+        // Without a generation, the copy is not refused if the change ends first.
+        let path = copy.join("terraform.tfstate");
+        let mut state: serde_json::Value = serde_json::from_slice(&fs::read(&path)?)?;
+        for resource in state["resources"].as_array_mut().ok_or("resources")? {
+            resource["instances"][0]["attributes"]["generation"] = serde_json::Value::Null;
+        }
+        fs::write(path, state.to_string())?;
         site.run(&["-chdir=copy", "init", "-no-color"])?.expect_ok();
         site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
         let mut change = started(&site)?;

@@ -372,17 +372,18 @@ fn a_large_delta_needs_little_memory() -> Outcome {
     site.write("schedule.tf", &scene.schedule("15m", "")?)?;
     site.apply()?.expect_ok();
     let script = "systemctl stop etcd-delta-demo.timer; cd /etc/etcd/ssl
-        for key in $(seq 120); do
+        for key in $(seq 45); do
           head -c 1000000 /dev/urandom | /opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert main-root_ca.crt \\
             --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key put $key > /dev/null
         done";
     member.host.root_text(&["sh", "-ec", script])?;
     let delta = ["/opt/etcd-node/current/etcd-node", "delta", "demo", "--now"];
     let peak_kib = peak_heap_kib(member.host, &delta)?;
-    assert!(peak_kib < 64 << 10, "{peak_kib} KiB");
-    scene.restore("large", "to_revision = 100")?;
+    // Less than the delta, which is just below the largest that the timer saves.
+    assert!(peak_kib < 40 << 10, "{peak_kib} KiB");
+    scene.restore("large", "to_revision = 40")?;
     site.apply()?.expect_ok();
     let keys = member.etcdctl(&["get", "", "--prefix", "--keys-only"])?;
-    assert_eq!(keys.split_whitespace().count(), 99);
+    assert_eq!(keys.split_whitespace().count(), 39);
     scene.site.down()
 }

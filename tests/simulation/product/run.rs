@@ -170,9 +170,9 @@ impl Run {
             usize::from(fatal.is_some() || record.events.len() < round.events.len());
         played.rounds.push(record);
         let members = self.world().describe_members();
-        let objects = Vec::from_iter(self.world().bucket.whole.keys().cloned()).join("\n");
+        let objects: Vec<String> = self.world().bucket.whole.keys().cloned().collect();
         let log = mem::take(&mut self.world().log).join("\n");
-        let log = format!("{log}\n{members}\n\nBucket:\n{objects}");
+        let log = format!("{log}\n{members}\n\nBucket:\n{}", objects.join("\n"));
         let is_undone = fatal.is_some();
         let findings = self.findings.drain(..).chain(fatal);
         report.failures.extend(findings.map(|finding| Failure {

@@ -63,7 +63,7 @@ fn mocks_are_those_of_the_shared_artifacts() -> Outcome {
         assert_eq!(&found["mock_outputs"], outputs, "{unit}");
         assert_eq!(
             found["mock_outputs_allowed_terraform_commands"],
-            json!(["init", "validate", "plan", "destroy"])
+            json!(["init", "validate", "plan", "show", "destroy"])
         );
     }
     Ok(())

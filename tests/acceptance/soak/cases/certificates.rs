@@ -86,5 +86,5 @@ fn clients_get_another_root_while_one_of_them_is_dead(scene: &Scene) -> Outcome 
     scene
         .site
         .write("client.tf", &CLIENT.replace("NODES", &scene.nodes(1)))?;
-    scene.refuses("", &["set forget_unreachable = true and apply"])
+    scene.refuses("", &["Cannot remove the", "set forget_unreachable = true"])
 }

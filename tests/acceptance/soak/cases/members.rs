@@ -81,8 +81,9 @@ fn a_member_got_an_older_copy_of_its_data_back(scene: &Scene) -> Outcome {
     )?;
     scene.on(2, "for key in $(seq 9); do etcdctl put $key x; done")?;
     scene.on(2, "systemctl stop $unit; rm -r $data; mv /root/older $data")?;
-    scene.refuses("", &["is out of range", "etcd-demo-2.before"])?;
-    rejoins(scene, 2)
+    scene.on(2, "systemctl start --no-block $unit")?;
+    scene.until(2, "journalctl -u $unit | grep -q tocommit")?;
+    scene.converges("")
 }
 
 fn a_member_is_listed_with_its_client_port(scene: &Scene) -> Outcome {

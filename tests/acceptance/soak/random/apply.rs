@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tests::{Outcome, Site, cluster::until, plugin::kill_provider, random::Random};
+use tests::{Outcome, Run, Site, cluster::until, plugin::kill_provider, random::Random};
 
 use super::{
     faults::{Fault, Targets},
@@ -134,6 +134,13 @@ fn kill_after(mut cli: Child, time: Duration) -> Result<bool, Box<dyn Error>> {
     Ok(is_killed)
 }
 
+/// The address and the ID of a cluster whose creation finished just before the provider was killed.
+fn suggested_import(output: &str) -> Option<(&str, &str)> {
+    let (error, hint) = output.split_once("`tofu import ADDRESS ")?;
+    let address = &error[error.rfind("with etcd_cluster.")? + "with ".len()..];
+    Some((address.split(',').next()?, hint.split('`').next()?))
+}
+
 /// A working directory whose user applies one configuration after another.
 pub(super) trait Workspace {
     type Config;
@@ -179,6 +186,10 @@ pub(super) trait Workspace {
                 .collect();
             self.log()
                 .report(&format!("  try {tries}: {}", why.join(" ")));
+            if let Some((address, id)) = suggested_import(&output) {
+                let import = self.site().command(&["import", "-no-color", address, id]);
+                printed.push(format!("import: {}", Run::from(import?.output()?)));
+            }
             if let Some(detour) = detour.filter(|_| is_refused) {
                 self.log().report("  refused: one change after the other");
                 return Ok(tries + self.converge(detour, None)? + self.converge(config, None)?);

@@ -136,8 +136,10 @@ fn power_cuts_during_create_renewal_backup_and_restore_lose_nothing() -> Outcome
 
     let after_backup = client.write()?;
     scene.configure(&restore("backup.db.age"), &schedule())?;
-    // The old data has been moved aside, and the new data does not exist yet.
+    // The new data is being built while the member serves.
     cut_during_apply(&mut scene, &["calling", "RestoreData"])?;
+    // The member is stopped, and its old data is being moved aside.
+    cut_during_apply(&mut scene, &["calling", "SetDataAside"])?;
     scene.converge()?;
     let restored = client.keys()?;
     assert!(restored.is_superset(&before_backup), "{restored:?}");
