@@ -389,7 +389,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     site.write("main.tf", &cluster)?;
     let removed = site.apply()?;
     removed.expect_ok();
-    removed.expect_output("Backups of cluster demo are kept");
+    removed.expect_output("Backups of etcd cluster demo are kept");
     assert_eq!(backups(&bucket, ".json").len(), kept);
     let left = "ls -d /etc/systemd/system/etcd-[br]* /etc/etcd-node/backup* /etc/etcd-node/secrets /var/log/etcd-backups \
                 2>/dev/null || true";

@@ -66,7 +66,7 @@ impl Cluster {
     }
 
     /// Its name in messages and in the units' descriptions.
-    pub(super) fn label(&self) -> String {
+    pub fn label(&self) -> String {
         match &self.ca_directory {
             Some(_) => format!("CA {}", self.name.as_str().trim_start_matches("ca-")),
             None => format!("etcd cluster {}", self.name),

@@ -66,15 +66,17 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
         let record = observed.host(key).and_then(|host| record(desired, host));
         record.is_none_or(|record| record.failures > 0)
     };
-    if newest(desired, observed).is_none()
-        && desired.nodes.keys().any(|key| observed.host(key).is_none())
-    {
-        format!(
-            "the latest backup in {} is unknown, because hosts are unreachable",
-            desired.location()
-        )
-    } else if newest(desired, observed).is_none() {
-        format!("there is no backup in {}", desired.location())
+    if newest(desired, observed).is_none() {
+        let location = desired.location();
+        let mut hosts = desired.nodes.keys().map(|key| observed.host(key));
+        // Only the host that took a backup has a record of it.
+        if hosts.clone().any(|host| host.is_none()) {
+            format!("the latest backup in {location} is unknown, because hosts are unreachable")
+        } else if hosts.any(|host| host.is_some_and(|host| host.owner.is_none())) {
+            format!("the latest backup in {location} is unknown, because hosts lack the schedule")
+        } else {
+            format!("there is no backup in {location}")
+        }
     } else if desired.nodes.keys().all(|key| fails(&key)) {
         "the last backup failed on every host".to_owned()
     } else {
@@ -115,6 +117,17 @@ mod tests {
     #[test]
     fn nothing_is_left_to_do_after_an_apply() {
         check(|_| {}, |_| {}, &expect!["ready"]);
+    }
+
+    #[test]
+    fn the_latest_backup_is_unknown_if_a_rebuilt_host_may_have_taken_it() {
+        let mut hosts = applied(&desired());
+        for host in hosts.values_mut() {
+            host.files.remove(&record_file(&desired().name));
+        }
+        assert!(status(&desired(), &observe(hosts.clone())).starts_with("there is no backup"));
+        hosts.insert(key("1"), HostFacts::default());
+        assert!(status(&desired(), &observe(hosts)).contains("is unknown"));
     }
 
     #[test]

@@ -65,7 +65,8 @@ pub(super) fn refuse(
             "The CA cannot move in one apply",
             "This change would remove every host that has the CA's keys. First add the new host \
              to nodes and apply, which copies the keys. Then set active_node to it and remove the \
-             old nodes. If those hosts are lost, add a restore block instead. Nothing was changed.",
+             old nodes. If those hosts are lost, add a restore block instead. A host that only has a new address \
+             is recognized once it can be observed there. Nothing was changed.",
         );
     }
 }

@@ -27,11 +27,12 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
                         Finding::Repairable(_, step) if !steps.contains(&step) => steps.push(step),
                         Finding::Repairable(..) => {}
                         Finding::Lost(sentence) => blocked.push(format!(
-                            "{label}: {sentence}. Restore {} and /etc/etcd-node from a backup, then \
+                            "{label}: {sentence}. Add a restore block, or restore {} and /etc/etcd-node from a backup, then \
                              apply. The provider does not recreate the CA, because no member \
                              would trust its new root. Without a backup, create a CA with a \
                              different name and set it as the issuer of the clusters, which \
-                             switch to it without downtime",
+                             switch to it without downtime. If their members are lost too, see \
+                             \"All hosts are lost\" in the guide \"Disaster recovery\"",
                             names::directory(desired.instance.as_ref())
                         )),
                     }

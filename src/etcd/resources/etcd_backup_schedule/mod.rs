@@ -116,15 +116,12 @@ impl Kind for EtcdBackupSchedule {
     }
 
     async fn after_removal(target: &Target<Desired>) -> Problems {
-        let (cluster, location) = (&target.desired.cluster.name, target.desired.location());
+        let (cluster, location) = (target.desired.cluster.label(), target.desired.location());
         let mut diagnostics = Problems::new();
         diagnostics.warning(
             Path::NONE,
-            format!("Backups of cluster {cluster} are kept"),
-            format!(
-                "They remain in {location}, and no new backups will be taken. Delete them when \
-                 you no longer need them."
-            ),
+            format!("Backups of {cluster} are kept"),
+            format!("They remain in {location}. The timers that took and expired them are gone."),
         );
         diagnostics
     }

@@ -257,9 +257,15 @@ fn apply_verb_since(
         // For a failed service, systemctl's own output only points to the journal.
         let is_reason = |line: &&String| !line.starts_with("Job for ") && !line.starts_with("See ");
         let mut output: Vec<String> = failed.0.output.iter().filter(is_reason).cloned().collect();
-        output.push(log_excerpt::relevant_lines(&journal(unit, since_ms)));
+        let log = journal(unit, since_ms);
+        output.push(log_excerpt::relevant_lines(&log));
+        let hint = if log_excerpt::shows_stale_data(&log) {
+            "The member's data is older than the cluster expects. Apply again to replace the member.".to_owned()
+        } else {
+            format!("Check `journalctl -u {unit}` on the host.")
+        };
         Failed::new(kind, unit, message)
-            .hint(format!("Check `journalctl -u {unit}` on the host."))
+            .hint(hint)
             .output(&output.join("\n"))
     })?;
     if matches!(verb, Verb::Enable | Verb::Disable) {

@@ -120,7 +120,7 @@ fn install(state: &ClusterState<'_>, key: &NodeKey, plan: &mut Draft<'_>) {
 fn issue_certificates(key: &NodeKey, roles: &[Role], plan: &mut Draft<'_>) {
     for &role in roles {
         if plan.findings().has(key, Remedy::Issue(role)) {
-            plan.push(Step::IssueCertificate {
+            plan.push_once(Step::IssueCertificate {
                 node: key.clone(),
                 role,
             });

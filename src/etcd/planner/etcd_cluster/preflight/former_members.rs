@@ -49,7 +49,7 @@ pub(super) fn warn(before: &Desired, state: &ClusterState<'_>, problems: &mut Pr
         Access::User | Access::Rejected => ("a client", ""),
     };
     problems.warning(NODES, format!("Cluster {}: the certificates of a removed member stay valid", desired.name), format!("{} The apply deletes the keys and renewal timers on a reachable host. Any other copy has access as {rights}, \
-             cannot be revoked, and can be renewed until the CA is rotated.", removed.join(" "))).hint(format!("Erase the disks of an unreachable host. If \
+             cannot be revoked, and can be renewed until the CA is rotated.", removed.join(" "))).hint(format!("Erase the disks of an unreachable host, unless only its address has changed. If \
              the keys may be in other hands, rotate the CA{also}."));
 }
 

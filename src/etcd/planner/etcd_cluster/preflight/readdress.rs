@@ -80,8 +80,10 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
     let urls = staying(before, desired)
         .map(|(_, was, now)| (before.client_url(was), desired.client_url(now)));
     let (old, new): (Vec<String>, Vec<String>) = urls.unzip();
-    if old != new {
-        let (old, new) = (old.join(","), new.join(","));
+    let added: Vec<&String> = new.iter().filter(|url| !old.contains(url)).collect();
+    if !added.is_empty() {
+        let all: Vec<&str> = old.iter().chain(added).map(String::as_str).collect();
+        let all = all.join(",");
         problems
             .warning(
                 Config::CLIENT_PORT,
@@ -94,7 +96,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
             .hint(format!(
                 "Before you \
                  apply, give both the old and the new endpoints to all clients outside this \
-                 configuration, such as Kubernetes API servers:\n  {old},{new}"
+                 configuration, such as Kubernetes API servers:\n  {all}"
             ));
     }
 }

@@ -149,7 +149,7 @@ pub(crate) fn check_member_list_known(state: &ClusterState<'_>) -> Result<(), Un
     }
     let why = healthy(state).next();
     Err(Unsafe::Unanswered {
-        why: why.map(|etcd| etcd.error.clone()).unwrap_or_default(),
+        why: why.map_or_else(|| "none is healthy".to_owned(), |etcd| etcd.error.clone()),
     })
 }
 

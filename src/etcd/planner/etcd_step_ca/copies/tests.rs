@@ -225,7 +225,7 @@ fn a_ca_without_any_copy_is_lost() {
             install step-ca and step on node 2
             write the systemd unit on node 2
             make node 2 a standby
-            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],
+            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Add a restore block, or restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime. If their members are lost too, see "All hosts are lost" in the guide "Disaster recovery""#]],
     );
 }
 

@@ -310,13 +310,13 @@ fn never_regenerates_lost_keys() {
         lose_keys,
         &expect![[r#"
             drift: node 1 (10.0.1.10): the CA in /etc/step-ca is missing
-            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],
+            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Add a restore block, or restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime. If their members are lost too, see "All hosts are lost" in the guide "Disaster recovery""#]],
     );
     check(
         |host| host.ca = None,
         &expect![[r#"
             drift: node 1 (10.0.1.10): the CA in /etc/step-ca is missing
-            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],
+            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Add a restore block, or restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime. If their members are lost too, see "All hosts are lost" in the guide "Disaster recovery""#]],
     );
     // The host was reinstalled, so no ledger records that it had a CA.
     let reinstalled = |host: &mut HostFacts| *host = bare();
@@ -324,7 +324,7 @@ fn never_regenerates_lost_keys() {
         reinstalled,
         &expect![[r#"
             drift: node 1 (10.0.1.10): the CA in /etc/step-ca is missing
-            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],
+            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Add a restore block, or restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime. If their members are lost too, see "All hosts are lost" in the guide "Disaster recovery""#]],
     );
     // Another creation's journal does not make it a new CA.
     let external_ca = |host: &mut HostFacts| {
@@ -335,7 +335,7 @@ fn never_regenerates_lost_keys() {
         external_ca,
         &expect![[r#"
             drift: node 1 (10.0.1.10): the CA in /etc/step-ca is missing
-            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],
+            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Add a restore block, or restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime. If their members are lost too, see "All hosts are lost" in the guide "Disaster recovery""#]],
     );
     let torn = |host: &mut HostFacts| {
         let ca = host.ca.as_mut().expect("a CA");
@@ -345,7 +345,7 @@ fn never_regenerates_lost_keys() {
         torn,
         &expect![[r#"
             drift: node 1 (10.0.1.10): /etc/step-ca/secrets/intermediate_ca_key is missing
-            blocked: node 1 (10.0.1.10): /etc/step-ca/secrets/intermediate_ca_key is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],
+            blocked: node 1 (10.0.1.10): /etc/step-ca/secrets/intermediate_ca_key is missing. Add a restore block, or restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime. If their members are lost too, see "All hosts are lost" in the guide "Disaster recovery""#]],
     );
     let unfinished = |host: &mut HostFacts| {
         torn(host);
