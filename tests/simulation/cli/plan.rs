@@ -41,11 +41,13 @@ impl Plan {
             .get(address)
             .map(|planned| planned.get("change_plan"));
         let steps = steps.filter(|_| steps != before).and_then(Value::as_list);
-        steps
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_str)
-            .collect()
+        let steps = steps.into_iter().flatten().filter_map(Value::as_str);
+        // While `change_plan` is unknown, a warning has the steps as a numbered list.
+        let warnings = self.warnings.get(address).into_iter();
+        let listed = warnings
+            .filter_map(|text| text.split_once("steps of this change: "))
+            .flat_map(|(_, list)| list.lines().take_while(|line| line.starts_with(' ')));
+        steps.chain(listed).collect()
     }
 
     /// Everything that a user reads about a resource.

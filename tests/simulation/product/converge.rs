@@ -47,6 +47,17 @@ impl World {
         })
     }
 
+    /// How many voters must still serve after an apply that fails.
+    fn voters_to_keep(&self) -> usize {
+        let (voting, nodes) = (self.voting(), &self.desired.nodes);
+        if self.voters() > nodes.len() {
+            // A scale-down may remove a healthy member while another one is down.
+            voting.iter().filter(|key| nodes.contains_key(*key)).count()
+        } else {
+            voting.len()
+        }
+    }
+
     /// Whether a firewall blocks a configured port. The same apply could open it, so a plan need not refuse.
     fn blocks_configured_port(&self) -> bool {
         let desired = &self.desired;
@@ -122,7 +133,7 @@ impl Run {
                 is_saved || world.has_outage() || world.blocks_configured_port(),
             )
         };
-        let voters = self.world().voting().len();
+        let voters = self.world().voters_to_keep();
         let mut state = mem::take(&mut self.user.state);
         let outcome = self.execute(&plan, &mut state, kill_after).await;
         let id = |state: &State, address: &str| {
@@ -141,17 +152,18 @@ impl Run {
         if self.world().has_blocked_member() {
             return Err(Check::Safety.finding("the apply has moved a member to a blocked port"));
         }
-        let nodes = self.world().desired.nodes.len();
         if let Outcome::Failed(text) = &outcome
             && keeps_quorum
-            && self.world().voting().len() < voters.min(nodes)
+            && self.world().voting().len() < voters
         {
             return Err(
                 Check::Safety.finding(format!("the apply has left a healthy member down: {text}"))
             );
         }
+        // No refresh sees a host at its new address. Both plans observe it, so Core rejects a saved one after a change there.
+        let may_differ = is_saved && self.user.has_readdressed;
         if let Outcome::Failed(text) = &outcome
-            && (!may_fail || text.contains(INCONSISTENT))
+            && (!may_fail || (text.contains(INCONSISTENT) && !may_differ))
         {
             self.findings.push(
                 Check::Promise.finding(format!("the plan succeeded, and the apply failed: {text}")),
@@ -190,9 +202,12 @@ impl Run {
     }
 
     pub(super) async fn converge(&mut self) -> Result<(), Finding> {
-        // Without quorum a plan cannot see an alarm, and so cannot announce the compaction that clears it.
+        // Without quorum a plan cannot see an alarm, and so cannot announce the compaction that clears it. A recovery from
+        // quorum loss that is resumed keeps its steps.
         let has_alarm = self.world().database.has_space_alarm;
-        if has_alarm && !self.world().has_quorum() {
+        let restore = self.world().desired.restore.clone();
+        let is_forced = restore.is_some_and(|restore| restore.from.starts_with("member:"));
+        if has_alarm && (is_forced || !self.world().has_quorum()) {
             self.complete().await?;
         }
         if self.complete().await? == Outcome::Applied {

@@ -48,6 +48,8 @@ pub(super) struct User {
     /// Whether the round has only edited the configuration, and no plan has accepted that yet.
     pub(super) can_revert: bool,
     pub(super) has_reverted: bool,
+    /// Whether machines have new addresses in this round.
+    pub(super) has_readdressed: bool,
     /// The users that had access, and the revoked serial numbers, when a member last served.
     pub(super) admitted: BTreeSet<&'static str>,
     pub(super) revoked: BTreeSet<u64>,
@@ -191,6 +193,7 @@ impl Run {
     async fn round(&mut self, round: &Round, record: &mut Round) -> Result<(), Finding> {
         self.world().random = Random::new(round.seed);
         (self.user.can_revert, self.user.has_reverted) = (false, false);
+        self.user.has_readdressed = false;
         self.pass_time().await?;
         for (event, choices) in &round.events {
             let random = self.world().random.clone();
