@@ -51,7 +51,7 @@ mod soak {
         plan.expect_output("the CA in /etc/step-ca is missing");
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
-        apply.expect_output("Restore /etc/step-ca and /etc/etcd-node from a backup");
+        apply.expect_output("restore /etc/step-ca and /etc/etcd-node from a backup");
         run("test ! -e /etc/step-ca")?;
 
         // With both directories restored, one apply repairs everything.

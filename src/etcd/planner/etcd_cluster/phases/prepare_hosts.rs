@@ -79,7 +79,10 @@ pub(crate) fn for_restore(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     for key in findings.nodes() {
         install(state, key, plan);
         issue_certificates(key, &Role::ALL, plan);
-        if findings.has(key, Remedy::Write) {
+        // The restore writes them after it has moved the data aside. If it fails before, that data needs its old version.
+        let keeps_version =
+            state.desired.gets_backup() && state.has_data(key) && state.runs_other_version(key);
+        if findings.has(key, Remedy::Write) && !keeps_version {
             plan.push(Step::WriteFiles {
                 node: key.clone(),
                 requires_restart: false,

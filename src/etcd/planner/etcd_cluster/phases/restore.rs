@@ -182,13 +182,14 @@ mod tests {
         backup::{self, REVISION_BUMP as BUMP},
         etcd_cluster::{
             change::{Desired, nodes::former_members},
-            fixture::{desired, etcd_mut, host_mut, key, lose, observed, unlist},
+            fixture::{desired, etcd_mut, host_mut, key, lose, observed, stop, unlist},
             phases::plan::plan,
             plan::Plan,
             preflight::backup::{check_backup, check_on_version_path, scope},
             render::restoration::{backup_in_progress, revision_bump},
             spec::restore::{Restore, Restored},
             state::{cluster::ClusterState, manifest::Manifest},
+            step::Step,
         },
         lifecycle::{
             check::Stage,
@@ -204,6 +205,20 @@ mod tests {
             ..Restore::default()
         };
         desired(3).with(|next| next.restore = Some(restore))
+    }
+
+    #[test]
+    fn a_stopped_member_keeps_its_version_until_its_data_is_replaced() {
+        let upgraded = configuration(Some("a")).with(|next| next.version = Version::new(3, 7, 3));
+        let mut facts = observed(&desired(3).with(|next| next.version = Version::new(3, 6, 16)));
+        stop(&mut facts, "2");
+        let steps = plan(&upgraded, &facts).steps;
+        let has = |is_it: fn(&Step) -> bool| steps.iter().any(is_it);
+        assert!(has(|step| matches!(step, Step::RestoreMembers { .. })));
+        assert!(
+            !has(|step| matches!(step, Step::WriteFiles { .. })),
+            "{steps:?}"
+        );
     }
 
     fn mark(observed: &mut Observed, node: &str, trigger: &str, is_done: bool) {
