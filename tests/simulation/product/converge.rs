@@ -161,7 +161,7 @@ impl Run {
             );
         }
         // No refresh sees a host at its new address. Both plans observe it, so Core rejects a saved one after a change there.
-        let may_differ = is_saved && self.user.has_readdressed;
+        let may_differ = is_saved && self.user.has_fault_after_readdress;
         if let Outcome::Failed(text) = &outcome
             && (!may_fail || (text.contains(INCONSISTENT) && !may_differ))
         {

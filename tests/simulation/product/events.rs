@@ -235,7 +235,7 @@ fn change(event: Event, world: &mut World, user: &mut User) -> Option<()> {
     Some(())
 }
 
-fn readdress(world: &mut World, user: &mut User) -> Option<()> {
+fn readdress(world: &mut World, user: &User) -> Option<()> {
     let (keys, members) = (hosts(world, user), members(world));
     let moved = match world.choose(&["one", "one", "most", "all", "copy", "swap", "survivors"]) {
         "one" => vec![world.choose(&keys)],
@@ -262,7 +262,6 @@ fn readdress(world: &mut World, user: &mut User) -> Option<()> {
         let address = world.next_address();
         world.readdress(key, address);
     }
-    user.has_readdressed = true;
     Some(())
 }
 

@@ -48,8 +48,8 @@ pub(super) struct User {
     /// Whether the round has only edited the configuration, and no plan has accepted that yet.
     pub(super) can_revert: bool,
     pub(super) has_reverted: bool,
-    /// Whether machines have new addresses in this round.
-    pub(super) has_readdressed: bool,
+    /// Whether a host has failed after the plan of a change of addresses was saved.
+    pub(super) has_fault_after_readdress: bool,
     /// The users that had access, and the revoked serial numbers, when a member last served.
     pub(super) admitted: BTreeSet<&'static str>,
     pub(super) revoked: BTreeSet<u64>,
@@ -193,7 +193,6 @@ impl Run {
     async fn round(&mut self, round: &Round, record: &mut Round) -> Result<(), Finding> {
         self.world().random = Random::new(round.seed);
         (self.user.can_revert, self.user.has_reverted) = (false, false);
-        self.user.has_readdressed = false;
         self.pass_time().await?;
         for (event, choices) in &round.events {
             let random = self.world().random.clone();
@@ -211,6 +210,9 @@ impl Run {
             }
             result?;
         }
+        let choices = |wanted| record.events.iter().find(|(event, _)| *event == wanted);
+        self.user.has_fault_after_readdress = choices(Event::Readdress).is_some()
+            && choices(Event::SavePlan).is_some_and(|(_, choices)| choices[0] == "fault");
         Box::pin(self.converge()).await?;
         let (configuration, cluster) = (self.configuration(), self.world().desired.clone());
         let (blueprint, state) = (self.user.blueprint.clone(), self.user.state.clone());

@@ -97,8 +97,8 @@ impl World {
         (reply.status == 200).then(|| decrypt(&reply.body))
     }
 
-    /// The first and the last point that each complete snapshot leads to. This reads the contents of the objects, whereas the
-    /// provider decides by their names.
+    /// The first and the last point that each complete snapshot leads to. This reads the contents of snapshots and deltas,
+    /// whereas the provider decides by their names.
     pub(crate) fn recoverable(&self) -> Vec<(Point, Point)> {
         let objects = &self.bucket.whole;
         let ending = |end| {
