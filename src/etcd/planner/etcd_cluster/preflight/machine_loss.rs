@@ -3,7 +3,11 @@
 use formats::quorum::Quorum;
 use model::Problems;
 
-use crate::{config::node::NODES, etcd_cluster::state::cluster::ClusterState, name::NodeKey};
+use crate::{
+    config::node::NODES,
+    etcd_cluster::state::{cluster::ClusterState, membership::Standing},
+    name::NodeKey,
+};
 
 impl ClusterState<'_> {
     /// The number of hosts that it can lose, if it would not survive the additional loss of these hosts.
@@ -15,7 +19,10 @@ impl ClusterState<'_> {
                 .any(|lost_nodes| lost_nodes == key.as_str())
         });
         // Without quorum no member is healthy, and any copy of the data may be the last one.
-        let matters = |key: &&NodeKey| self.is_healthy(key) || self.has_data(key);
+        // The data of a member that has been removed, as by an interrupted scale-down, is of no use.
+        let matters = |key: &&NodeKey| {
+            self.is_healthy(key) || (self.has_data(key) && self.standing(key) != Standing::Absent)
+        };
         let left = left.iter().filter(|key| self.is_healthy(key)).count();
         (lost.iter().any(matters) && !quorum.is_met_by(left)).then_some(quorum.fault_tolerance())
     }
