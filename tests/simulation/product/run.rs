@@ -210,7 +210,7 @@ impl Run {
             }
             result?;
         }
-        let choices = |wanted| record.events.iter().find(|(event, _)| *event == wanted);
+        let choices = |kind| record.events.iter().find(|(event, _)| *event == kind);
         self.user.has_fault_after_readdress = choices(Event::Readdress).is_some()
             && choices(Event::SavePlan).is_some_and(|(_, choices)| choices[0] == "fault");
         Box::pin(self.converge()).await?;
