@@ -147,7 +147,7 @@ pub(crate) fn check_member_list_known(state: &ClusterState<'_>) -> Result<(), Un
     if healthy(state).any(is_complete) {
         return Ok(());
     }
-    let why = healthy(state).next();
+    let why = healthy(state).find(|etcd| !etcd.error.is_empty());
     Err(Unsafe::Unanswered {
         why: why.map_or_else(|| "none is healthy".to_owned(), |etcd| etcd.error.clone()),
     })
