@@ -208,10 +208,6 @@ fn apply_verb_since(
     if !is_needed(verb, no_block, &before) {
         return Ok(Outcome::NotNeeded);
     }
-    // If this fails, the command below reports why.
-    if verb == Verb::Enable && enable(unit).is_ok() {
-        return Ok(Outcome::Updated);
-    }
     let starts = matches!(verb, Verb::Start | Verb::Restart);
     // An operator may have fixed a drop-in. systemd tracks that only for units that it could load.
     if starts && (before.needs_reload || before.load_state != "loaded") {
@@ -227,13 +223,13 @@ fn apply_verb_since(
         Verb::Start => &["start"],
         Verb::Stop => &["stop"],
         Verb::Restart => &["restart"],
-        Verb::Enable => &["enable", "--quiet"],
+        Verb::Enable => return enable(unit).map(|()| Outcome::Updated),
         Verb::Disable => &["disable", "--quiet"],
         Verb::Reload => &["reload"],
     };
     let mut arguments = vec!["--no-ask-password"];
     arguments.extend(words);
-    if no_block && !matches!(verb, Verb::Enable | Verb::Disable) {
+    if no_block && verb != Verb::Disable {
         arguments.push("--no-block");
     }
     arguments.extend(["--", unit]);
@@ -268,7 +264,7 @@ fn apply_verb_since(
             .hint(hint)
             .output(&output.join("\n"))
     })?;
-    if matches!(verb, Verb::Enable | Verb::Disable) {
+    if verb == Verb::Disable {
         sync_links()?;
     }
     if starts && !no_block && has_extension(unit, "timer") {
