@@ -126,19 +126,19 @@ mod soak {
             site.expect_no_change()?;
             // The setting that lets a member start without data is removed before it becomes a voter.
             for key in removed {
-                let of = |call: &str| {
-                    let is_it =
-                        |(node, name): &(String, String)| *node == key.to_string() && name == call;
-                    created.iter().rposition(is_it)
+                let is = |call: &'static str| {
+                    move |(node, name): &(String, String)| *node == key.to_string() && name == call
                 };
-                let promoted = created
+                let started = created.iter().rposition(is("ControlUnit"));
+                let running = &created[started.ok_or("the member is started")?..];
+                let written = running.iter().position(is("Ensure"));
+                let promoted = running
                     .iter()
-                    .rposition(|(_, name)| name == "PromoteLearner");
+                    .position(|(_, name)| name == "PromoteLearner");
                 assert!(
-                    of("ControlUnit").is_some() && of("ControlUnit") < of("Ensure"),
+                    written.is_some() && written < promoted,
                     "{key}: {created:?}"
                 );
-                assert!(of("Ensure") < promoted, "{key}: {created:?}");
             }
             for key in removed {
                 let member = site.member(*key);

@@ -46,6 +46,9 @@ iptables -A INPUT -p tcp --dport 22 -j ACCEPT
 iptables -P INPUT DROP
 ";
 
+const RUN_RENEWALS: &str =
+    "systemctl start step-renew-demo-peer step-renew-demo-server step-renew-demo-client";
+
 fn with_sudo(release: Release, packages: &[&str]) -> HostSpec {
     let access = Access::SudoWithPassword("ops".to_owned());
     HostSpec::new(release)
@@ -153,6 +156,10 @@ resource "etcd_backup_schedule" "demo" {{
     let plan = site.plan()?;
     plan.expect_output("cannot reach the CA main");
     follow_hint(&plan, rhel, "firewalld")?;
+    // A timer may have fired while the port was closed. Its next run clears the warning.
+    for host in site.hosts() {
+        shell(host, RUN_RENEWALS)?;
+    }
     expect_quiet_plan(&site)?;
 
     // The commands of firewalld and ufw are permanent.

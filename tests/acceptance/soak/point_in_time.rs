@@ -379,8 +379,8 @@ fn a_large_delta_needs_little_memory() -> Outcome {
     member.host.root_text(&["sh", "-ec", script])?;
     let delta = ["/opt/etcd-node/current/etcd-node", "delta", "demo", "--now"];
     let peak_kib = peak_heap_kib(member.host, &delta)?;
-    // Less than the delta, which is just below the largest that the timer saves.
-    assert!(peak_kib < 40 << 10, "{peak_kib} KiB");
+    // The delta is nearly the largest that the timer saves. It would not fit beside the 20 MiB of the upload's parts.
+    assert!(peak_kib < 64 << 10, "{peak_kib} KiB");
     scene.restore("large", "to_revision = 40")?;
     site.apply()?.expect_ok();
     let keys = member.etcdctl(&["get", "", "--prefix", "--keys-only"])?;
