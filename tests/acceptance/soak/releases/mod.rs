@@ -1,6 +1,8 @@
 //! Both compatibility promises, against a real build of each earlier release: its configurations and module calls, and the
 //! states, hosts and backups that it wrote, work unchanged with this build.
 
+mod options;
+
 use std::{error::Error, fs, path::Path, process::Command};
 
 use lab::{
