@@ -1,4 +1,4 @@
-//! The options that 0.3.0 added, all on one cluster.
+//! The RBAC, gateway, revocations and deltas of 0.3.0, on one cluster.
 
 use std::{error::Error, fs};
 
@@ -6,7 +6,7 @@ use lab::{Home, HostSpec, Release, release::Earlier};
 use tests::{Outcome, Site};
 
 use super::{Scene, running, with_backups};
-use crate::backups::{found, guide};
+use crate::backups::{TAKE, found, guide};
 
 /// Overrides the quickstart. `MORE` stands for further lines of the cluster.
 const OVERRIDE: &str = r#"
@@ -128,12 +128,13 @@ fn access_and_deltas_of_0_3_0_survive_the_upgrade_and_a_restore() -> Outcome {
 fn save_in_delta(site: &Site, color: &str) -> Outcome {
     let member = site.member(1);
     member.etcdctl(&["put", &format!("/app/{color}"), "1"])?;
-    let helper = "/opt/etcd-node/current/etcd-node";
-    member.host.root_text(&[helper, "delta", "demo", "--now"])?;
+    member
+        .host
+        .root_text(&[TAKE[0], "delta", "demo", "--now"])?;
     Ok(())
 }
 
-/// The copied certificates that can read the keys of their role. None may read another key.
+/// The copied certificates that can read the keys of their role. Also checks that `app` cannot read another key.
 fn admitted(scene: &Scene<'_>) -> Result<Vec<&'static str>, Box<dyn Error>> {
     let reads = |name: &str, key: &str| {
         let script = format!(
