@@ -23,8 +23,10 @@ use crate::{
         spec::config::Config,
         state::{
             cluster::ClusterState,
-            manifest::{Manifest, Noted},
-            membership::{Standing, standing},
+            inputs::{
+                manifest::{Manifest, Noted},
+                membership::{Standing, standing},
+            },
         },
     },
     fixture::{nodes, written},

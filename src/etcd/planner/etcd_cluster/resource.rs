@@ -10,10 +10,11 @@ use crate::{
     etcd_cluster::{
         change::{Change, Desired, nodes::forces_new_cluster},
         findings::drift::drift,
-        phases::{bootstrap::announce_creation, table::SPLIT},
+        phases::{members::bootstrap::announce_creation, table::SPLIT},
         preflight::{
-            View, admission::Registered, check, machine_loss, total_loss, unapplied::not_applied,
-            unfinished_create::identified,
+            View, check,
+            hosts::{machine_loss, total_loss, unapplied::not_applied},
+            new_cluster::{admission::Registered, unfinished_create::identified},
         },
         preview::outlook,
         spec::{adoption::Adoption, trust::Trust},

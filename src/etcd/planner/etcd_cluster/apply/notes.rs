@@ -7,7 +7,7 @@ use crate::{
         change::Desired,
         render::files::{InitialState, fingerprint},
         spec::restore::Restored,
-        state::{
+        state::inputs::{
             manifest::{Manifest, Noted},
             origin::Origin,
         },

@@ -1,7 +1,7 @@
 //! Ends an update in the manifests: records its configuration for an import, and closes its notes.
 
 use crate::{
-    etcd_cluster::{change::Desired, state::manifest::Manifest},
+    etcd_cluster::{change::Desired, state::inputs::manifest::Manifest},
     name::NodeKey,
     observation::observed::Observed,
 };

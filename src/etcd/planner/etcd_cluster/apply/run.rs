@@ -10,8 +10,8 @@ use crate::{
         lint::check_safety,
         phases::plan::{plan, plan_without_ca},
         plan::Plan,
-        preflight::lost_ledger::forgotten,
-        state::{cluster::ClusterState, machines::wrong_machine, status::status},
+        preflight::hosts::lost_ledger::forgotten,
+        state::{cluster::ClusterState, hosts::machines::wrong_machine, status::status},
         step::Step,
     },
     observation::{facts::Fact, observed::Observed},
@@ -187,7 +187,7 @@ mod tests {
         phases::transitions::roll_back::roll_back_join,
         render::files::{InitialState, fingerprint},
         spec::restore::{Restore, Restored},
-        state::healthy_peer::healthy_peer,
+        state::inputs::healthy_peer::healthy_peer,
     };
 
     fn run(announced: Option<&[&Step]>) -> Run {

@@ -5,7 +5,10 @@ use formats::role::Role;
 use crate::{
     etcd_cluster::{
         findings::{Findings, Remedy},
-        state::{cluster::ClusterState, machines, port_conflict, split_brain::split_brain},
+        state::{
+            cluster::ClusterState, hosts::machines, network::port_conflict,
+            split_brain::split_brain,
+        },
         takeover,
     },
     name::NodeKey,

@@ -6,8 +6,10 @@ use crate::{
         findings::{Finding, Remedy, drifted, requested},
         names,
         render::install::{idle_timers, units},
-        state::old_cluster::spares_home,
-        state::{manifest::Manifest, root_certificate::other_root},
+        state::{
+            hosts::root_certificate::other_root, inputs::manifest::Manifest,
+            old_cluster::spares_home,
+        },
     },
     host::permissions::{PUBLIC, directory_drift, exposed},
     name::NodeKey,

@@ -11,8 +11,8 @@ use crate::{
         names,
         render::files::fingerprint,
         state::{
-            cluster::ClusterState, corruption::verdict, machines::no_address, membership::Standing,
-            peer_urls::outdated,
+            cluster::ClusterState, corruption::verdict, hosts::machines::no_address,
+            inputs::membership::Standing, network::peer_urls::outdated,
         },
     },
     host::drop_in,

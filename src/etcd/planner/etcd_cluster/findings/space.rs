@@ -5,8 +5,8 @@ use crate::{
         change::Desired,
         names,
         state::{
-            cluster::ClusterState, quota::is_nearly_full, safety::may_disrupt, status::raised,
-            voters::tolerance,
+            cluster::ClusterState, inputs::voters::tolerance, quota::is_nearly_full,
+            safety::may_disrupt, status::raised,
         },
         step::Step,
     },

@@ -10,10 +10,10 @@ use crate::{
         change::Desired,
         forecast::projection::{as_planned, converged, reached_by, reconnected, rejected, serving},
         phases::{
-            detect_split_brain::before_full_restart,
             draft::Ca,
+            guards::detect_split_brain::before_full_restart,
+            members::remove_members::growth,
             plan::{plan_with, stages},
-            remove_members::growth,
             transitions::{
                 rotate_ca::may_hide_members,
                 stage::{Halt, Next, Progress, Task},
@@ -21,7 +21,7 @@ use crate::{
         },
         state::{
             cluster::ClusterState,
-            membership::{Standing, standing},
+            inputs::membership::{Standing, standing},
         },
         step::{Step, summary},
     },

@@ -10,7 +10,7 @@ use crate::{
         },
         phases::transitions::change_version::at_version,
         spec::restore::Restore,
-        state::{cluster::ClusterState, configuration_file::other_trusted_roots},
+        state::{cluster::ClusterState, inputs::configuration_file::other_trusted_roots},
         step::Removal,
     },
     lifecycle::on_hosts::OnHosts as _,

@@ -7,7 +7,7 @@ use formats::quorum::Quorum;
 use crate::{
     etcd_cluster::{
         lint::evidence::{Evidence, has_quorum},
-        state::membership::Standing,
+        state::inputs::membership::Standing,
     },
     name::NodeKey,
 };

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::{
     etcd_cluster::{
         lint::evidence::{Evidence, reports_alarm},
-        state::membership::Standing,
+        state::inputs::membership::Standing,
     },
     name::NodeKey,
 };

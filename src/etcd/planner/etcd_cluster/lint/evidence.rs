@@ -7,7 +7,7 @@ use formats::quorum::Quorum;
 use crate::{
     etcd_cluster::{
         change::Desired,
-        state::membership::{Standing, standing},
+        state::inputs::membership::{Standing, standing},
     },
     name::NodeKey,
     observation::{

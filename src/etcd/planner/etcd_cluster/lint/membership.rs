@@ -1,7 +1,7 @@
 //! The rules for steps that depend on a node's entry in the member list.
 
 use crate::{
-    etcd_cluster::{lint::evidence::Evidence, state::membership::Standing},
+    etcd_cluster::{lint::evidence::Evidence, state::inputs::membership::Standing},
     name::NodeKey,
 };
 

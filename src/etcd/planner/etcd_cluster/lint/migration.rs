@@ -6,7 +6,7 @@ use formats::quorum::Quorum;
 
 use crate::etcd_cluster::{
     lint::{availability, evidence::Evidence},
-    state::membership::Standing,
+    state::inputs::membership::Standing,
 };
 
 /// An old member may be removed once the user has confirmed it, and the new members could serve alone.

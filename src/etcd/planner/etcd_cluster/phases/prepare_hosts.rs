@@ -7,15 +7,17 @@ use crate::{
         findings::{Findings, Fitness, Remedy, has_certificate},
         phases::{
             draft::Draft,
-            join_members::{can_run, is_empty_without_quorum},
-            move_data::replaces_start,
-            reconnect::stranded,
-            restart_all,
+            members::{
+                join_members::{can_run, is_empty_without_quorum},
+                move_data::replaces_start,
+                reconnect::stranded,
+                restart_all,
+            },
         },
         render::{files::fingerprint, running::has_ownership_mismatch},
         state::{
             cluster::ClusterState,
-            peer_urls::{is_expected_back, is_renamed},
+            network::peer_urls::{is_expected_back, is_renamed},
             safety::may_disrupt_now,
         },
         step::Step,

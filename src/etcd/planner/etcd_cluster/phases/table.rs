@@ -1,18 +1,22 @@
 //! The order of all operations on a cluster. The preview and the apply both walk these tables.
 
 use crate::etcd_cluster::phases::{
-    bootstrap, check_ports, compact, detect_split_brain, disarm_alarm,
     draft::{Phase, When},
-    join_members, migrate, move_data, operation, prepare_hosts, prepare_upgrade, reconnect,
-    remove_members, repair_corruption, restart_all, restart_on_request, restore, rolling_restart,
-    start_members, take_over,
+    guards::{check_ports, detect_split_brain, verify_hosts},
+    members::{
+        bootstrap, join_members, move_data, reconnect, remove_members, restart_all, start_members,
+        update_peer_urls,
+    },
+    migrate, operation, prepare_hosts,
+    recovery::{compact, disarm_alarm, repair_corruption, restore},
+    restarts::{prepare_upgrade, restart_on_request, rolling_restart},
+    take_over,
     transitions::{
         migrate_certificates,
         move_nodes::{self, Split},
         reconfigure, roll_back, rotate_ca,
         stage::{Rollback, Transition},
     },
-    update_peer_urls, verify_hosts,
 };
 
 /// A change that moves several nodes to other machines is applied as one update for each node.

@@ -8,13 +8,15 @@ use crate::{
         findings::lacks_binaries,
         phases::{
             draft::{Ca, Draft, Flow},
-            move_leader::move_leader_first,
+            members::move_leader::move_leader_first,
         },
         plan::Plan,
         spec::trust::Trust,
         state::{
-            cluster::ClusterState, origin::Origin, safety::may_disrupt,
-            unobserved::unobserved_hosts, voters::tolerance,
+            cluster::ClusterState,
+            hosts::unobserved::unobserved_hosts,
+            inputs::{origin::Origin, voters::tolerance},
+            safety::may_disrupt,
         },
         step::Step,
         takeover,

@@ -1,30 +1,11 @@
 //! The table of preflight checks for a cluster, and the stages at which each one runs.
 
-mod access;
-mod admin_user;
-pub(crate) mod admission;
+pub(crate) mod access;
 pub(crate) mod backup;
-pub(crate) mod ca_rotation;
 mod certificate_names;
-pub(crate) mod combinations;
-pub(crate) mod data_directories;
-mod former_members;
-pub(crate) mod leftovers;
-pub(crate) mod loopback;
-pub(crate) mod lost_ledger;
-pub(crate) mod machine_loss;
-pub(crate) mod membership;
-pub(crate) mod migration;
-pub(crate) mod password_only;
-pub(crate) mod readdress;
-pub(crate) mod remains;
-pub(crate) mod restored_access;
-pub(crate) mod steps;
-pub(crate) mod total_loss;
-pub(crate) mod unapplied;
-pub(crate) mod unfinished_create;
-pub(crate) mod unsupported;
-pub(crate) mod user;
+pub(crate) mod changes;
+pub(crate) mod hosts;
+pub(crate) mod new_cluster;
 pub(crate) mod warnings;
 
 use model::{Path, Problem, Problems};
@@ -39,21 +20,32 @@ use crate::{
         },
         names,
         preflight::{
-            admission::{admit, admit_readdressed, check_name},
+            access::{admin_user, announcement, former_members, password_only},
             backup::{check_on_version_path, too_old},
-            ca_rotation::{check_roots, is_ahead, warn},
-            combinations::refuse,
-            leftovers::check_leftovers,
-            lost_ledger::{cleanup_command, forgotten, orphaned},
-            unapplied::check_any_host_observed,
-            unfinished_create::check_unfinished_create,
-            unsupported::{check_settings, check_token_files},
-            user::check_user,
+            changes::{
+                ca_rotation::{check_roots, is_ahead, warn},
+                combinations::refuse,
+                migration, readdress, steps,
+            },
+            hosts::{
+                data_directories,
+                lost_ledger::{cleanup_command, forgotten, orphaned},
+                total_loss,
+                unapplied::check_any_host_observed,
+                user::check_user,
+            },
+            new_cluster::{
+                admission::{admit, admit_readdressed, check_name},
+                leftovers::{self, check_leftovers},
+                unfinished_create::check_unfinished_create,
+                unsupported::{check_settings, check_token_files},
+            },
         },
         spec::config::Config,
         state::{
-            cluster::ClusterState, machines::check_machines, quota::check_quota,
-            root_certificate::reissued,
+            cluster::ClusterState,
+            hosts::{machines::check_machines, root_certificate::reissued},
+            quota::check_quota,
         },
         takeover,
     },
@@ -99,7 +91,7 @@ const CHECKS: &[Row<Find>] = &[
         check_settings(view.before.as_ref(), &view.desired, problems);
     }),
     row(PLANS, |view, _, problems| {
-        access::announce(view.before.as_ref(), &view.desired, problems);
+        announcement::announce(view.before.as_ref(), &view.desired, problems);
     }),
     row(PLANS, |view, _, problems| {
         certificate_names::check(&view.desired, &view.answers.authorities, problems);
@@ -453,7 +445,7 @@ mod tests {
     #[test]
     fn registered_name_fails_only_the_apply_while_no_host_is_observed() {
         let unreachable = |view: &mut View| {
-            view.answers.registered = Some(admission::Registered {
+            view.answers.registered = Some(new_cluster::admission::Registered {
                 id: "unfinished".to_owned(),
                 host: "10.0.1.10".to_owned(),
                 nodes: Vec::new(),

@@ -6,16 +6,16 @@ use model::{Path, Problems};
 use crate::{
     etcd_cluster::{
         names,
-        preflight::{loopback, password_only},
+        preflight::{access::password_only, hosts::loopback},
         spec::config::Config,
         state::{
             cluster::ClusterState,
+            hosts::root_certificate::{ca_firewall_advice, without_ca},
+            inputs::membership::label,
             interrupted_join::as_added,
-            membership::label,
+            network::resolution,
             old_cluster, permission,
             quota::{is_nearly_full, mebibytes},
-            resolution,
-            root_certificate::{ca_firewall_advice, without_ca},
             status::{Unavailable, alarm_source, raised, unavailable, why_not_healthy},
         },
     },

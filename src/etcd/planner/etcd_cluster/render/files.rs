@@ -17,7 +17,7 @@ use crate::{
         },
         state::{
             cluster::ClusterState,
-            membership::{Standing, is_of_node},
+            inputs::membership::{Standing, is_of_node},
         },
     },
     host::rendered_file::{RenderedFile, sha256},

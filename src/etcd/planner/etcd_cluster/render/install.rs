@@ -16,8 +16,8 @@ use crate::{
         },
         spec::trust,
         state::{
-            cluster::ClusterState, old_cluster::spares_home, origin::Origin,
-            peer_urls::is_expected_back,
+            cluster::ClusterState, inputs::origin::Origin, network::peer_urls::is_expected_back,
+            old_cluster::spares_home,
         },
     },
     host::{

@@ -12,7 +12,7 @@ use crate::{
             install::written,
             running::as_it_runs,
         },
-        state::{cluster::ClusterState, peer_urls::has_lost_address},
+        state::{cluster::ClusterState, network::peer_urls::has_lost_address},
     },
     host::{
         item::Item,

@@ -7,7 +7,7 @@ use crate::{
         change::Desired,
         names,
         render::files::fingerprint,
-        state::{cluster::ClusterState, manifest::disks_on},
+        state::{cluster::ClusterState, inputs::manifest::disks_on},
     },
     host::drop_in,
     name::NodeKey,

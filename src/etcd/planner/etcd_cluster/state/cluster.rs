@@ -11,7 +11,7 @@ use semver::Version;
 use crate::{
     etcd_cluster::{
         change::Desired,
-        state::{
+        state::inputs::{
             membership::{Standing, standing},
             versions::{change_format, running},
             voters::Voters,

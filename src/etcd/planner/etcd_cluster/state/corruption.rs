@@ -6,7 +6,9 @@
 
 use crate::{
     etcd_cluster::{
-        state::{cluster::ClusterState, membership::Standing, permission::denied, status::raised},
+        state::{
+            cluster::ClusterState, inputs::membership::Standing, permission::denied, status::raised,
+        },
         step::{Removal, Step},
     },
     name::NodeKey,

@@ -8,8 +8,8 @@ use crate::{
         names,
         spec::restore::Restored,
         state::{
-            cluster::ClusterState, configuration_file, manifest::Manifest, membership,
-            origin::Origin, voters,
+            cluster::ClusterState,
+            inputs::{configuration_file, manifest::Manifest, membership, origin::Origin, voters},
         },
     },
     name::NodeKey,

@@ -7,7 +7,7 @@
 use crate::{
     etcd_cluster::{
         change::{Desired, former::Former},
-        state::{cluster::ClusterState, manifest::Manifest},
+        state::{cluster::ClusterState, inputs::manifest::Manifest},
         step::Step,
     },
     name::NodeKey,

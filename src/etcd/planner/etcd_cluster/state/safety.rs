@@ -9,7 +9,7 @@ use crate::{
         blocker::Unsafe,
         state::{
             cluster::ClusterState,
-            membership::{Standing, label},
+            inputs::membership::{Standing, label},
             old_cluster,
             status::{status, why_not_healthy},
         },

@@ -7,8 +7,10 @@ use crate::{
         blocker::{Blocker, Discard, Location, Split},
         state::{
             cluster::ClusterState,
-            manifest::discard_command,
-            membership::{is_of_node, label},
+            inputs::{
+                manifest::discard_command,
+                membership::{is_of_node, label},
+            },
         },
     },
     name::NodeKey,

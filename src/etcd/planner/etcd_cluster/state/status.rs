@@ -8,7 +8,8 @@ use crate::{
     etcd_cluster::{
         names,
         state::{
-            cluster::ClusterState, membership, old_cluster, port_conflict, split_brain::split_brain,
+            cluster::ClusterState, inputs::membership, network::port_conflict, old_cluster,
+            split_brain::split_brain,
         },
     },
     host::drop_in,

@@ -16,9 +16,11 @@ use crate::{
         },
         state::{
             cluster::ClusterState,
-            membership::{Standing, label},
-            origin::Origin,
-            port_conflict,
+            inputs::{
+                membership::{Standing, label},
+                origin::Origin,
+            },
+            network::port_conflict,
             quota::mebibytes,
         },
         step::Step,

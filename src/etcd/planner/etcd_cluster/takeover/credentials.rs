@@ -9,7 +9,7 @@ use crate::{
         spec::config::Config,
         state::{
             cluster::ClusterState,
-            origin::{Origin, Pair},
+            inputs::origin::{Origin, Pair},
             permission,
         },
         takeover::options::{Values, is_enabled, options_of},

@@ -9,7 +9,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         refusal::BY_SNAPSHOT,
-        state::origin::{Origin, Pair},
+        state::inputs::origin::{Origin, Pair},
         takeover::options::{Values, is_enabled, options_of, read_options, urls},
     },
     name::NodeKey,

@@ -11,7 +11,7 @@ use crate::{
         names,
         render::files::effective,
         spec::{config::Config, trust::Trust},
-        state::{cluster::ClusterState, origin::Origin},
+        state::{cluster::ClusterState, inputs::origin::Origin},
         takeover::{dependents, losses::Losses, options::options_of, unconverged},
     },
     name::NodeKey,

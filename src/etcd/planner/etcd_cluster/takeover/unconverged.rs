@@ -2,7 +2,7 @@
 
 use crate::{
     etcd_cluster::{
-        state::{cluster::ClusterState, origin::Origin},
+        state::{cluster::ClusterState, inputs::origin::Origin},
         takeover::losses::{self, Losses},
     },
     name::NodeKey,

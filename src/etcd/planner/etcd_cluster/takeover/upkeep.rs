@@ -14,7 +14,7 @@ use crate::{
         },
         state::{
             cluster::ClusterState,
-            origin::{Origin, Pair},
+            inputs::origin::{Origin, Pair},
         },
         step::Step,
     },

@@ -11,11 +11,10 @@ use crate::{
         phases::draft::{Draft, Flow},
         state::{
             cluster::ClusterState,
-            membership::Standing,
+            inputs::{membership::Standing, voters::Voters},
             old_cluster::{has_joined, is_removal_started, join_obstacle},
             safety::{check_member_list_known, check_single_leader},
             status::status,
-            voters::Voters,
         },
         step::{Removal, Step},
     },

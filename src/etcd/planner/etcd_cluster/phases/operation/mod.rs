@@ -12,7 +12,7 @@ use crate::{
         findings::{Fitness, Remedy, has_certificate, space::Relief},
         phases::{
             draft::{Draft, Flow},
-            restore,
+            recovery::restore,
             transitions::{
                 renew_certificates::{renewing, verification},
                 stage::{Halt, Progress, Stage, Target, Task, Transition},
@@ -20,8 +20,8 @@ use crate::{
         },
         spec::trust::Trust,
         state::{
-            cluster::ClusterState, membership::label, permission::denied,
-            safety::check_single_leader, unobserved::unobserved_hosts,
+            cluster::ClusterState, hosts::unobserved::unobserved_hosts, inputs::membership::label,
+            permission::denied, safety::check_single_leader,
         },
         step::Step,
     },

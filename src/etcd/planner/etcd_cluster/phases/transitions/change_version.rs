@@ -12,10 +12,10 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         phases::{
-            restore::replaces_all_data,
+            recovery::restore::replaces_all_data,
             transitions::stage::{Halt, Progress, Stage, Target, Task},
         },
-        state::{cluster::ClusterState, unobserved::why_unobserved},
+        state::{cluster::ClusterState, hosts::unobserved::why_unobserved},
     },
     observation::facts::EtcdFact,
     release::version::{self, Line},

@@ -4,7 +4,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         phases::{
-            remove_members::with_former_health,
+            members::remove_members::with_former_health,
             transitions::{
                 change_version,
                 renew_certificates::{renewing, verification},

@@ -10,14 +10,14 @@ use crate::{
         change::Desired,
         lint::check_safety,
         phases::{
-            join_members::remove_learner,
+            members::join_members::remove_learner,
             transitions::{
                 change_version::at_version,
                 stage::{Decision, Failure, Halt, Progress, Stage, Target, Task},
             },
         },
         plan::Plan,
-        state::{cluster::ClusterState, voters::tolerance},
+        state::{cluster::ClusterState, inputs::voters::tolerance},
         step::Step,
     },
     name::NodeKey,

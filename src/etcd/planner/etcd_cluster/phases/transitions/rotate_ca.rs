@@ -22,14 +22,14 @@ use crate::{
         blocker::Blocker,
         change::{Desired, ca_rotation::Overlap},
         phases::{
-            detect_split_brain::before_full_restart,
+            guards::detect_split_brain::before_full_restart,
             transitions::{
                 change_version,
                 stage::{Halt, Progress, Stage, Task, Transition},
             },
         },
         render::install::prepared,
-        state::{cluster::ClusterState, membership::Standing},
+        state::{cluster::ClusterState, inputs::membership::Standing},
     },
     host::item::Item,
     name::NodeKey,

@@ -10,7 +10,7 @@ use crate::{
             unit_mut,
         },
         phases::plan::plan,
-        preflight::user::check_user,
+        preflight::hosts::user::check_user,
         state::cluster::ClusterState,
     },
     observation::{facts::AccountFact, observed::Observed},

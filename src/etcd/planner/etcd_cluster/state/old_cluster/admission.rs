@@ -10,7 +10,7 @@ use crate::{
         refusal::BY_SNAPSHOT,
         state::{
             cluster::ClusterState,
-            membership::{is_of_node, label},
+            inputs::membership::{is_of_node, label},
             quota::{is_nearly_full, mebibytes},
         },
     },

@@ -12,7 +12,7 @@ use crate::{
         names,
         state::{
             cluster::ClusterState,
-            membership::{Standing, label},
+            inputs::membership::{Standing, label},
         },
     },
     name::NodeKey,

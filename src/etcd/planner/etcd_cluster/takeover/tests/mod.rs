@@ -18,7 +18,7 @@ use crate::{
         phases::transitions::migrate_certificates::stages_to_issuer,
         render::install::kept_copies,
         spec::{adoption::Adoption, trust::Trust},
-        state::{cluster::ClusterState, origin::Origin, status::status},
+        state::{cluster::ClusterState, inputs::origin::Origin, status::status},
         takeover::{check::check, check_change, options_of, refuse, warn},
     },
     lifecycle::on_hosts::OnHosts as _,

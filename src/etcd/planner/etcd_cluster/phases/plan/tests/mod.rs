@@ -12,7 +12,7 @@ use crate::{
             lines, lose, observed, observed_as, planned, rewrite, silence, stop, unit_mut,
             without_quorum,
         },
-        phases::bootstrap::announce_creation,
+        phases::members::bootstrap::announce_creation,
         steady::is_same,
         step::Step,
     },

@@ -18,7 +18,7 @@ use crate::{
         },
         lint::lint,
         phases::plan::{plan, plan_without_ca},
-        preflight::ca_rotation::{check_roots, is_ahead, warn},
+        preflight::changes::ca_rotation::{check_roots, is_ahead, warn},
         state::cluster::ClusterState,
         step::Step,
     },

@@ -1,0 +1,82 @@
+//! Starts stopped members, and waits for unhealthy ones.
+
+use crate::{
+    etcd_cluster::{
+        blocker::{Blocker, Location},
+        findings::Remedy,
+        names,
+        phases::draft::Draft,
+        state::{
+            cluster::ClusterState, hosts::root_certificate::has_missed_rotation,
+            safety::may_disrupt,
+        },
+        step::Step,
+    },
+    name::NodeKey,
+};
+
+/// Starting a stopped member disrupts nothing. The wait planned here delays only disruptive steps.
+pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let findings = plan.findings();
+    let down: Vec<NodeKey> = findings.nodes_with(Remedy::Start).cloned().collect();
+    let (restarting, unhealthy): (Vec<&NodeKey>, Vec<&NodeKey>) = findings
+        .nodes_with(Remedy::Await)
+        .partition(|key| findings.needs_restart(key));
+    let mut waiting: Vec<NodeKey> = unhealthy.into_iter().chain(&down).cloned().collect();
+    let behind = left_behind(state, &restarting);
+    for key in restarting.into_iter().filter(|key| !behind.contains(key)) {
+        // A member that needs a restart may never respond until then.
+        let later = state.after(&Step::AwaitHealthy {
+            nodes: waiting.clone(),
+        });
+        if may_disrupt(&later, key).is_err() {
+            waiting.push(key.clone());
+        }
+    }
+    waiting.sort();
+    waiting.dedup();
+    if !down.is_empty() {
+        plan.push(Step::StartMembers { nodes: down });
+    }
+    if waiting.is_empty() {
+        return;
+    }
+    let quorum = state.quorum();
+    let with_data = findings
+        .nodes()
+        .filter(|key| !findings.has(key, Remedy::Rejoin))
+        .count()
+        + state.voters().healthy_others();
+    if quorum.is_met_by(with_data.saturating_sub(behind.len())) {
+        plan.push(Step::AwaitHealthy { nodes: waiting });
+    } else if quorum.is_met_by(with_data) {
+        // No voter is restarted without a verified quorum, so an operator has to stop these.
+        for key in behind {
+            plan.block(Blocker::MissedRotation {
+                node: Location::of(state.desired, key),
+                unit: names::unit(&state.desired.name, key),
+            });
+        }
+    } else {
+        let nodes = waiting
+            .iter()
+            .map(|key| Location::of(state.desired, key))
+            .collect();
+        plan.block(Blocker::TooFewWithData {
+            nodes,
+            with_data,
+            quorum,
+        });
+    }
+}
+
+/// Those of the unhealthy `nodes` that a CA rotation has skipped. Waiting cannot help them. If they are a quorum, the
+/// configured issuer is outdated instead.
+fn left_behind<'a>(state: &ClusterState<'_>, nodes: &[&'a NodeKey]) -> Vec<&'a NodeKey> {
+    let mut behind = nodes.to_vec();
+    behind.retain(|key| has_missed_rotation(state, key));
+    if state.quorum().is_met_by(behind.len()) {
+        behind.clear();
+    }
+    behind
+}

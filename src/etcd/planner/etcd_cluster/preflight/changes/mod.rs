@@ -1,0 +1,8 @@
+//! Checks of a change to an existing cluster.
+
+pub(crate) mod ca_rotation;
+pub(crate) mod combinations;
+pub(crate) mod membership;
+pub(crate) mod migration;
+pub(crate) mod readdress;
+pub(crate) mod steps;

@@ -1,0 +1,158 @@
+//! Checks for members that change their ports, address or advertised name but stay on their
+//! machines.
+//!
+//! Members change one at a time, in the order that etcd requires: reissue the certificates with the
+//! new names, update the peer URL in the member list, and restart. Until its restart, a member
+//! serves and is probed at its old address.
+
+use model::Problems;
+
+use crate::{
+    config::node::{NODES, NodeConfig},
+    etcd_cluster::{
+        change::{
+            Desired,
+            nodes::{former_places, joining, staying},
+        },
+        spec::config::Config,
+        state::{
+            cluster::ClusterState,
+            network::{
+                peer_urls::has_lost_address,
+                reachability::{cut_off, firewall_hint, former_peer_ports},
+                resolution,
+            },
+        },
+    },
+    lifecycle::on_hosts::OnHosts as _,
+    name::NodeKey,
+};
+
+const ONE_AT_A_TIME: &str = "Members are reached at their old addresses until each one has been updated. Apply the new \
+    ports and addresses first, then this change. Nothing was changed.";
+
+/// Refuses other members together with new ports or addresses. Only a lost host may go while machines have lost their
+/// addresses, because neither change can finish without the other.
+pub(crate) fn refuse_other_members(
+    before: &Desired,
+    state: &ClusterState<'_>,
+    problems: &mut Problems,
+) {
+    let desired = state.desired;
+    let (places, leaving) = (former_places(before, desired), before.leaving(desired));
+    let is_forced = places.keys().any(|key| has_lost_address(state, key));
+    let is_lost = |key: &NodeKey| is_forced && leaving.contains(key) && state.host(key).is_none();
+    let is_combined = !places.is_empty()
+        && !leaving
+            .iter()
+            .chain(joining(before, desired).nodes.keys())
+            .all(is_lost);
+    problems.reject_combined_changes("ports or addresses", ONE_AT_A_TIME, [(NODES, is_combined)]);
+}
+
+/// Refuses changes that cannot be combined with new ports or addresses, and warns about new client
+/// endpoints.
+pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems) {
+    if former_places(before, desired).is_empty() {
+        return;
+    }
+    let is_restored = before.restore_trigger() != desired.restore_trigger();
+    let others = [
+        (Config::VERSION, before.version != desired.version),
+        (Config::RESTORE, is_restored),
+    ];
+    problems.reject_combined_changes("ports or addresses", ONE_AT_A_TIME, others);
+    for (key, _, now) in staying(before, desired) {
+        let url = desired.peer_url(now);
+        let mut others = before.nodes.iter().filter(|(other, _)| *other != key);
+        if let Some((other, _)) = others.find(|(_, other)| before.peer_url(other) == url) {
+            problems
+                .error(
+                    NODES.key(key.as_str()),
+                    format!("{url} is the current peer URL of node \"{other}\""),
+                    "Members are updated one at a time, and two members cannot share a peer URL. \
+                 Nothing was changed.",
+                )
+                .hint(
+                    "Also change peer_port, or give the nodes names in \
+                 advertise. A later apply can revert that.",
+                );
+        }
+    }
+    let urls = staying(before, desired)
+        .map(|(_, was, now)| (before.client_url(was), desired.client_url(now)));
+    let (old, new): (Vec<String>, Vec<String>) = urls.unzip();
+    let added: Vec<&String> = new.iter().filter(|url| !old.contains(url)).collect();
+    if !added.is_empty() {
+        let all: Vec<&str> = old.iter().chain(added).map(String::as_str).collect();
+        let all = all.join(",");
+        problems
+            .warning(
+                Config::CLIENT_PORT,
+                format!(
+                    "The client endpoints of cluster {} will change",
+                    desired.name
+                ),
+                "Each member stops serving its old endpoint when it restarts.",
+            )
+            .hint(format!(
+                "Before you \
+                 apply, give both the old and the new endpoints to all clients outside this \
+                 configuration, such as Kubernetes API servers:\n  {all}"
+            ));
+    }
+}
+
+/// Refuses to start a member at a new address while it may still run on another machine. It would vote twice.
+pub(crate) fn refuse_duplicates(state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = state.desired;
+    for (key, former) in &desired.change.former_places {
+        let port = former.listener.to_string();
+        let mut hosts = state.nodes().filter_map(|key| state.host(key));
+        if has_lost_address(state, key)
+            && former_peer_ports(desired).contains(&port)
+            && hosts.any(|host| host.accepted.contains(&port))
+        {
+            problems.error(NodeConfig::path(key.as_str(), NodeConfig::HOST), format!("The member of node \"{key}\" may still run at its previous address"), format!("{port} accepts connections, so {} may be a clone of its machine. Nothing was changed.", desired.nodes[key].host)).hint("Stop what \
+                     listens there, or replace the member by giving the node an empty machine.");
+        }
+    }
+}
+
+/// Explains why members could not reach each other at their new addresses, if that is the case.
+fn connectivity_problem(state: &ClusterState<'_>) -> Option<String> {
+    if state.desired.change.former_places.is_empty() {
+        return None;
+    }
+    if let Some(obstacle) = resolution::obstacle(state) {
+        return Some(format!("{obstacle}."));
+    }
+    let all: Vec<&NodeKey> = state.nodes().collect();
+    let sentences = cut_off(state, &all);
+    (!sentences.is_empty()).then(|| {
+        let hint = firewall_hint(state).replacen('o', "O", 1);
+        format!("{}.\nHint: {hint}", sentences.join("; "))
+    })
+}
+
+/// Only warns at plan time, because the same apply may still open the firewall.
+pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+    if let Some(why) = connectivity_problem(state) {
+        problems.warning(Config::PEER_PORT, "Members will not reach each other", why);
+    }
+}
+
+/// Refuses to restart the first member at an address that the others cannot reach.
+pub(crate) fn refuse(state: &ClusterState<'_>, problems: &mut Problems) {
+    if let Some(why) = connectivity_problem(state) {
+        problems.error(
+            Config::PEER_PORT,
+            "Members would not reach each other",
+            format!("Nothing was changed: {why}"),
+        );
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests;

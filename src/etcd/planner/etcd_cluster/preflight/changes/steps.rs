@@ -1,0 +1,269 @@
+//! Checks of the steps that a change would take, so that the plan reports what the apply would run into.
+
+use crate::{
+    config::node::NODES,
+    etcd_cluster::{spec::config::Config, state::cluster::ClusterState},
+    observation::facts::EtcdFact,
+};
+use formats::quorum::Quorum;
+use model::{Path, Problems, Severity};
+use semver::Version;
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        forecast::{Forecast, projection::as_planned},
+        phases::{
+            plan::plan,
+            transitions::{
+                change_version::{at_version, version_path},
+                reconfigure::target,
+            },
+        },
+        plan::Plan,
+        state::{
+            inputs::{membership::Standing, voters::tolerance},
+            permission::{GRANT_CAVEAT, denied},
+            status::{status, why_not_healthy},
+        },
+        step::{Removal, Step},
+        takeover::check_originals,
+    },
+    lifecycle::on_hosts::{OnHosts as _, View},
+    observation::observed::Observed,
+    release::version,
+};
+
+/// Runs all checks of the planned steps.
+pub(crate) fn check(view: &View<Desired>, state: &ClusterState<'_>, problems: &mut Problems) {
+    let desired = &view.desired;
+    if desired.change.former_issuer.is_some() || desired.change.was_kept {
+        warn_no_tolerance(view, state, &Forecast::of(view).steps, problems);
+        return;
+    }
+    // The outlook reports a version that cannot be reached.
+    let Some(preview) = Preview::of(view, state) else {
+        return;
+    };
+    let plan = preview.plan();
+    warn_no_tolerance(view, state, &plan.steps, problems);
+    warn_force_new_cluster(desired, &plan, problems);
+    let (state, mut refusals) = (preview.state(), Problems::default());
+    check_root_role(&preview, &state, &plan, &mut refusals);
+    check_joins(&state, &plan, &mut refusals);
+    check_originals(&state, &mut refusals);
+    // A destroy first plans an update to the unchanged configuration, and must remain possible.
+    let is_unchanged = view
+        .before
+        .as_ref()
+        .is_some_and(|before| !before.is_other(desired));
+    for mut refusal in refusals.0 {
+        if is_unchanged && view.stores_settings_only {
+            refusal.severity = Severity::Warning;
+        } else if is_unchanged {
+            refusal.add_line("To destroy the cluster instead, set forget_unreachable = true, which turns this error into a warning.",
+            );
+        }
+        problems.0.push(refusal);
+    }
+}
+
+/// Warns about releases whose `force-new-cluster` can leave members (fixed in 3.5.22 and 3.6.1) or
+/// learners (3.5.25 and 3.6.6) in the member list. It is not an error, because a newer release may
+/// be unavailable during an outage.
+fn warn_force_new_cluster(desired: &Desired, plan: &Plan, problems: &mut Problems) {
+    let runs = &desired.version;
+    let is_affected = matches!((runs.minor, runs.patch), (5, ..25) | (6, ..6));
+    let forces = |step: &Step| matches!(step, Step::ForceNewCluster { .. });
+    if let Some(line) = version::line(runs)
+        && is_affected
+        && plan.steps.iter().any(forces)
+    {
+        problems.warning(Config::VERSION, format!("Recovery from quorum loss can fail with etcd {runs}"), "In this release, force-new-cluster can leave old members or learners in the member list, which prevents \
+                 quorum or keeps the other nodes from joining.").hint(format!("Set version = \"{}\" in the same apply.", line.newest_version()));
+    }
+}
+
+/// Refuses a change that etcd's authentication would reject.
+fn check_root_role(
+    preview: &Preview,
+    state: &ClusterState<'_>,
+    plan: &Plan,
+    problems: &mut Problems,
+) {
+    let Some([why, hint]) = denied(state) else {
+        return;
+    };
+    if let Some(action) = needs_root_role(preview, state, plan) {
+        problems
+            .error(
+                Path::NONE,
+                format!(
+                    "Cluster {}: this change needs the etcd role root",
+                    preview.desired.name
+                ),
+                format!("The apply cannot {action}: {why}. Nothing was changed."),
+            )
+            .hint(format!(
+                "As an etcd user with the role root, {hint}. \
+                 {GRANT_CAVEAT}"
+            ));
+    }
+}
+
+/// The first action of a change that needs the role. The role cannot be granted without quorum, so a change that may
+/// restore quorum has none.
+fn needs_root_role(preview: &Preview, state: &ClusterState<'_>, plan: &Plan) -> Option<String> {
+    if state.members().is_none() {
+        // Some releases report even their health only to that role, and then every disruptive step is blocked.
+        let mut hosts = state.nodes().filter_map(|key| state.response(key));
+        let is_hidden = hosts.any(EtcdFact::hides_status);
+        let starts = |step: &Step| matches!(step, Step::StartMembers { .. });
+        let is_stuck = !plan.blocked.is_empty() && !plan.steps.iter().any(starts);
+        return (is_hidden && is_stuck).then(|| "check the health of the members".to_owned());
+    }
+    // The planner leaves out steps that are not permitted, so plan as if they were.
+    let mut permitted = preview.clone();
+    for etcd in permitted.observed.answers_mut() {
+        etcd.denied.clear();
+    }
+    let needs_role = |step: &Step| match step {
+        Step::PromoteLearner { node, .. } => {
+            !matches!(state.standing(node), Standing::Voter(_))
+        }
+        Step::AddLearner { .. }
+        | Step::RemoveMember { .. }
+        | Step::RetireMember { .. }
+        | Step::RemoveOldMember { .. }
+        | Step::UpdateMember { .. }
+        | Step::KeepSnapshot { .. }
+        | Step::ChangeFormat { .. }
+        | Step::Defragment { .. }
+        | Step::Compact { .. }
+        | Step::Disarm { .. }
+        | Step::DisarmCorrupt { .. } => true,
+        Step::PrepareHost { .. } | Step::InstallTmpfilesRule { .. } | Step::InstallBinaries { .. } | Step::IssueCertificate { .. }
+ | Step::WriteFiles { .. } | Step::EnableUnits { .. } | Step::RestoreMembers { .. } | Step::ForceNewCluster { .. } | Step::KeepCertificates { .. }
+ | Step::Adopt { .. } | Step::RetireJob { .. } | Step::TakeOver { .. } | Step::StartMembers { .. } | Step::AwaitHealthy { .. } | Step::FinishBootstrap { .. }
+ | Step::RestartMember { .. } | Step::Reconnect { .. }
+        | Step::RestartTogether { .. } | Step::StopMember { .. } | Step::SetDataAside { .. } | Step::ChangeDisks { .. } | Step::ClaimCreation { .. }
+ // Without the role the step is left out, and a leader that stops hands over by itself.
+ | Step::MoveLeader { .. } => false,
+    };
+    let step = permitted.plan().steps.into_iter().find(needs_role);
+    step.map(|step| step.to_string()).or_else(|| {
+        let next = preview.path.get(1)?;
+        Some(format!("take a snapshot before etcd {next}"))
+    })
+}
+
+/// Refuses to add a member while etcd would answer "unhealthy cluster" (`mayAddMember` in `etcdserver/server.go`).
+fn check_joins(state: &ClusterState<'_>, plan: &Plan, problems: &mut Problems) {
+    if state.members().is_none() {
+        return;
+    }
+    let healthy = state.healthy_nodes();
+    let newest = healthy.filter_map(|key| state.version(key)).max();
+    let strict = newest.filter(needs_all_voters);
+    let mut voters = state.voters().clone();
+    // An apply removes all members that have lost their data before it adds one.
+    for step in &plan.steps {
+        if matches!(
+            step,
+            Step::RemoveMember {
+                why: Removal::Lost,
+                ..
+            }
+        ) {
+            voters.apply(step);
+        }
+    }
+    for step in &plan.steps {
+        let Step::AddLearner { node } = step else {
+            voters.apply(step);
+            continue;
+        };
+        let (healthy, total) = (voters.healthy(), voters.total());
+        let needed = if strict.is_some() || total == 1 {
+            total
+        } else {
+            Quorum::of(total + 1).size()
+        };
+        if healthy >= needed {
+            continue;
+        }
+        let rule = strict.map_or_else(
+            || format!("etcd adds a member only while {needed} are healthy, which is a quorum of the larger cluster"),
+            |version| format!("etcd {version} adds a member only while all are healthy"),
+        );
+        let reasons = voters.unhealthy().map(|key| why_not_healthy(state, key));
+        let facts: Vec<String> = std::iter::once(rule).chain(reasons).collect();
+        problems.error(NODES.key(node.as_str()), format!(
+                "Cluster {}: too many members are down to add {}",
+                state.desired.name,
+                state.desired.label(node)
+            ), format!("{healthy} of {total} voting members are known to be healthy, and {}. Nothing was \
+                 changed.", facts.join("; "))).hint("Bring the unhealthy members back first. If a host is permanently \
+                 lost, remove its node or give it another host.");
+        return;
+    }
+}
+
+/// Whether a release adds a member only while every voter is connected. 3.5.30 and 3.6.11 relaxed this to a quorum.
+fn needs_all_voters(version: &Version) -> bool {
+    matches!((version.minor, version.patch), (5, ..30) | (6, ..11))
+}
+
+/// Warns where a step leaves no fault tolerance although a healthy cluster of this size would have some.
+fn warn_no_tolerance(
+    view: &View<Desired>,
+    state: &ClusterState<'_>,
+    steps: &[Step],
+    problems: &mut Problems,
+) {
+    let desired = state.desired;
+    let mut outages = steps.iter().filter_map(Step::outage);
+    let is_exposed = outages.any(|(node, left)| left == Some(0) && state.is_healthy(node));
+    if is_exposed && tolerance(desired) > Some(0) {
+        let current = view.before.as_ref().unwrap_or(desired);
+        problems.warning(NODES, format!(
+                "Cluster {} is degraded and tolerates no further failure during this change",
+                desired.name
+            ), format!("{}. The apply stops one healthy member at a time. If another member fails meanwhile, the cluster loses \
+                 quorum until one of them is back.", status(&ClusterState::new(current, &view.known)))).hint("Repair or replace the unhealthy members first, unless this \
+                 change is urgent.");
+    }
+}
+
+/// The inputs from which the first version hop of a change is planned.
+#[derive(Clone)]
+struct Preview {
+    desired: Desired,
+    observed: Observed,
+    /// The etcd versions that the change passes through; never empty.
+    path: Vec<Version>,
+}
+
+impl Preview {
+    /// `None` if the desired version cannot be reached now.
+    fn of(view: &View<Desired>, state: &ClusterState<'_>) -> Option<Self> {
+        let desired = target(view, state);
+        Some(Self {
+            path: version_path(&state.towards(&desired)).ok()?,
+            observed: as_planned(view),
+            desired,
+        })
+    }
+
+    fn state(&self) -> ClusterState<'_> {
+        ClusterState::new(&self.desired, &self.observed)
+    }
+
+    /// The plan for the first version of the path.
+    fn plan(&self) -> Plan {
+        plan(&at_version(&self.desired, &self.path[0]), &self.observed)
+    }
+}
+
+#[cfg(test)]
+mod tests;

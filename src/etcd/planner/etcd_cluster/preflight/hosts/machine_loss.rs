@@ -1,0 +1,58 @@
+//! Runs that may destroy more machines than the cluster can lose.
+
+use formats::quorum::Quorum;
+use model::Problems;
+
+use crate::{
+    config::node::NODES,
+    etcd_cluster::state::{cluster::ClusterState, inputs::membership::Standing},
+    name::NodeKey,
+};
+
+impl ClusterState<'_> {
+    /// The number of hosts that it can lose, if it would not survive the additional loss of these hosts.
+    pub(crate) fn tolerance_exceeded_by(&self, lost_nodes: &[String]) -> Option<usize> {
+        let quorum = Quorum::of(self.desired.nodes.len());
+        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) = self.nodes().partition(|key| {
+            lost_nodes
+                .iter()
+                .any(|lost_nodes| lost_nodes == key.as_str())
+        });
+        // Without quorum no member is healthy, and any copy of the data may be the last one.
+        // The data of a member that has been removed, as by an interrupted scale-down, is of no use.
+        let matters = |key: &&NodeKey| {
+            self.is_healthy(key) || (self.has_data(key) && self.standing(key) != Standing::Absent)
+        };
+        let left = left.iter().filter(|key| self.is_healthy(key)).count();
+        (lost.iter().any(matters) && !quorum.is_met_by(left)).then_some(quorum.fault_tolerance())
+    }
+}
+
+pub(crate) fn check(state: &ClusterState<'_>, nodes: &[String]) -> Problems {
+    let mut problems = Problems::default();
+    let Some(spare) = state.tolerance_exceeded_by(nodes) else {
+        return problems;
+    };
+    let count = state.desired.nodes.len();
+    let detail = format!(
+        "This run may replace or destroy the machines of nodes {}. That would happen before the provider can \
+         protect the cluster, which has {count} members and can lose {spare}. Nothing was changed.",
+        nodes.join(", ")
+    );
+    let hint = "Change the image or settings of one machine at a time, and apply without -target, which skips this \
+         check. If you are only adding machines, apply with -target=MACHINES first, unless that plan destroys \
+         one. If the machines keep their disks, or to shrink or move the cluster, \
+         first unset machine on those nodes and apply. Then change the \
+         nodes, with the IDs of the new machines, and apply. Destroy the old machines last.";
+    problems
+        .error(
+            NODES,
+            format!(
+                "Cluster {} could lose its data in this run",
+                state.desired.name
+            ),
+            detail,
+        )
+        .hint(hint);
+    problems
+}

@@ -1,0 +1,9 @@
+//! Checks of the hosts of a cluster, including lost and unobserved ones.
+
+pub(crate) mod data_directories;
+pub(crate) mod loopback;
+pub(crate) mod lost_ledger;
+pub(crate) mod machine_loss;
+pub(crate) mod total_loss;
+pub(crate) mod unapplied;
+pub(crate) mod user;

@@ -1,0 +1,139 @@
+//! Reports changes that are pending on hosts that could not be observed.
+
+use formats::role::Role;
+use model::Problems;
+
+use crate::{
+    config::node::NODES,
+    etcd_cluster::{
+        blocker::sentences,
+        change::Desired,
+        render::{
+            certificate::subject,
+            files::{InitialState, files},
+        },
+        state::{cluster::ClusterState, hosts::unobserved::unobserved_hosts},
+    },
+    name::NodeKey,
+};
+
+/// One sentence for each unobserved host that has pending changes. Without them, an apply would
+/// appear to have completed work that it never attempted.
+pub(crate) fn not_applied(before: &Desired, state: &ClusterState<'_>) -> Vec<String> {
+    let desired = state.desired;
+    // A CA rotation proceeds without these hosts, and every later plan reports what they are
+    // missing.
+    if desired.change.former_issuer.is_some() {
+        return Vec::new();
+    }
+    let is_pending = |key: &&NodeKey| {
+        state.host(key).is_none()
+            && (!before.nodes.contains_key(*key) || affects_host(before, desired, key))
+    };
+    state
+        .nodes()
+        .filter(is_pending)
+        .map(|key| {
+            format!(
+                "{} could not be observed, so its changes are still pending",
+                desired.label(key)
+            )
+        })
+        .collect()
+}
+
+/// Refuses to plan if no host could be observed, because an empty plan would suggest that the
+/// cluster is healthy.
+pub(crate) fn check_any_host_observed(state: &ClusterState<'_>, problems: &mut Problems) {
+    if state.observed_nodes().next().is_none() || state.hosts().next().is_some() {
+        return;
+    }
+    problems.error(NODES, format!("No host of cluster {} could be observed", state.desired.name), format!("{}. The provider cannot determine whether changes are needed. Nothing was \
+             changed.", sentences(&unobserved_hosts(state)).join(". "))).hint("Check that the hosts are running and reachable from this machine, \
+             and plan again. If this configuration creates or starts them, apply those resources \
+             first with -target. If the hosts are permanently lost, see \"All hosts are lost\" in the \
+             guide \"Disaster recovery\". To delete the cluster instead, set \
+             forget_unreachable = true and deletion_protection = false, apply, and then destroy.");
+}
+
+/// Whether the change affects the host of a node.
+fn affects_host(before: &Desired, configured: &Desired, key: &NodeKey) -> bool {
+    let of = |desired: &Desired| {
+        // The member list in the configuration file is only read on first start, so changes to it
+        // are ignored.
+        let listed = desired.with(|next| next.nodes.clone_from(&configured.nodes));
+        (
+            files(&listed, key, &desired.nodes[key], InitialState::Existing),
+            Role::ALL.map(|role| subject(desired, key, role, &[])),
+            desired.certificate_lifetime_s,
+            (desired.has_timers, desired.renew_trigger.clone()),
+            desired.version.clone(),
+            desired.restart_trigger.clone(),
+        )
+    };
+    of(before) != of(configured)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        etcd_cluster::fixture::{desired, key, lose, observed},
+        observation::observed::Observed,
+    };
+
+    #[test]
+    fn refuses_to_plan_when_no_host_was_observed() {
+        let desired = desired(3);
+        let mut facts = observed(&desired);
+        let check = |facts: &Observed| {
+            let mut problems = Problems::default();
+            check_any_host_observed(&ClusterState::new(&desired, facts), &mut problems);
+            let mut problems = problems.0.into_iter();
+            problems.next().map(|problem| problem.detail())
+        };
+        lose(&mut facts, "1");
+        lose(&mut facts, "2");
+        assert_eq!(check(&facts), None);
+        lose(&mut facts, "3");
+        let reported = check(&facts).expect("an error");
+        assert!(
+            reported
+                .starts_with("node 1 (10.0.1.11) is unreachable: connection timed out. node 2 (")
+        );
+        // A state without observations, as after an interrupted import.
+        assert_eq!(check(&Observed::default()), None);
+    }
+
+    #[test]
+    fn reports_only_changes_pending_on_unobserved_hosts() {
+        let before = desired(3);
+        let mut facts = observed(&before);
+        let mut configured = before.clone();
+        let node = configured.nodes.get_mut(&key("3")).expect("a node");
+        node.server_sans = vec!["etcd.example".to_owned()];
+        assert_eq!(
+            not_applied(&before, &ClusterState::new(&configured, &facts)),
+            Vec::<String>::new()
+        );
+        lose(&mut facts, "2");
+        assert_eq!(
+            not_applied(&before, &ClusterState::new(&configured, &facts)),
+            Vec::<String>::new()
+        );
+        lose(&mut facts, "3");
+        assert_eq!(
+            not_applied(&before, &ClusterState::new(&configured, &facts)),
+            ["node 3 (10.0.1.13) could not be observed, so its changes are still pending"]
+        );
+        assert_eq!(
+            not_applied(&before, &ClusterState::new(&before, &facts)),
+            Vec::<String>::new()
+        );
+        configured.certificate_lifetime_s += 3600;
+        assert_eq!(
+            not_applied(&before, &ClusterState::new(&configured, &facts)).len(),
+            2
+        );
+    }
+}

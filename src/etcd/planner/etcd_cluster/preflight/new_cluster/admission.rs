@@ -1,0 +1,388 @@
+//! Checks that a cluster can be created on its hosts. They run at plan time and again before the
+//! first step.
+
+use std::collections::BTreeMap;
+
+use model::Problems;
+
+use crate::{
+    config::{
+        common::Common,
+        node::{Node, NodeConfig},
+    },
+    etcd_cluster::{
+        change::{Desired, nodes::staying},
+        names,
+        preflight::{
+            hosts::{loopback, user::check_user},
+            new_cluster::remains::is_leftover_member,
+        },
+        render::files::{InitialState, files},
+        spec::{config::Config, trust::Trust},
+        state::{
+            cluster::ClusterState,
+            hosts::{machines::clone, root_certificate::check_root},
+            network::{port_conflict, reachability, resolution},
+        },
+    },
+    host::{disk_space, unmanaged},
+    lifecycle::admission::{check_host, reachable},
+    name::NodeKey,
+    observation::facts::{FileFact, FileKind, HostFacts},
+};
+
+/// Reports what prevents creating the cluster. A host that could not be observed is a warning.
+///
+/// `id` is the ID of an unfinished creation that is being resumed. Its own files and ports are not
+/// conflicts.
+pub(crate) fn admit(state: &ClusterState<'_>, id: Option<&str>, problems: &mut Problems) {
+    let desired = state.desired;
+    let mut machines: BTreeMap<&str, &NodeKey> = BTreeMap::new();
+    for (key, node) in &desired.nodes {
+        let place = NodeConfig::path(key.as_str(), NodeConfig::HOST);
+        let Some(host) = reachable(state.fact(key), &node.host, "now", &place, problems) else {
+            continue;
+        };
+        if !host.machine_id.is_empty()
+            && let Some(other) = machines.insert(&host.machine_id, key)
+        {
+            if state
+                .host(other)
+                .is_some_and(|one| one.is_separate_from(host))
+            {
+                clone(state, (other, key), problems);
+            } else {
+                problems
+                    .error(
+                        place.clone(),
+                        "Two nodes on one machine",
+                        format!(
+                            "Nodes \"{other}\" and \"{key}\" point to the same machine (machine ID \
+                         {}).",
+                            host.machine_id
+                        ),
+                    )
+                    .hint("Give each node its own host.");
+            }
+        }
+        check_host(&node.host, host, &place, problems);
+        disk_space::check(
+            &node.host,
+            host,
+            &[disk_space::BINARIES, disk_space::DATA],
+            &place,
+            problems,
+        );
+        check_address(node, host, key, problems);
+        // During a takeover the existing member uses these ports, and its files may have the same
+        // paths as ours.
+        if desired.trust != Trust::Kept {
+            check_ports(desired, key, node, host, problems);
+            check_unmanaged_files(desired, key, node, host, problems);
+            port_conflict::refuse_enabled(state, key, None, problems);
+        }
+        check_root(desired, key, node, host, problems);
+    }
+    loopback::warn(state, problems);
+    reachability::warn(state, problems);
+    resolution::warn(state, problems);
+    check_user(state, problems);
+    check_exists(state, id, problems);
+}
+
+/// Admission checks for members that stay on their machines but change ports or addresses.
+pub(crate) fn admit_readdressed(
+    before: &Desired,
+    state: &ClusterState<'_>,
+    problems: &mut Problems,
+) {
+    let desired = state.desired;
+    for (key, was, now) in staying(before, desired) {
+        let Some(host) = state.host(key) else {
+            continue;
+        };
+        if was.address != now.address {
+            check_address(now, host, key, problems);
+        }
+        if before.ports() != desired.ports() {
+            check_ports(desired, key, now, host, problems);
+        }
+    }
+}
+
+/// A cluster's entry in the consumer registry of a CA.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Registered {
+    /// ID of the cluster that owns the name.
+    pub id: String,
+    /// The CA host that the entry was read from.
+    pub host: String,
+    /// Node keys of that cluster when it last received a certificate.
+    pub nodes: Vec<String>,
+}
+
+/// Refuses a name that another cluster has registered with the same CA. Without this check, the CA
+/// would reject the first certificate request after files were already installed. [`admit`] reports
+/// a cluster on the same hosts.
+pub(crate) fn check_name(
+    state: &ClusterState<'_>,
+    id: Option<&str>,
+    registered: &Registered,
+    problems: &mut Problems,
+) {
+    let desired = state.desired;
+    // A restore may be a test next to a live cluster, so the user must declare all of its nodes
+    // lost.
+    let lost_nodes = desired
+        .restore
+        .as_ref()
+        .map_or(&[][..], |restore| &restore.lost_nodes);
+    if !lost_nodes.is_empty()
+        && registered
+            .nodes
+            .iter()
+            .all(|node| lost_nodes.contains(node))
+    {
+        return;
+    }
+    let mut owners = state.hosts().filter_map(|host| host.owner.as_ref());
+    if id == Some(registered.id.as_str()) || owners.any(|owner| owner.id == registered.id) {
+        return;
+    }
+    problems
+        .error(
+            Common::NAME,
+            format!(
+                "The CA {} serves another cluster named {}",
+                desired.issuer.name, desired.name
+            ),
+            "Cluster names must be unique within a CA, because certificates and etcd users are \
+             named after them. Nothing was changed.",
+        )
+        .hint(format!(
+            "Choose another name or another CA. If \
+             that cluster is permanently lost, remove {} from {}/consumers.json on {}, or restore \
+             a backup of it with gone_nodes = {:?}.",
+            desired.name, desired.issuer.directory, registered.host, registered.nodes
+        ));
+}
+
+fn check_address(node: &Node, host: &HostFacts, key: &NodeKey, problems: &mut Problems) {
+    if host.lacks_address(node.address) {
+        problems
+            .error(
+                NodeConfig::path(key.as_str(), NodeConfig::ADDRESS),
+                format!("Host {} has no address {}", node.host, node.address),
+                format!(
+                    "etcd cannot listen on an address that the host does not have. The host has \
+                 {}.",
+                    host.addresses.join(", ")
+                ),
+            )
+            .hint(format!(
+                "Set address in node \"{key}\" to one of these. If other hosts connect \
+                 to a different address, set advertise to it."
+            ));
+    }
+}
+
+/// Refuses ports that something else uses. Ports claimed under this cluster's name are left to
+/// [`check_exists`].
+fn check_ports(
+    desired: &Desired,
+    key: &NodeKey,
+    node: &Node,
+    host: &HostFacts,
+    problems: &mut Problems,
+) {
+    let owner = names::owner(&desired.name);
+    let unit = names::unit(&desired.name, key);
+    for (attribute, port) in [
+        (Config::CLIENT_PORT, Some(desired.client_port)),
+        (Config::PEER_PORT, Some(desired.peer_port)),
+        (Config::METRICS_PORT, desired.metrics_port),
+        (
+            Config::PLAINTEXT_CLIENT_PORT,
+            desired.migration.plaintext_client_port,
+        ),
+    ] {
+        let Some((port, fact)) = port.and_then(|port| Some((port, host.ports.get(&port)?))) else {
+            continue;
+        };
+        if !fact.claimed_by.is_empty() && fact.claimed_by != owner {
+            problems
+                .error(
+                    attribute,
+                    format!(
+                        "Port {port} on {} belongs to {}",
+                        node.host, fact.claimed_by
+                    ),
+                    "The port is reserved on that host. Nothing was changed.",
+                )
+                .hint(format!(
+                    "Choose \
+                     another {attribute} for this cluster.{}",
+                    removal_hint(&fact.claimed_by, &node.host)
+                ));
+        } else if fact.listening && fact.claimed_by != owner && fact.unit != unit {
+            let process = if fact.process.is_empty() {
+                "Another process"
+            } else {
+                &fact.process
+            };
+            problems
+                .error(
+                    attribute,
+                    format!("Port {port} on {} is already in use", node.host),
+                    format!(
+                        "{process} is listening on it{}. Nothing was changed.",
+                        if fact.unit.is_empty() {
+                            String::new()
+                        } else {
+                            format!(" (unit {})", fact.unit)
+                        }
+                    ),
+                )
+                .hint(format!(
+                    "Stop that process, \
+                     or choose another {attribute} for this cluster."
+                ));
+        }
+    }
+}
+
+/// A hint for removing an owner that is not in any state, such as an abandoned creation.
+fn removal_hint(owner: &str, host: &str) -> String {
+    let Some((kind, name)) = owner.split_once('/') else {
+        return String::new();
+    };
+    format!(
+        " If {owner} is not in any state and you no longer need it, import it with `tofu import \
+         {kind}.ADDRESS {name}@{host}` and destroy it."
+    )
+}
+
+/// Refuses hosts that already have a different cluster with this name.
+fn check_exists(state: &ClusterState<'_>, id: Option<&str>, problems: &mut Problems) {
+    let desired = state.desired;
+    let hosts = |only: &dyn Fn(&NodeKey) -> bool| -> Vec<&str> {
+        let named = desired.nodes.iter().filter(|(key, _)| only(key));
+        named.map(|(_, node)| node.host.as_str()).collect()
+    };
+    let owner = |key: &NodeKey| state.host(key).and_then(|host| host.owner.as_ref());
+    for key in state.nodes() {
+        if let Some(owner) = owner(key).filter(|_| is_leftover_member(state, key)) {
+            let host = &desired.nodes[key].host;
+            problems
+                .error(
+                    NodeConfig::path(key.as_str(), NodeConfig::HOST),
+                    format!(
+                        "Leftovers of a deleted cluster {} are on {host}",
+                        desired.name
+                    ),
+                    "Most hosts of that cluster no longer have it, which happens when a destroy \
+                     could not reach this host. Nothing was changed.",
+                )
+                .hint(format!(
+                    "Run this on {host}, \
+                     then apply. It removes the member and moves its data aside:\n  {}",
+                    names::leave_command(&names::owner(&desired.name), &owner.id)
+                ));
+        }
+    }
+    let exists = hosts(&|key| {
+        let is_another = owner(key).is_some_and(|owner| Some(owner.id.as_str()) != id);
+        is_another && !is_leftover_member(state, key)
+    });
+    if exists.is_empty() {
+        return;
+    }
+    problems
+        .error(
+            Common::NAME,
+            format!(
+                "Cluster {} already exists on {}",
+                desired.name,
+                exists.join(", ")
+            ),
+            "This provider created the cluster, but it is not in this state. Nothing was \
+             changed.",
+        )
+        .hint(format!(
+            "Import it with `tofu import ADDRESS {}@{}`, or choose another name. \
+             If you have only renamed the resource, add a `moved` block instead. \
+             A replacement with create_before_destroy also causes this error. In that case, \
+             remove the setting and run `tofu state rm ADDRESS` before the import.",
+            desired.name,
+            hosts(&|_| true).join(",")
+        ));
+}
+
+fn check_unmanaged_files(
+    desired: &Desired,
+    key: &NodeKey,
+    node: &Node,
+    host: &HostFacts,
+    problems: &mut Problems,
+) {
+    if host.owner.is_some() {
+        return;
+    }
+    for (path, _) in desired.shared_directories() {
+        if host
+            .files
+            .get(path)
+            .is_some_and(|file| file.kind != FileKind::Directory)
+        {
+            problems
+                .error(
+                    NodeConfig::path(key.as_str(), NodeConfig::HOST),
+                    format!("{path} on {} is not a directory", node.host),
+                    "The provider does not follow a symbolic link here, because its target can \
+                 change. Nothing was changed.",
+                )
+                .hint(
+                    "Mount the disk at this path, or bind-mount \
+                 its directory (an /etc/fstab entry with the `bind` option).",
+                );
+        }
+    }
+    // An empty directory may be a disk that was mounted for this cluster.
+    let holds_something = |file: &FileFact| file.kind != FileKind::Directory || file.populated;
+
+    let configuration = desired.configuration_path(key);
+    for path in desired
+        .paths(key)
+        .directories()
+        .into_iter()
+        .chain([configuration])
+    {
+        let found = host.files.get(&path);
+        if found.is_some_and(|file| file.owner.is_empty() && holds_something(file)) {
+            problems.error(
+                Common::NAME,
+                format!("{path} on {} is not managed by this provider", node.host),
+                if host.units.contains_key(&names::unit(&desired.name, key)) {
+                    format!(
+                        "The host has a member with this name, but its ledger has no entry for \
+                         it. Nothing was changed.\nHint: If this provider created the member, \
+                         restore /var/lib/etcd-node/ledger.json on {} from a backup and import \
+                         the cluster. Otherwise, choose another name.",
+                        node.host
+                    )
+                } else {
+                    "Another tool created it. Nothing was changed.\nHint: Set take_over = true to \
+                     take over that tool's cluster, or choose another name. If the path is a \
+                     leftover, move it aside."
+                        .to_owned()
+                },
+            );
+        }
+    }
+    let written = files(desired, key, node, InitialState::New);
+    let is_written = |path: &str| written.iter().any(|file| file.path == path);
+    unmanaged::check_units(&node.host, host, is_written, &Common::NAME.into(), problems);
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,169 @@
+//! The voting members and their health, as observed and as the steps of a plan leave them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use formats::quorum::Quorum;
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        state::inputs::membership::{
+            Standing, listed_former, old_members, standing, unknown_members,
+        },
+        step::Step,
+    },
+    name::NodeKey,
+    observation::observed::Observed,
+};
+
+/// The voters at one point of a plan, each with whether it is known to be healthy.
+#[derive(Clone, Debug)]
+pub(crate) struct Voters {
+    nodes: BTreeMap<NodeKey, bool>,
+    /// Former, old and unmanaged members, by ID.
+    others: BTreeMap<u64, bool>,
+}
+
+impl Voters {
+    /// The voters before the first step. Without a member list, every node counts as one.
+    pub(crate) fn observed(desired: &Desired, observed: &Observed) -> Self {
+        let nodes = desired.nodes.keys().filter_map(|key| {
+            let is_own = match standing(desired, observed, key) {
+                Standing::Absent | Standing::Learner(_) => return None,
+                Standing::Unknown => true,
+                Standing::Voter(member) => observed
+                    .member(key)
+                    .is_some_and(|etcd| etcd.member_id == member.id),
+            };
+            let is_healthy = is_own && observed.is_healthy(key) && !is_left_out(desired, key);
+            Some((key.clone(), is_healthy))
+        });
+        let healthy = healthy_ids(desired, observed);
+        let former = listed_former(desired, observed).into_iter();
+        let former = former.map(|(former, member)| {
+            // A plan observes only the new host of a node that moves, so the refresh speaks for the old one.
+            let was_live = former.is_live && desired.nodes.contains_key(&former.key);
+            (member, was_live)
+        });
+        let unmanaged = unknown_members(desired, observed).into_iter();
+        let unmanaged = unmanaged.chain(old_members(desired, observed));
+        let others = former
+            .chain(unmanaged.map(|member| (member, false)))
+            .filter(|(member, _)| !member.is_learner)
+            .map(|(member, was_live)| (member.id, was_live || healthy.contains(&member.id)));
+        Self {
+            nodes: nodes.collect(),
+            others: others.collect(),
+        }
+    }
+
+    /// Assumes that `step` has succeeded.
+    pub(crate) fn apply(&mut self, step: &Step) {
+        match step {
+            Step::AwaitHealthy { nodes } => {
+                for (key, is_healthy) in &mut self.nodes {
+                    *is_healthy |= nodes.contains(key);
+                }
+            }
+            Step::PromoteLearner { node, .. } => {
+                self.nodes.insert(node.clone(), true);
+            }
+            // The step ends when the member serves on its own.
+            Step::ForceNewCluster { node } => {
+                self.nodes = BTreeMap::from([(node.clone(), true)]);
+                self.others.clear();
+            }
+            Step::RemoveMember { node, .. } => {
+                self.nodes.remove(node);
+            }
+            Step::RetireMember { member_id, .. } | Step::RemoveOldMember { member_id, .. } => {
+                self.others.remove(member_id);
+            }
+            _ => {}
+        }
+    }
+
+    /// Lowers the fault tolerance that `step` states from that of a healthy cluster to what these voters leave.
+    pub(crate) fn with_remaining_tolerance(&self, step: Step) -> Step {
+        if let Some((node, nominal)) = step.outage() {
+            return step.with_tolerance(nominal.min(self.tolerance_without(node)));
+        }
+        let Step::RetireMember { tolerance, .. } = step else {
+            return step;
+        };
+        let mut after = self.clone();
+        after.apply(&step);
+        let left = Quorum::of(after.total()).spare(after.healthy());
+        step.with_tolerance(left.min(Some(tolerance)))
+    }
+
+    /// The voters without a member that belongs to no node.
+    pub(crate) fn without(&self, member_id: u64) -> Self {
+        let mut left = self.clone();
+        left.others.remove(&member_id);
+        left
+    }
+
+    /// Whether the member of a node is a healthy voter.
+    pub(crate) fn serves(&self, key: &NodeKey) -> bool {
+        self.nodes.get(key) == Some(&true)
+    }
+
+    pub(crate) fn total(&self) -> usize {
+        self.nodes.len() + self.others.len()
+    }
+
+    pub(crate) fn healthy(&self) -> usize {
+        let all = self.nodes.values().chain(self.others.values());
+        all.filter(|is_healthy| **is_healthy).count()
+    }
+
+    /// The healthy voters that belong to no configured node.
+    pub(crate) fn healthy_others(&self) -> usize {
+        self.others
+            .values()
+            .filter(|is_healthy| **is_healthy)
+            .count()
+    }
+
+    /// Nodes whose members vote and are not known to be healthy.
+    pub(crate) fn unhealthy(&self) -> impl Iterator<Item = &NodeKey> {
+        let nodes = self.nodes.iter();
+        nodes.filter_map(|(key, is_healthy)| (!is_healthy).then_some(key))
+    }
+
+    /// Further failures that the cluster tolerates while `node` is down; `None` if it has no quorum then.
+    fn tolerance_without(&self, node: &NodeKey) -> Option<usize> {
+        let own = usize::from(self.serves(node));
+        Quorum::of(self.total()).spare(self.healthy() - own)
+    }
+}
+
+/// Whether a CA rotation proceeds without the member of a node.
+fn is_left_out(desired: &Desired, key: &NodeKey) -> bool {
+    let exceptions = desired.change.exceptions.as_ref();
+    exceptions.is_some_and(|exceptions| exceptions.without.contains(key))
+}
+
+/// Failures that a healthy cluster tolerates while one member is down; `None` if the others are not a quorum. This is an
+/// upper bound: [`Voters::with_remaining_tolerance`] lowers it for each step of a plan.
+pub(crate) fn tolerance(desired: &Desired) -> Option<usize> {
+    let members = desired.nodes.len();
+    let exceptions = desired.change.exceptions.as_ref();
+    let down = 1 + exceptions.map_or(0, |exceptions| exceptions.without.len());
+    Quorum::of(members).spare(members.saturating_sub(down))
+}
+
+/// The IDs of members that are known to have quorum.
+pub(crate) fn healthy_ids(desired: &Desired, observed: &Observed) -> BTreeSet<u64> {
+    let ids = |key: &NodeKey| observed.member(key).map(|etcd| etcd.member_id);
+    let nodes = desired.nodes.keys();
+    // A removed node is still observed by the refresh, and later through the other members.
+    let removed = desired.change.former.iter().map(|former| &former.key);
+    let removed = removed.filter(|key| !desired.nodes.contains_key(*key));
+    let healthy = nodes.chain(removed).filter(|key| observed.is_healthy(key));
+    let hosts = observed.hosts.values().filter_map(|fact| fact.known());
+    let remote = hosts.flat_map(|host| host.healthy_remote_voters.iter().copied());
+    let old = observed.serving_old_members().map(|etcd| etcd.member_id);
+    healthy.filter_map(ids).chain(remote).chain(old).collect()
+}

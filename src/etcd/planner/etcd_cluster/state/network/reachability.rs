@@ -1,0 +1,255 @@
+//! Peer connections that a firewall drops or rejects.
+
+use std::collections::BTreeMap;
+
+use model::Problems;
+
+use crate::{
+    config::{address::host_port, node::Node},
+    etcd_cluster::{
+        blocker::Blocker, change::Desired, spec::config::Config, state::cluster::ClusterState,
+    },
+    host::firewall,
+    name::NodeKey,
+};
+
+/// The peer addresses that the host of `key` probes. The node's own
+/// address comes last, to check whether its member is listening.
+pub fn peer_ports(desired: &Desired, key: &NodeKey) -> Vec<String> {
+    let others = desired.nodes.iter().filter(|(other, _)| *other != key);
+    others
+        .map(|(_, node)| peer_port(desired, node))
+        .chain([own_port(desired, &desired.nodes[key])])
+        .collect()
+}
+
+/// The previous peer addresses that no node has any longer.
+pub fn former_peer_ports(desired: &Desired) -> Vec<String> {
+    let listeners = desired
+        .change
+        .former_places
+        .values()
+        .map(|place| place.listener);
+    let vacated = listeners.filter(|listener| {
+        desired
+            .nodes
+            .values()
+            .all(|node| node.address != listener.ip())
+    });
+    vacated.map(|listener| listener.to_string()).collect()
+}
+
+fn own_port(desired: &Desired, node: &Node) -> String {
+    host_port(&node.address.to_string(), desired.peer_port)
+}
+
+/// Why a port that is open on its own host is refused from another one.
+const REJECTED: &str = "the port is open, but a firewall rejects the connection";
+
+/// Whether a firewall rejects the connections of one node to the peer port of another.
+fn is_rejected(state: &ClusterState<'_>, from: &NodeKey, to: &NodeKey) -> bool {
+    let desired = state.desired;
+    let node = &desired.nodes[to];
+    let listens = state
+        .host(to)
+        .is_some_and(|host| host.accepted.contains(&own_port(desired, node)));
+    listens
+        && state
+            .host(from)
+            .is_some_and(|host| host.refused.contains(&peer_port(desired, node)))
+}
+
+/// Why no further member may move to another port or address: peers cannot reach one that has moved.
+pub(crate) fn rejected_move(state: &ClusterState<'_>) -> Option<Blocker> {
+    let keys = || state.nodes();
+    let moved = keys().filter(|key| {
+        state.desired.change.former_places.contains_key(*key) && state.is_healthy(key)
+    });
+    let rejected: Vec<&NodeKey> = moved
+        .filter(|to| keys().any(|from| is_rejected(state, from, to)))
+        .collect();
+    let ports = cut_off(state, &rejected);
+    (!ports.is_empty()).then(|| Blocker::PeerPortRejected {
+        ports,
+        hint: firewall_hint(state),
+    })
+}
+
+fn peer_port(desired: &Desired, node: &Node) -> String {
+    host_port(&node.advertise, desired.peer_port)
+}
+
+/// Describes the blocked peer connections to and from `nodes`. Unobserved hosts are skipped, because they may be down.
+pub fn cut_off(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> Vec<String> {
+    let blocked_connections = blocked_connections(state);
+    let of_nodes = blocked_connections
+        .into_iter()
+        .filter_map(|(key, (port, callers))| {
+            let callers = callers.into_iter();
+            let callers: Vec<_> = callers
+                .filter(|(caller, _)| nodes.contains(&key) || nodes.contains(caller))
+                .collect();
+            let (_, why) = callers.first()?;
+            let hosts = callers
+                .iter()
+                .map(|(caller, _)| &*state.desired.nodes[*caller].host);
+            let hosts: Vec<&str> = hosts.collect();
+            Some(format!(
+                "{port} cannot be reached from {} ({why})",
+                hosts.join(", ")
+            ))
+        });
+    of_nodes.collect()
+}
+
+/// For each node, its peer address and the nodes that cannot reach it, with the reason.
+type BlockedConnections<'a> = BTreeMap<&'a NodeKey, (String, Vec<(&'a NodeKey, &'a str)>)>;
+
+fn blocked_connections<'a>(state: &'a ClusterState<'_>) -> BlockedConnections<'a> {
+    let observed_nodes = || {
+        state
+            .desired
+            .nodes
+            .iter()
+            .filter(|(key, _)| state.host(key).is_some())
+    };
+    let mut blocked_connections = BlockedConnections::new();
+    for (key, node) in observed_nodes() {
+        let port = peer_port(state.desired, node);
+        let callers = observed_nodes().filter(|(caller, _)| *caller != key);
+        let callers = callers.filter_map(|(caller, _)| {
+            if is_rejected(state, caller, key) {
+                return Some((caller, REJECTED));
+            }
+            let why = state.host(caller)?.cut_off.get(&port)?;
+            Some((caller, why.as_str()))
+        });
+        let callers: Vec<_> = callers.collect();
+        if !callers.is_empty() {
+            blocked_connections.insert(key, (port, callers));
+        }
+    }
+    blocked_connections
+}
+
+/// The hint for blocked peer connections, with the command for the firewall of each host that cannot be reached.
+pub fn firewall_hint(state: &ClusterState<'_>) -> String {
+    let desired = state.desired;
+    let blocked = blocked_connections(state).into_keys();
+    let hosts = blocked.map(|key| {
+        let detected = state.host(key).and_then(|host| host.firewall.as_ref());
+        (&*desired.nodes[key].host, detected)
+    });
+    format!(
+        "open TCP port {} between all hosts of the cluster. {}",
+        desired.peer_port,
+        firewall::advice(hosts, desired.peer_port)
+    )
+}
+
+/// Warns before a cluster is created. This is not an error, because the same apply may open the port.
+pub(crate) fn warn(state: &ClusterState<'_>, problems: &mut Problems) {
+    let all: Vec<&NodeKey> = state.nodes().collect();
+    let sentences = cut_off(state, &all);
+    if !sentences.is_empty() {
+        problems
+            .warning(
+                Config::PEER_PORT,
+                "Members will not reach each other",
+                format!(
+                    "{}. No member will be started until this is fixed.",
+                    sentences.join("; ")
+                ),
+            )
+            .hint(firewall_hint(state).replacen('o', "O", 1));
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests {
+    use expect_test::expect;
+
+    use super::*;
+    use crate::{
+        etcd_cluster::{
+            fixture::{bare, config, desired, host_mut, key, lose, observed, planned, read},
+            preflight::new_cluster::admission::admit,
+        },
+        lifecycle::on_hosts::OnHosts as _,
+        observation::facts::Firewall,
+    };
+
+    #[test]
+    fn warns_once_about_closed_ports_before_creation() {
+        let desired = desired(3);
+        let mut facts = observed(&desired);
+        for node in ["1", "2", "3"] {
+            *host_mut(&mut facts, node) = bare(&desired, &key(node));
+        }
+        let mut close = |from: &str, to: &str| {
+            let cut_off = &mut host_mut(&mut facts, from).cut_off;
+            cut_off.insert(to.to_owned(), "no answer".to_owned());
+        };
+        close("1", "10.0.1.13:2380");
+        close("2", "10.0.1.13:2380");
+        close("3", "10.0.1.12:2380");
+        host_mut(&mut facts, "3").firewall = Some(Firewall::Ufw);
+        let mut problems = Problems::default();
+        admit(&ClusterState::new(&desired, &facts), None, &mut problems);
+        let reported = problems.0.pop().expect("a warning");
+        assert!(problems.0.is_empty() && !reported.is_error());
+        expect![[r#"
+            10.0.1.12:2380 cannot be reached from 10.0.1.13 (no answer); 10.0.1.13:2380 cannot be reached from 10.0.1.11, 10.0.1.12 (no answer). No member will be started until this is fixed.
+            Hint: Open TCP port 2380 between all hosts of the cluster. No host firewall was detected on 10.0.1.12, so check the security group or network firewall. On 10.0.1.13, ufw is active: run `ufw allow 2380/tcp` as root."#]].assert_eq(&reported.detail());
+        let about = |node: &str| cut_off(&ClusterState::new(&desired, &facts), &[&key(node)]);
+        assert_eq!(
+            about("1"),
+            ["10.0.1.13:2380 cannot be reached from 10.0.1.11 (no answer)"]
+        );
+        assert_eq!(about("3").len(), 2);
+        lose(&mut facts, "3");
+        assert_eq!(
+            cut_off(
+                &ClusterState::new(&desired, &facts),
+                &[&key("1"), &key("2")]
+            ),
+            [""; 0]
+        );
+    }
+
+    #[test]
+    fn probes_addresses_and_names() {
+        let mut config = config(3);
+        let node = |config: &mut Config, key: &str, name: &str| {
+            config.common.nodes.get_mut(key).expect("a node").advertise = Some(name.to_owned());
+        };
+        node(&mut config, "2", "db2.example");
+        node(&mut config, "3", "fd00::3");
+        let desired = read(&config);
+        assert_eq!(
+            peer_ports(&desired, &key("1")),
+            ["db2.example:2380", "[fd00::3]:2380", "10.0.1.11:2380"]
+        );
+    }
+
+    #[test]
+    fn a_refused_connection_is_a_firewall_only_if_the_member_listens() {
+        let before = desired(3);
+        let mut desired = before.clone();
+        desired.peer_port = 2480;
+        let desired = desired.succeeding(&before);
+        let mut facts = observed(&before);
+        let port = "10.0.1.12:2480".to_owned();
+        host_mut(&mut facts, "1").refused.push(port.clone());
+        assert_eq!(
+            cut_off(&ClusterState::new(&desired, &facts), &[&key("2")]),
+            [""; 0]
+        );
+        assert_eq!(rejected_move(&ClusterState::new(&desired, &facts)), None);
+        host_mut(&mut facts, "2").accepted.push(port);
+        expect![[r#"
+            blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the port is open, but a firewall rejects the connection); open TCP port 2480 between all hosts of the cluster. No host firewall was detected on 10.0.1.12, so check the security group or network firewall
+        "#]].assert_eq(&planned(&desired, &facts));
+    }
+}
