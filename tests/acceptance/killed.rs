@@ -101,9 +101,18 @@ pub(crate) fn apply_with_kills(
     site: &Site,
     kill: Kill,
 ) -> Result<usize, Box<dyn std::error::Error>> {
+    apply_with_recorded_kills(site, kill, &mut BTreeSet::new())
+}
+
+/// Like [`apply_with_kills`], and adds the events at which it killed to `known`.
+pub(crate) fn apply_with_recorded_kills(
+    site: &Site,
+    kill: Kill,
+    known: &mut BTreeSet<String>,
+) -> Result<usize, Box<dyn std::error::Error>> {
     let log = site.directory().join("provider.log");
-    let (mut known, mut kills) = (BTreeSet::new(), 0);
-    while apply_and_kill(site, &log, kill, &mut known, &mut || Ok(()))? {
+    let mut kills = 0;
+    while apply_and_kill(site, &log, kill, known, &mut || Ok(()))? {
         kills += 1;
         assert!(kills < MOST_KILLS, "the apply does not converge: {known:?}");
     }

@@ -9,7 +9,7 @@ use tests::{
     layouts::{Layout, Unmanaged},
 };
 
-use crate::killed::{Kill, apply_with_kills};
+use crate::killed::{Kill, apply_with_kills, apply_with_recorded_kills};
 
 /// The hosts are prepared without a member, because the script needs the step binaries.
 const EMPTY: Layout = Layout {
@@ -106,6 +106,8 @@ const CONVERGE: (&str, &str) = ("take_over", "take_over = true\nconverge = \"now
 const FINISH: (&str, &str) = ("take_over", "");
 
 mod soak {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     #[test]
@@ -113,10 +115,27 @@ mod soak {
         let scene = Scene::new()?;
         let (cluster, site) = (&scene.cluster, &scene.cluster.site);
         cluster.while_writing(|| {
-            for (edits, fewest) in [(&[][..], 10), (&[CONVERGE][..], 3), (&[FINISH][..], 3)] {
+            // Concurrent steps can finish during a kill, so the number of kills varies.
+            let adoption = [
+                "prepare the host",
+                "install step-ca",
+                "start step-ca",
+                "install etcd",
+                "copy the certificates",
+            ];
+            for (edits, kinds) in [
+                (&[][..], &adoption[..]),
+                (&[CONVERGE], &[]),
+                (&[FINISH], &[]),
+            ] {
                 scene.configure(edits)?;
-                let kills = apply_with_kills(site, Kill::Steps)?;
-                assert!(kills >= fewest, "{edits:?} was killed {kills} times");
+                let mut steps = BTreeSet::new();
+                let kills = apply_with_recorded_kills(site, Kill::Steps, &mut steps)?;
+                assert!(kills >= 3, "{edits:?} was killed after {steps:?}");
+                for kind in kinds {
+                    let was_hit = steps.iter().any(|step| step.starts_with(kind));
+                    assert!(was_hit, "no kill after {kind:?}, only after {steps:?}");
+                }
                 site.expect_no_change()?;
                 scene.expect_clients_work()?;
             }
