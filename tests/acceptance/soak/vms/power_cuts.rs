@@ -134,19 +134,20 @@ fn power_cuts_during_create_renewal_backup_and_restore_lose_nothing() -> Outcome
         scene.site.plan().is_ok_and(|plan| plan.code == 0)
     })?;
 
-    let after_backup = client.write()?;
-    scene.configure(&restore("backup.db.age"), &schedule())?;
-    // The new data is being built while the member serves.
-    cut_during_apply(&mut scene, &["calling", "RestoreData"])?;
-    // The member is stopped, and its old data is being moved aside.
-    cut_during_apply(&mut scene, &["calling", "SetDataAside"])?;
-    scene.converge()?;
-    let restored = client.keys()?;
-    assert!(restored.is_superset(&before_backup), "{restored:?}");
-    assert!(!restored.contains(&after_backup), "{restored:?}");
+    // At the first cut, the new data is being built while the member serves. At the second, the member is stopped,
+    // and its old data is being moved aside. An apply may outlast a cut, so each gets its own restore.
+    for call in ["RestoreData", "SetDataAside"] {
+        let after_backup = client.write()?;
+        scene.configure(&restore("backup.db.age", call), &schedule())?;
+        cut_during_apply(&mut scene, &["calling", call])?;
+        scene.converge()?;
+        let restored = client.keys()?;
+        assert!(restored.is_superset(&before_backup), "{restored:?}");
+        assert!(!restored.contains(&after_backup), "{restored:?}");
+        client.acknowledged = restored;
+    }
 
     // Nothing of the finished restore is undone, and the member starts by itself.
-    client.acknowledged = restored;
     scene.vm.shell(PLANT_CONTROL)?;
     client.write()?;
     boot_and_check_control(&mut scene.vm)?;

@@ -136,8 +136,10 @@ pub(super) fn schedule() -> String {
 }
 
 /// A `restore` block for a backup in the working directory.
-pub(super) fn restore(file: &str) -> String {
+pub(super) fn restore(file: &str, trigger: &str) -> String {
     let identity = IDENTITY.lines().find(|line| !line.starts_with('#'));
     let identity = identity.expect("the file has a key");
-    format!("restore {{\n from = \"./{file}\"\n identity = \"{identity}\"\n trigger = \"now\"\n }}")
+    format!(
+        "restore {{\n from = \"./{file}\"\n identity = \"{identity}\"\n trigger = \"{trigger}\"\n }}"
+    )
 }

@@ -62,7 +62,7 @@ fn everything_is_labelled_and_runs_under_enforcing_selinux() -> Outcome {
     let path = taken.rsplit(' ').next().ok_or("no path")?;
     let backup = scene.vm.command(&format!("cat {path}")).output()?;
     std::fs::write(scene.site.directory().join("backup.db.age"), backup.stdout)?;
-    scene.configure(&restore("backup.db.age"), &resources)?;
+    scene.configure(&restore("backup.db.age", "now"), &resources)?;
     scene.converge()?;
 
     let services = format!("{RENEW}systemctl start etcd-backup-demo.service");
