@@ -115,17 +115,11 @@ mod soak {
         let scene = Scene::new()?;
         let (cluster, site) = (&scene.cluster, &scene.cluster.site);
         cluster.while_writing(|| {
-            // Concurrent steps can finish during a kill, so the number of kills varies.
-            let adoption = [
-                "prepare the host",
-                "install step-ca",
-                "start step-ca",
-                "install etcd",
-                "copy the certificates",
-            ];
+            // A short step can finish during the kill that follows another, so only slow ones are required.
+            let adoption = ["prepare the host", "install step-ca", "install etcd"];
             for (edits, kinds) in [
                 (&[][..], &adoption[..]),
-                (&[CONVERGE], &[]),
+                (&[CONVERGE], &["take over node"]),
                 (&[FINISH], &[]),
             ] {
                 scene.configure(edits)?;
