@@ -342,6 +342,8 @@ fn the_linter_imports_no_rule_of_the_planner() {
         include_str!("data.rs"),
         include_str!("evidence.rs"),
         include_str!("membership.rs"),
+        include_str!("migration.rs"),
+        include_str!("operation.rs"),
         include_str!("recovery.rs"),
     ];
     for name in [
