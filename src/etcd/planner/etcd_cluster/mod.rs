@@ -60,7 +60,7 @@ pub use render::gateway::GatewayFiles;
 pub use render::install::{
     before_promotion, before_takeover, data, idle_timers, kept_copies, next_disks,
     ownership_transfer, prepared, remove_borrowed_client, spare_old_directory, tmpfiles_rule,
-    to_start, units, user, written,
+    to_start, units, user, written, written_without_restart,
 };
 pub use render::proxy::written_with_proxy;
 pub use render::restoration::{

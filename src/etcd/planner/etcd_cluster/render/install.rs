@@ -22,7 +22,7 @@ use crate::{
     },
     host::{
         item::Item,
-        rendered_file::{RenderedFile, unit_path},
+        rendered_file::{RenderedFile, sha256, unit_path},
     },
     name::NodeKey,
     observation::observed::Observed,
@@ -167,6 +167,32 @@ pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Ite
         .chain(revocation::unwanted(desired))
         .map(Item::Absent);
     items.chain(unwanted).chain([Item::Reload]).collect()
+}
+
+/// Like [`written`], for a write that no restart follows. It leaves out the configuration of a running member if that was
+/// observed to be current: the member may have loaded an edit since, and only the edited file shows that.
+pub fn written_without_restart(
+    state: &ClusterState<'_>,
+    key: &NodeKey,
+    phase: InitialState,
+) -> Vec<Item> {
+    let desired = as_it_runs(state, key);
+    let path = desired.configuration_path(key);
+    let observed = state.host(key).and_then(|host| host.files.get(&path));
+    let is_current = |file: &RenderedFile| {
+        observed.is_some_and(|fact| {
+            file.path == path
+                && fact.sha256 == sha256(file.content.as_bytes())
+                && !fact.is_edited()
+                && fact.owner == names::owner(&desired.name)
+                && (fact.mode, &*fact.user, &*fact.group) == (file.mode, file.user, file.group)
+        })
+    };
+    let mut items = written(&desired, key, phase);
+    if state.is_up(key) {
+        items.retain(|item| !matches!(item, Item::File(file) if is_current(file)));
+    }
+    items
 }
 
 /// The units to enable on a node, each with its target.

@@ -104,6 +104,17 @@ impl ClusterWork<'_> {
         self.write_with_note(key, note, self.request(items)).await
     }
 
+    /// Like [`Self::write`], for a member that keeps running.
+    pub(super) async fn write_without_restart(
+        &self,
+        key: &NodeKey,
+        phase: InitialState,
+        note: Note,
+    ) -> Result<Ensure, HostError> {
+        let items = cluster::written_without_restart(&self.state(), key, phase);
+        self.write_with_note(key, note, self.request(items)).await
+    }
+
     pub(super) async fn enable(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let desired = cluster::units(self.desired, key)
             .into_iter()

@@ -309,13 +309,12 @@ impl ClusterWork<'_> {
                 node,
                 requires_restart,
             } => {
-                let note = if *requires_restart {
-                    Note::NeedsRestart
-                } else {
-                    Note::Nothing
-                };
                 let phase = held(&self.notes).phase();
-                self.write(node, phase, note).await
+                if *requires_restart {
+                    self.write(node, phase, Note::NeedsRestart).await
+                } else {
+                    self.write_without_restart(node, phase, Note::Nothing).await
+                }
             }
             Step::EnableUnits { node } => self.enable(node).await,
             Step::KeepSnapshot { node, .. } => self.keep_snapshot(node).await,
@@ -340,7 +339,7 @@ impl ClusterWork<'_> {
             }
             Step::AwaitHealthy { nodes } => self.healthy(nodes).await,
             Step::FinishBootstrap { node } => {
-                self.write(node, InitialState::Existing, Note::Bootstrapped)
+                self.write_without_restart(node, InitialState::Existing, Note::Bootstrapped)
                     .await
             }
             Step::MoveLeader { node, to } => self.move_leader(node, to).await,
