@@ -463,15 +463,15 @@ async fn apply_via_previous_nodes(terraform: &mut Terraform) -> Result<(), Apply
 }
 
 /// Follows the hints to stop members that missed a CA rotation or a change of address. Returns whether there were any.
-/// A hint counts only if the cluster has no quorum, and the member indeed rejects the current CA or runs at another address
-/// than the listed one.
+/// A hint counts only if the cluster has no quorum without the member, and the member indeed rejects the current CA or runs
+/// at another address than the listed one.
 fn stop_rejected_members(terraform: &Terraform, reason: &str) -> bool {
     with(terraform, |world| {
         let mut keys = world.keys();
         keys.retain(|key| {
             let process = world.process(key);
             reason.contains(&format!("`systemctl stop {}`", names::unit(key)))
-                && !world.has_quorum()
+                && (!world.has_quorum() || world.spare_voters() == 0)
                 && process.is_some_and(|process| {
                     !process.peer_tls.roots.contains(&world.desired.ca)
                         || process.peer_url() != world.peer_url(key)

@@ -149,9 +149,9 @@ pub enum Blocker {
         quorum: Quorum,
     },
     #[error(
-        "{node} missed a CA rotation and rejects its peers until it restarts, but the others have \
-         no quorum without it. Run `systemctl stop {unit}` on its host and apply again, which \
-         starts it with the current CA"
+        "{node} does not trust the new CA until it restarts, but the others have no quorum without \
+         it. Run `systemctl stop {unit}` on its host and apply again, which starts it with the new \
+         CA. The cluster is unavailable meanwhile"
     )]
     MissedRotation { node: Location, unit: String },
     #[error("{node} cannot join: {why}")]

@@ -193,4 +193,9 @@ impl Desired {
         let overlap = self.change.overlap.as_ref();
         overlap.is_some_and(|overlap| overlap.former == self.issuer)
     }
+
+    /// Whether certificates are being reissued from the next CA, while members are configured to trust both.
+    pub(crate) fn is_reissuing(&self) -> bool {
+        self.change.overlap.is_some() && !self.is_leaving_its_ca()
+    }
 }

@@ -45,9 +45,8 @@ pub(crate) fn skip_futile_repairs(state: &ClusterState<'_>, plan: &mut Draft<'_>
 /// In a CA rotation, keeps the peer certificates of the former CA while a member needs a restart. Until then that member
 /// may trust only the former CA, and would reject its peers at the next reconnect.
 pub(crate) fn defer_peer_certificates(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    let (desired, findings) = (state.desired, plan.findings());
-    let is_reissuing = desired.change.overlap.is_some() && !desired.is_leaving_its_ca();
-    if is_reissuing && findings.nodes().any(|key| findings.needs_restart(key)) {
+    let findings = plan.findings();
+    if state.desired.is_reissuing() && findings.nodes().any(|key| findings.needs_restart(key)) {
         plan.retain_findings(|key, remedy| {
             remedy != Remedy::Issue(Role::Peer)
                 || !has_certificate(state, key, Role::Peer, Fitness::Intact)

@@ -29,7 +29,13 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         let later = state.after(&Step::AwaitHealthy {
             nodes: waiting.clone(),
         });
-        if may_disrupt(&later, key).is_err() {
+        if may_disrupt(&later, key).is_ok() {
+            continue;
+        }
+        if state.desired.is_reissuing() && state.member(key).is_none() {
+            // It rejects the new client certificate on its host, so a wait could not succeed.
+            plan.block(missed_rotation(state, key));
+        } else {
             waiting.push(key.clone());
         }
     }
@@ -52,10 +58,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     } else if quorum.is_met_by(with_data) {
         // No voter is restarted without a verified quorum, so an operator has to stop these.
         for key in behind {
-            plan.block(Blocker::MissedRotation {
-                node: Location::of(state.desired, key),
-                unit: names::unit(&state.desired.name, key),
-            });
+            plan.block(missed_rotation(state, key));
         }
     } else {
         let nodes = waiting
@@ -67,6 +70,13 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
             with_data,
             quorum,
         });
+    }
+}
+
+fn missed_rotation(state: &ClusterState<'_>, key: &NodeKey) -> Blocker {
+    Blocker::MissedRotation {
+        node: Location::of(state.desired, key),
+        unit: names::unit(&state.desired.name, key),
     }
 }
 
