@@ -376,6 +376,10 @@ impl World {
         }
         let before = self.member_list.len();
         self.member_list.retain(|member| member.id != id);
+        // Any other leader must have transferred leadership, which spares clients an election.
+        if self.unreachable_leader == Some(id) {
+            self.elect()?;
+        }
         self.commit_membership_change()?;
         Ok(self.member_list.len() < before)
     }

@@ -279,6 +279,8 @@ pub(crate) struct World {
     pub(crate) replaced_clusters: Vec<ReplacedCluster>,
     pub(crate) recovery: Recovery,
     pub(crate) leader: Option<u64>,
+    /// The leader that the last request to transfer leadership failed to reach.
+    pub(crate) unreachable_leader: Option<u64>,
     /// The cluster version that all members have agreed on.
     pub(crate) cluster_minor: u64,
     /// The target of a downgrade in progress.
@@ -397,6 +399,7 @@ impl World {
             replaced_clusters: Vec::new(),
             recovery: Recovery::None,
             leader: None,
+            unreachable_leader: None,
             acknowledged: 0,
             confirmed_members: BTreeSet::new(),
             next_id: 0x1000,

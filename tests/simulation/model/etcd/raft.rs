@@ -6,7 +6,7 @@ use crate::model::world::{CallResult, Data, Host, Recovery, World, quorum, viola
 
 impl World {
     /// Elects a leader whose log is as recent as those of a quorum. Entries that it lacks are lost.
-    pub(super) fn elect(&mut self) -> CallResult {
+    pub(crate) fn elect(&mut self) -> CallResult {
         let voting = self.voting();
         if voting.len() < quorum(self.voters()) {
             self.leader = None;

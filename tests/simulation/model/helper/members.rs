@@ -92,7 +92,9 @@ pub(super) async fn move_leader(
     } = request;
     helper
         .on_host(move |world, from| {
-            let from = &world.receiver(from, etcd.as_ref())?;
+            let receiver = world.receiver(from, etcd.as_ref());
+            world.unreachable_leader = world.leader.filter(|_| receiver.is_err());
+            let from = &receiver?;
             Ok(wire::MemberResponse {
                 outcome: outcome(world.move_leader(from, id)?),
             })
