@@ -129,7 +129,11 @@ impl World {
         self.acknowledged = data.index;
         self.database.start.history += 1;
         self.leader = None;
-        self.mark_restored();
+        // An interrupted recovery can leave the option behind. It does not fulfil a later request for a backup.
+        let requested = self.desired.restore.as_ref();
+        if requested.is_none_or(|restore| restore.from.starts_with("member:")) {
+            self.mark_restored();
+        }
         Ok(())
     }
 
