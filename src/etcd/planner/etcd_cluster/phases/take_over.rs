@@ -5,10 +5,12 @@ use model::Problem;
 use crate::{
     etcd_cluster::{
         blocker::{Blocker, Location},
-        findings::lacks_binaries,
+        findings::{Remedy, lacks_binaries},
         phases::{
             draft::{Ca, Draft, Flow},
             members::move_leader::move_leader_first,
+            prepare_hosts,
+            restarts::rolling_restart,
         },
         plan::Plan,
         spec::trust::Trust,
@@ -104,13 +106,26 @@ fn take(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         .partition(|(_, origin)| origin.is_some());
     let sick = taken.iter().map(|(key, _)| *key);
     let sick: Vec<&NodeKey> = sick.filter(|key| !state.is_healthy(key)).collect();
+    // The phases below this gate do not run yet, so the files of these members are repaired here.
+    let findings = plan.findings();
+    let is_damaged = |key: &NodeKey| {
+        let remedies = [Remedy::Write, Remedy::WriteAndRestart].into_iter();
+        let mut found = remedies.filter_map(|remedy| findings.get(key, remedy));
+        sick.contains(&key) && found.any(|finding| finding.drift.is_some())
+    };
+    plan.retain_findings(|key, _| is_damaged(key));
+    prepare_hosts::plan(state, plan);
     let down = sick.iter().filter(|key| !state.is_up(key));
     let down: Vec<NodeKey> = down.map(|key| (*key).clone()).collect();
     if !down.is_empty() {
         plan.push(Step::StartMembers { nodes: down });
     }
-    if !sick.is_empty() {
-        let nodes = sick.into_iter().cloned().collect();
+    rolling_restart::unhealthy(state, plan);
+    let awaited = sick
+        .into_iter()
+        .filter(|key| !plan.state().recovering().contains(*key));
+    let nodes: Vec<NodeKey> = awaited.cloned().collect();
+    if !nodes.is_empty() {
         plan.push(Step::AwaitHealthy { nodes });
     }
     left.sort_by_key(|(key, _)| (state.leads(key), state.is_healthy(key), *key));
