@@ -463,18 +463,19 @@ async fn apply_via_previous_nodes(terraform: &mut Terraform) -> Result<(), Apply
 }
 
 /// Follows the hints to stop members that missed a CA rotation or a change of address. Returns whether there were any.
-/// A hint counts only if the cluster has no quorum without the member, and the member indeed rejects the current CA or runs
-/// at another address than the listed one.
+/// A hint counts only if the member indeed rejects the current CA and the others have no quorum without it, or if it runs
+/// at another address than the listed one and the cluster has no quorum.
 fn stop_rejected_members(terraform: &Terraform, reason: &str) -> bool {
     with(terraform, |world| {
         let mut keys = world.keys();
         keys.retain(|key| {
             let process = world.process(key);
             reason.contains(&format!("`systemctl stop {}`", names::unit(key)))
-                && (!world.has_quorum() || world.spare_voters() == 0)
                 && process.is_some_and(|process| {
-                    !process.peer_tls.roots.contains(&world.desired.ca)
-                        || process.peer_url() != world.peer_url(key)
+                    let rejects_ca = !process.peer_tls.roots.contains(&world.desired.ca);
+                    let has_moved = process.peer_url() != world.peer_url(key);
+                    (rejects_ca && !world.has_quorum_without(key))
+                        || (has_moved && !world.has_quorum())
                 })
         });
         for key in &keys {

@@ -243,6 +243,7 @@ impl World {
 
     /// Powers on and reconnects every host that still exists.
     pub(crate) fn heal(&mut self) {
+        self.unreachable_leader = None;
         for ca in self.cas.values_mut().filter(|ca| !ca.is_lost) {
             ca.is_reachable = true;
             ca.online = watch::Sender::new(true);

@@ -2,7 +2,7 @@
 
 use crate::{
     etcd_cluster::{
-        blocker::{Blocker, Location},
+        blocker::{Blocker, Location, Unsafe},
         findings::Remedy,
         names,
         phases::draft::Draft,
@@ -29,14 +29,14 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         let later = state.after(&Step::AwaitHealthy {
             nodes: waiting.clone(),
         });
-        if may_disrupt(&later, key).is_ok() {
-            continue;
-        }
-        if state.desired.is_reissuing() && state.member(key).is_none() {
-            // It rejects the new client certificate on its host, so a wait could not succeed.
-            plan.block(missed_rotation(state, key));
-        } else {
-            waiting.push(key.clone());
+        match may_disrupt(&later, key) {
+            Ok(()) => {}
+            Err(Unsafe::NoQuorum {
+                healthy, needed, ..
+            }) if healthy + 1 == needed && rejects_own_client(state, key) => {
+                plan.block(missed_rotation(state, key));
+            }
+            Err(_) => waiting.push(key.clone()),
         }
     }
     waiting.sort();
@@ -71,6 +71,18 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
             quorum,
         });
     }
+}
+
+/// Whether a member may still run with only the former CA, while the client certificate on its host is being reissued.
+/// It cannot be queried until it restarts, so a wait could not succeed.
+fn rejects_own_client(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let is_active = state
+        .unit(key)
+        .is_some_and(|unit| unit.active_state == "active");
+    let is_restart_pending = state
+        .manifest(key)
+        .is_some_and(|manifest| manifest.started_with.is_empty());
+    state.desired.is_reissuing() && is_active && is_restart_pending && state.member(key).is_none()
 }
 
 fn missed_rotation(state: &ClusterState<'_>, key: &NodeKey) -> Blocker {
