@@ -37,7 +37,8 @@ const ANY_LEADER: u64 = u64::MAX;
 
 /// The facts of the refresh, without those that a plan must not depend on.
 pub(crate) fn as_planned(view: &View<Desired>) -> Observed {
-    let mut observed = if view.desired.change.former_issuer.is_some() {
+    let change = &view.desired.change;
+    let mut observed = if change.former_issuer.is_some() || change.was_kept {
         // The apply queries members as a client of the next CA.
         view.observed.with_members_in_rotation().without_leader()
     } else {

@@ -155,7 +155,7 @@ async fn of_nodes(
     (observed.hosts, troubles)
 }
 
-/// Queries members again that an unfinished CA rotation has moved to other roots. The plan that resumes the rotation needs
+/// Queries members again that an unfinished CA rotation or takeover has moved to other roots. The plan that resumes it needs
 /// their member list.
 async fn add_members_in_rotation(
     hosts: &Hosts,
@@ -164,10 +164,15 @@ async fn add_members_in_rotation(
     limit: Duration,
 ) -> Facts {
     let mut observed = Observed::of(facts);
+    // Such members no longer accept the previous tool's certificates.
+    let with_issuer = desired.with(|next| {
+        next.trust = Trust::Issuer;
+        next.change.was_kept = false;
+    });
     let queries = desired.nodes.keys().filter_map(|key| {
         let query = EtcdQuery {
             ca_path: other_trusted_roots(desired, &observed, key)?.to_owned(),
-            ..member(desired, key)
+            ..member(&with_issuer, key)
         };
         let request = ObserveRequest {
             etcd: vec![query],

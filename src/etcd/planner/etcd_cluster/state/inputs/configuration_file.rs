@@ -1,7 +1,7 @@
 //! Reads options from a member's configuration file as it is on the host.
 
 use crate::{
-    etcd_cluster::{change::Desired, spec::trust::Trust},
+    etcd_cluster::change::Desired,
     name::NodeKey,
     observation::{facts::MemberFact, observed::Observed},
 };
@@ -18,7 +18,7 @@ pub(crate) fn is_written(
 }
 
 /// The roots that an unresponsive member is configured to trust, if an apply has written others than `desired` has. That
-/// is the state in an unfinished CA rotation.
+/// is the state in an unfinished CA rotation, and in the last stage of a takeover.
 pub fn other_trusted_roots<'a>(
     desired: &Desired,
     observed: &'a Observed,
@@ -27,7 +27,7 @@ pub fn other_trusted_roots<'a>(
     let path = desired.configuration_path(key);
     let is_intact = !observed.host(key)?.files.get(&path)?.is_edited();
     let roots = written(desired, observed, key, "  trusted-ca-file")?;
-    let is_hidden = desired.trust == Trust::Issuer && observed.member(key).is_none();
+    let is_hidden = observed.member(key).is_none();
     (is_intact && is_hidden && roots != desired.verification_path()).then_some(roots)
 }
 
