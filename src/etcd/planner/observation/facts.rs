@@ -44,7 +44,8 @@ pub struct HostFacts {
     pub certificates: BTreeMap<String, CertificateFact>,
     /// The local member, if it was queried.
     pub etcd: Option<EtcdFact>,
-    /// The local member as a client of another CA finds it, if an unfinished rotation has made it reject the first query.
+    /// The local member as a client of another CA finds it, if an unfinished rotation or takeover has made it reject the
+    /// first query.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub etcd_in_rotation: Option<EtcdFact>,
     /// The local CA, if it was queried.

@@ -39,7 +39,7 @@ const ANY_LEADER: u64 = u64::MAX;
 pub(crate) fn as_planned(view: &View<Desired>) -> Observed {
     let change = &view.desired.change;
     let mut observed = if change.former_issuer.is_some() || change.was_kept {
-        // The apply queries members as a client of the next CA.
+        // The apply queries members as a client of the configured CA.
         view.observed.with_members_in_rotation().without_leader()
     } else {
         view.observed.without_leader()

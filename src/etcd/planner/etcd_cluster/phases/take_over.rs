@@ -111,7 +111,8 @@ fn take(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let is_damaged = |key: &NodeKey| {
         let remedies = [Remedy::Write, Remedy::WriteAndRestart].into_iter();
         let mut found = remedies.filter_map(|remedy| findings.get(key, remedy));
-        sick.contains(&key) && found.any(|finding| finding.drift.is_some())
+        let has_drift = found.any(|finding| finding.drift.is_some());
+        sick.contains(&key) && (has_drift || state.requires_restart(key))
     };
     plan.retain_findings(|key, _| is_damaged(key));
     prepare_hosts::plan(state, plan);
@@ -120,14 +121,14 @@ fn take(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     if !down.is_empty() {
         plan.push(Step::StartMembers { nodes: down });
     }
-    rolling_restart::unhealthy(state, plan);
     let awaited = sick
         .into_iter()
-        .filter(|key| !plan.state().recovering().contains(*key));
+        .filter(|key| !plan.findings().needs_restart(key));
     let nodes: Vec<NodeKey> = awaited.cloned().collect();
     if !nodes.is_empty() {
         plan.push(Step::AwaitHealthy { nodes });
     }
+    rolling_restart::unhealthy(state, plan);
     left.sort_by_key(|(key, _)| (state.leads(key), state.is_healthy(key), *key));
     for (key, origin) in left {
         if let Err(reason) = may_disrupt(plan.state(), key) {

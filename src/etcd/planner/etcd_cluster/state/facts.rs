@@ -146,6 +146,12 @@ impl<'a> ClusterState<'a> {
         voters::healthy_ids(self.desired, &self.observed)
     }
 
+    /// Whether a member still runs with an earlier version of its files.
+    pub(crate) fn requires_restart(&self, key: &NodeKey) -> bool {
+        let manifest = self.manifest(key);
+        manifest.is_some_and(|manifest| manifest.started_with.is_empty())
+    }
+
     /// Whether the cluster is only adopted: another tool runs its members, and no apply has started to stop one.
     pub(crate) fn is_adopted(&self) -> bool {
         let mut manifests = self

@@ -79,10 +79,10 @@ fn rejects_own_client(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let is_active = state
         .unit(key)
         .is_some_and(|unit| unit.active_state == "active");
-    let is_restart_pending = state
-        .manifest(key)
-        .is_some_and(|manifest| manifest.started_with.is_empty());
-    state.desired.is_reissuing() && is_active && is_restart_pending && state.member(key).is_none()
+    state.desired.is_reissuing()
+        && is_active
+        && state.requires_restart(key)
+        && state.member(key).is_none()
 }
 
 fn missed_rotation(state: &ClusterState<'_>, key: &NodeKey) -> Blocker {

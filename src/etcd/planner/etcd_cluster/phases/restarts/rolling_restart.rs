@@ -66,7 +66,7 @@ pub(crate) fn voters(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     one_at_a_time(state, pending, plan);
 }
 
-/// Restarts members that only a restart can repair, when a former member cannot be removed for lack of quorum.
+/// Restarts members that only a restart can repair, while a gate keeps the other restarts out of the plan.
 pub(crate) fn unhealthy(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
     let pending: Vec<&NodeKey> = findings

@@ -8,7 +8,6 @@ use crate::{
         change::Desired,
         phases::transitions::{
             change_version,
-            rotate_ca::requires_restart,
             stage::{Halt, Progress, Stage, Task, Transition},
         },
         render::install::prepared,
@@ -69,7 +68,7 @@ pub(crate) fn stages_to_issuer(state: &ClusterState<'_>) -> Vec<Desired> {
         let text = state.configuration(key);
         text.is_some_and(|text| {
             // etcd reads the file only when it starts. A restart that the last stage owes does not matter here.
-            let is_pending = text.contains(&both.trusted_path()) && requires_restart(state, key);
+            let is_pending = text.contains(&both.trusted_path()) && state.requires_restart(key);
             text.contains(&stem) && !is_pending
         })
     };

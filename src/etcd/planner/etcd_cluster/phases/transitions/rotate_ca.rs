@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 use model::Problem;
 pub use progress::has_left;
-pub(crate) use progress::{configurations, requires_restart, trusted};
+pub(crate) use progress::{configurations, trusted};
 use progress::{overlap, trusts_only_next, unreachable_nodes};
 
 use crate::{

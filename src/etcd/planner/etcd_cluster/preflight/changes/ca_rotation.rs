@@ -6,7 +6,7 @@ use model::Problems;
 use crate::{
     etcd_cluster::{
         change::{Desired, ca_rotation::BOTH},
-        phases::transitions::rotate_ca::{configurations, requires_restart, trusted},
+        phases::transitions::rotate_ca::{configurations, trusted},
         spec::{config::Config, trust::Trust},
         state::{
             cluster::ClusterState, hosts::root_certificate::peer_roots, inputs::voters::tolerance,
@@ -59,7 +59,7 @@ pub(crate) fn check_roots(state: &ClusterState<'_>, problems: &mut Problems) {
     };
     let is_behind = |key| {
         path.as_ref()
-            .is_some_and(|path| !trusted(state, key).contains(path) || requires_restart(state, key))
+            .is_some_and(|path| !trusted(state, key).contains(path) || state.requires_restart(key))
     };
     let mut observed_nodes = state.nodes().filter(|key| state.host(key).is_some());
     // Without trusted_roots the rotation runs in a single apply, which does not need the old CA.

@@ -167,7 +167,7 @@ impl Observed {
         hosts.flat_map(|host| host.etcd.iter_mut().chain(host.old_members.values_mut()))
     }
 
-    /// The same facts with the responses of members that an unfinished CA rotation has moved to other roots.
+    /// The same facts with the responses of members that an unfinished CA rotation or takeover has moved to other roots.
     pub(crate) fn with_members_in_rotation(&self) -> Self {
         let mut observed = self.clone();
         for fact in observed.hosts.values_mut() {

@@ -95,7 +95,7 @@ pub(super) fn trusts_only_next(state: &ClusterState<'_>) -> bool {
 fn runs_with_both_roots(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let text = trusted(state, key);
     overlap(state.desired).is_some_and(|overlap| text.contains(&overlap.path()))
-        && !requires_restart(state, key)
+        && !state.requires_restart(key)
 }
 
 /// Whether a certificate of a member is missing, damaged or expired.
@@ -145,7 +145,7 @@ fn needs_full_restart(state: &ClusterState<'_>) -> bool {
             of_next += 1;
         } else if !text.contains(&next) {
             of_former += usize::from(!is_from_next(desired, key, host, Role::Peer));
-        } else if !requires_restart(state, key) {
+        } else if !state.requires_restart(key) {
             of_next += 1;
         }
     }
@@ -172,12 +172,6 @@ fn is_rejoin_blocked(state: &ClusterState<'_>) -> bool {
     let down = stranded.filter(has_data).filter(is_down).count();
     let quorum = Quorum::of(state.desired.nodes.len());
     quorum.is_met_by(with_data) && !quorum.is_met_by(with_data - down)
-}
-
-/// Whether a member still runs with an earlier version of its files.
-pub(crate) fn requires_restart(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    let manifest = state.manifest(key);
-    manifest.is_some_and(|manifest| manifest.started_with.is_empty())
 }
 
 /// Whether a member has a certificate from the next CA.
