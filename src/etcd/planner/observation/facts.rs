@@ -291,6 +291,11 @@ pub struct UnitFact {
 }
 
 impl UnitFact {
+    /// Whether it has finished starting.
+    pub fn is_active(&self) -> bool {
+        self.active_state == "active"
+    }
+
     /// Whether it is running or starting.
     pub fn is_up(&self) -> bool {
         matches!(

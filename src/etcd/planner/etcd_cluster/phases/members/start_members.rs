@@ -13,6 +13,7 @@ use crate::{
         step::Step,
     },
     name::NodeKey,
+    observation::facts::UnitFact,
 };
 
 /// Starting a stopped member disrupts nothing. The wait planned here delays only disruptive steps.
@@ -76,11 +77,8 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 /// Whether a member may still run with only the former CA, while the client certificate on its host is being reissued.
 /// It cannot be queried until it restarts, so a wait could not succeed.
 fn rejects_own_client(state: &ClusterState<'_>, key: &NodeKey) -> bool {
-    let is_active = state
-        .unit(key)
-        .is_some_and(|unit| unit.active_state == "active");
     state.desired.is_reissuing()
-        && is_active
+        && state.unit(key).is_some_and(UnitFact::is_active)
         && state.requires_restart(key)
         && state.member(key).is_none()
 }

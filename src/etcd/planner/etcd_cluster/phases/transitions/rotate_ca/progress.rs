@@ -14,7 +14,7 @@ use crate::{
         state::cluster::ClusterState,
     },
     name::NodeKey,
-    observation::facts::HostFacts,
+    observation::facts::{HostFacts, UnitFact},
     pki::trusted_roots,
 };
 
@@ -163,10 +163,7 @@ fn needs_full_restart(state: &ClusterState<'_>) -> bool {
 /// This relies on units and not on health, which depends on the CA whose client observes it.
 fn is_rejoin_blocked(state: &ClusterState<'_>) -> bool {
     let has_data = |key: &&NodeKey| state.has_data(key);
-    let is_down = |key: &&NodeKey| {
-        let unit = state.unit(key);
-        unit.is_none_or(|unit| unit.active_state != "active")
-    };
+    let is_down = |key: &&NodeKey| !state.unit(key).is_some_and(UnitFact::is_active);
     let with_data = state.nodes().filter(has_data).count();
     let stranded = stranded_nodes(state);
     let down = stranded.filter(has_data).filter(is_down).count();
