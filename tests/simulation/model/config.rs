@@ -46,6 +46,13 @@ pub(crate) struct Restore {
     pub(crate) trigger: Option<String>,
 }
 
+impl Restore {
+    /// Whether it forces a new cluster from a member's data, instead of reading a backup.
+    pub(crate) fn is_from_member(&self) -> bool {
+        self.from.starts_with("member:")
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Disks {
     pub(crate) data: String,

@@ -131,7 +131,7 @@ impl World {
         self.leader = None;
         // An interrupted recovery can leave the option behind. It does not fulfil a later request for a backup.
         let requested = self.desired.restore.as_ref();
-        if requested.is_none_or(|restore| restore.from.starts_with("member:")) {
+        if requested.is_none_or(Restore::is_from_member) {
             self.mark_restored();
         }
         Ok(())

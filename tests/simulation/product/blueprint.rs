@@ -165,7 +165,7 @@ impl Blueprint {
                 "to_revision": self.to_revision,
                 "gone_nodes": self.gone_nodes,
             });
-            if !restore.from.starts_with("member:") {
+            if !restore.is_from_member() {
                 (block["s3"], block["identity"]) = (s3(), bucket::IDENTITY.into());
             }
             block

@@ -206,7 +206,7 @@ impl Run {
         // quorum loss that is resumed keeps its steps.
         let has_alarm = self.world().database.has_space_alarm;
         let restore = self.world().desired.restore.clone();
-        let is_forced = restore.is_some_and(|restore| restore.from.starts_with("member:"));
+        let is_forced = restore.is_some_and(|restore| restore.is_from_member());
         if has_alarm && (is_forced || !self.world().has_quorum()) {
             self.complete().await?;
         }
