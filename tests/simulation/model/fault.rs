@@ -481,6 +481,7 @@ impl World {
         if nodes.keys().filter(is_removed).count() >= (nodes.len() / 2).max(2) {
             return "a majority would be outside the member list";
         }
+        self.replicate_to_quorum();
         self.member_list.retain(|member| member.peer_url != url);
         self.commit();
         "the member is removed manually"

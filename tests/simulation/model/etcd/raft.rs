@@ -1,5 +1,7 @@
 //! Elections and replication.
 
+use std::cmp::Reverse;
+
 use formats::name::NodeKey;
 
 use crate::model::world::{CallResult, Data, Host, Recovery, World, quorum, violation};
@@ -79,6 +81,19 @@ impl World {
             self.recovery = Recovery::None;
         }
         true
+    }
+
+    /// Replicates the acknowledged entries to a quorum of the current members, which precedes any change of the member list.
+    pub(crate) fn replicate_to_quorum(&mut self) {
+        let mut voting = self.voting();
+        voting.sort_by_key(|key| Reverse(self.hosts[key].data.map(|data| data.index)));
+        voting.truncate(quorum(self.voters()));
+        let acknowledged = self.acknowledged;
+        for key in voting {
+            if let Some(data) = &mut self.host(&key).data {
+                data.index = data.index.max(acknowledged);
+            }
+        }
     }
 
     /// Replicates the leader's log to a member.
