@@ -8,7 +8,8 @@ use crate::{
         findings::{Remedy, lacks_binaries},
         phases::{
             draft::{Ca, Draft, Flow},
-            members::move_leader::move_leader_first,
+            guards::detect_split_brain,
+            members::{join_members, move_leader::move_leader_first},
             prepare_hosts,
             restarts::rolling_restart,
         },
@@ -100,35 +101,13 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
 
 /// Takes over one member at a time, the leader last. Each must be healthy before the next one is stopped.
 fn take(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    let (mut left, taken): (Vec<_>, Vec<_>) = state
+    if repair_taken_over(state, plan) == Flow::Stop {
+        return;
+    }
+    let mut left: Vec<_> = state
         .nodes()
-        .map(|key| (key, state.origin(key)))
-        .partition(|(_, origin)| origin.is_some());
-    let sick = taken.iter().map(|(key, _)| *key);
-    let sick: Vec<&NodeKey> = sick.filter(|key| !state.is_healthy(key)).collect();
-    // The phases below this gate do not run yet, so the files of these members are repaired here.
-    let findings = plan.findings();
-    let is_damaged = |key: &NodeKey| {
-        let remedies = [Remedy::Write, Remedy::WriteAndRestart].into_iter();
-        let mut found = remedies.filter_map(|remedy| findings.get(key, remedy));
-        let has_drift = found.any(|finding| finding.drift.is_some());
-        sick.contains(&key) && (has_drift || state.requires_restart(key))
-    };
-    plan.retain_findings(|key, _| is_damaged(key));
-    prepare_hosts::plan(state, plan);
-    let down = sick.iter().filter(|key| !state.is_up(key));
-    let down: Vec<NodeKey> = down.map(|key| (*key).clone()).collect();
-    if !down.is_empty() {
-        plan.push(Step::StartMembers { nodes: down });
-    }
-    let awaited = sick
-        .into_iter()
-        .filter(|key| !plan.findings().needs_restart(key));
-    let nodes: Vec<NodeKey> = awaited.cloned().collect();
-    if !nodes.is_empty() {
-        plan.push(Step::AwaitHealthy { nodes });
-    }
-    rolling_restart::unhealthy(state, plan);
+        .filter_map(|key| Some((key, state.origin(key)?)))
+        .collect();
     left.sort_by_key(|(key, _)| (state.leads(key), state.is_healthy(key), *key));
     for (key, origin) in left {
         if let Err(reason) = may_disrupt(plan.state(), key) {
@@ -141,11 +120,48 @@ fn take(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         plan.extend(move_leader_first(state, key));
         plan.push(Step::TakeOver {
             node: key.clone(),
-            unit: origin.map(|origin| origin.unit).unwrap_or_default(),
+            unit: origin.unit,
             tolerance: tolerance(state.desired),
         });
         plan.push(Step::AwaitHealthy {
             nodes: vec![key.clone()],
         });
     }
+}
+
+/// Repairs unhealthy members that were already taken over, because the phases below the gate do not run yet.
+///
+/// `start_members::plan` waits only for members with a finding. Here, every one that neither restarts nor rejoins is awaited.
+fn repair_taken_over(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
+    let mut unhealthy: Vec<NodeKey> = state
+        .nodes()
+        .filter(|key| state.origin(key).is_none() && !state.is_healthy(key))
+        .cloned()
+        .collect();
+    let findings = plan.findings();
+    let rejoins = |key: &NodeKey| findings.has(key, Remedy::Rejoin);
+    if unhealthy.iter().any(rejoins) && detect_split_brain::plan(state, plan) == Flow::Stop {
+        return Flow::Stop;
+    }
+    let is_damaged = |key: &NodeKey| {
+        let remedies = [Remedy::Write, Remedy::WriteAndRestart].into_iter();
+        let mut found = remedies.filter_map(|remedy| findings.get(key, remedy));
+        found.any(|finding| finding.drift.is_some()) || state.requires_restart(key) || rejoins(key)
+    };
+    plan.retain_findings(|key, _| unhealthy.contains(key) && is_damaged(key));
+    prepare_hosts::plan(state, plan);
+    unhealthy.retain(|key| !rejoins(key));
+    let mut down = unhealthy.clone();
+    down.retain(|key| !state.is_up(key));
+    if !down.is_empty() {
+        plan.push(Step::StartMembers { nodes: down });
+    }
+    let retained = plan.findings();
+    unhealthy.retain(|key| !(retained.has(key, Remedy::Await) && retained.needs_restart(key)));
+    if !unhealthy.is_empty() {
+        plan.push(Step::AwaitHealthy { nodes: unhealthy });
+    }
+    rolling_restart::unhealthy(state, plan);
+    join_members::plan(state, plan);
+    Flow::Continue
 }

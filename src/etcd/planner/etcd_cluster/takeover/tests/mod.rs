@@ -8,6 +8,7 @@ use model::Problems;
 use crate::{
     etcd_cluster::{
         apply::notes::{Note, Notes},
+        blocker::Blocker,
         change::Desired,
         findings::drift::drift,
         fixture::{
@@ -167,6 +168,83 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
     take(&desired, &mut observed, "1");
     assert_eq!(planned(&desired, &observed), "");
     assert_eq!(drift(&ClusterState::new(&desired, &observed)), [""; 0]);
+}
+
+#[test]
+fn unresponsive_member_is_repaired_before_the_takeover_continues() {
+    let desired = requested(3);
+    let mut observed = previous_tool(&desired);
+    for node in ["1", "2", "3"] {
+        prepare(&desired, &mut observed, node);
+    }
+    take(&desired, &mut observed, "2");
+    silence(&mut observed, "2");
+    let until_takeover = |observed: &Observed| {
+        let steps = planned(&desired, observed);
+        let (before, _) = steps.split_once("take over node 3").expect(&steps);
+        before.to_owned()
+    };
+    let mut damaged = observed.clone();
+    let path = desired.configuration_path(&key("2"));
+    host_mut(&mut damaged, "2").files.remove(&path);
+    expect![[r#"
+        write configuration and units on node 2
+        restart node 2; 0 further failures tolerated meanwhile
+        wait until node 2 is healthy
+    "#]]
+    .assert_eq(&until_takeover(&damaged));
+    // The next wave finds an intact file, and the record of the pending restart.
+    record_manifest(&desired, &mut observed, "2", Note::NeedsRestart);
+    expect![[r#"
+        restart node 2; 0 further failures tolerated meanwhile
+        wait until node 2 is healthy
+    "#]]
+    .assert_eq(&until_takeover(&observed));
+}
+
+#[test]
+fn removed_member_rejoins_before_the_takeover_continues() {
+    let desired = requested(5);
+    let mut observed = previous_tool(&desired);
+    for node in ["1", "2", "3", "4", "5"] {
+        prepare(&desired, &mut observed, node);
+    }
+    take(&desired, &mut observed, "2");
+    record_manifest(&desired, &mut observed, "2", Note::NeedsRestart);
+    silence(&mut observed, "2");
+    relist(&mut observed, |members| {
+        members.retain(|member| member.name != "etcd-k8s-2");
+    });
+    let steps = planned(&desired, &observed);
+    let (before, _) = steps.split_once("take over node 3").expect(&steps);
+    expect![[r#"
+        stop node 2, which is not in the member list
+        move the data directory of node 2 aside
+        add node 2 as a learner
+        start node 2
+        promote node 2 when it has caught up
+    "#]]
+    .assert_eq(before);
+}
+
+#[test]
+fn taken_over_majority_does_not_rejoin_a_member_that_forced_a_new_cluster() {
+    let desired = requested(3);
+    let mut observed = previous_tool(&desired);
+    for node in ["1", "2", "3"] {
+        prepare(&desired, &mut observed, node);
+    }
+    for node in ["2", "3"] {
+        take(&desired, &mut observed, node);
+        stop(&mut observed, node);
+    }
+    relist(&mut observed, |members| members.truncate(1));
+    let plan = crate::etcd_cluster::plan(&desired, &observed);
+    assert_eq!(plan.steps, []);
+    assert!(
+        matches!(plan.blocked[..], [Blocker::SplitBrain(_)]),
+        "{plan:?}"
+    );
 }
 
 #[test]
