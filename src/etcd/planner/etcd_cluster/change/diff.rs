@@ -15,6 +15,7 @@ impl Change {
     /// The change from `before` to `desired`, before any host is observed.
     pub(crate) fn between(before: &Desired, desired: &Desired) -> Self {
         let is_new = |key: &&NodeKey| !before.nodes.contains_key(*key);
+        let is_other_minor = before.version.minor != desired.version.minor;
         let is_other_ca = before.issuer.name != desired.issuer.name;
         Self {
             former: former_members(before, desired),
@@ -22,6 +23,7 @@ impl Change {
             former_places: former_places(before, desired),
             former_issuer: is_other_ca.then(|| before.issuer.clone()),
             is_downgrade: desired.version.minor < before.version.minor,
+            former_version: is_other_minor.then(|| before.version.clone()),
             has_new_roots: before.trusted_roots != desired.trusted_roots,
             is_renewed: desired.renew_trigger.is_some()
                 && desired.renew_trigger != before.renew_trigger,

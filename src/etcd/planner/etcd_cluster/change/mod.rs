@@ -58,6 +58,8 @@ pub struct Change {
     pub former_issuer: Option<Issuer>,
     /// `version` has a lower minor version than before.
     pub is_downgrade: bool,
+    /// The previous `version`, if the minor version changes.
+    pub former_version: Option<Version>,
     /// `trusted_roots` has changed.
     pub has_new_roots: bool,
     /// `renew_trigger` has changed.

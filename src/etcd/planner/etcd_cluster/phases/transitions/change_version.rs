@@ -17,6 +17,7 @@ use crate::{
         },
         state::{cluster::ClusterState, hosts::unobserved::why_unobserved},
     },
+    name::NodeKey,
     observation::facts::EtcdFact,
     release::version::{self, Line},
 };
@@ -75,7 +76,7 @@ pub fn version_path(state: &ClusterState<'_>) -> Result<Vec<Version>, Problem> {
     let configured = &state.desired.version;
     // The previous tool controls the version of adopted members.
     let keys = state.nodes().filter(|key| state.origin(key).is_none());
-    let running: BTreeSet<Version> = keys.filter_map(|key| state.version(key)).collect();
+    let running = versions_of(state, keys);
     let (Some(lowest), Some(highest)) = (running.first(), running.last()) else {
         return Ok(vec![configured.clone()]);
     };
@@ -109,6 +110,35 @@ pub fn version_path(state: &ClusterState<'_>) -> Result<Vec<Version>, Problem> {
     Ok(path)
 }
 
+/// The versions that these members run.
+///
+/// If no member reports a version and no unit names one, a change of the minor version starts from the manifests of the hosts
+/// with data. A failed apply can leave its target version in a manifest, so only one on the path of this change counts.
+fn versions_of<'a>(
+    state: &ClusterState<'_>,
+    keys: impl Iterator<Item = &'a NodeKey>,
+) -> BTreeSet<Version> {
+    let keys: Vec<&NodeKey> = keys.collect();
+    let running: BTreeSet<Version> = keys.iter().filter_map(|key| state.version(key)).collect();
+    let former = state.desired.change.former_version.as_ref();
+    let Some(former) = former.filter(|_| running.is_empty() && !replaces_all_data(state)) else {
+        return running;
+    };
+    let (from, to) = (former.minor, state.desired.version.minor);
+    let is_on_path = |version: &Version| (from.min(to)..=from.max(to)).contains(&version.minor);
+    let with_data = keys.into_iter().filter(|key| state.has_data(key));
+    with_data
+        .filter_map(|key| version::plain(&state.manifest(key)?.version))
+        .map(|recorded| {
+            if is_on_path(&recorded) {
+                recorded
+            } else {
+                former.clone()
+            }
+        })
+        .collect()
+}
+
 fn is_whole(state: &ClusterState<'_>) -> bool {
     state.nodes().all(|key| state.is_healthy(key))
 }
@@ -125,7 +155,7 @@ fn has_format_of(state: &ClusterState<'_>, next: &Version) -> bool {
     });
     // The unit of a node that has no data was never started.
     let keys = state.nodes().filter(|key| state.has_data(key));
-    let mut versions = keys.filter_map(|key| state.version(key));
+    let mut versions = versions_of(state, keys).into_iter();
     is_downgraded || versions.any(|version| version.minor <= next.minor)
 }
 
@@ -188,7 +218,7 @@ pub(crate) fn at_version(desired: &Desired, version: &Version) -> Desired {
 
 /// Whether any member changes its minor version. The storage version then follows a few seconds later.
 fn changes_minor(state: &ClusterState<'_>) -> bool {
-    let mut versions = state.nodes().filter_map(|key| state.version(key));
+    let mut versions = versions_of(state, state.nodes()).into_iter();
     versions.any(|version| version.minor != state.desired.version.minor)
 }
 
@@ -197,6 +227,7 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::{
+            change::Change,
             fixture::{
                 desired, etcd_mut, host, host_mut, key, lose, lose_data, observed, silence, stop,
             },
@@ -421,6 +452,30 @@ mod tests {
         );
         // Another patch release reads the same data, and may be what lets the member start.
         assert_eq!(path_of("3.5.35"), Ok(vec![version("3.5.35")]));
+    }
+
+    #[test]
+    fn a_stopped_cluster_without_units_skips_no_version() {
+        let path_of = |recorded, before, configured| {
+            let at = |text| at_version(&desired(1), &version(text));
+            let mut facts = observed(&at(recorded));
+            stop(&mut facts, "1");
+            host_mut(&mut facts, "1").units.clear();
+            let change = Change::between(&at(before), &at(configured));
+            let configured = at(configured).with(|next| next.change = change);
+            version_path(&ClusterState::new(&configured, &facts))
+        };
+        let mut path = ["3.5.35", "3.6.16", "3.7.3"].map(version).to_vec();
+        assert_eq!(path_of("3.5.35", "3.5.35", "3.7.3"), Ok(path.clone()));
+        path.reverse();
+        assert_eq!(path_of("3.7.3", "3.7.3", "3.5.35"), Ok(path));
+        // A downgrade failed before its first restart, and was reverted.
+        let upgrade = ["3.6.16", "3.7.3"].map(version).to_vec();
+        assert_eq!(path_of("3.5.35", "3.6.16", "3.7.3"), Ok(upgrade));
+        assert_eq!(
+            path_of("3.6.16", "3.7.3", "3.7.3"),
+            Ok(vec![version("3.7.3")])
+        );
     }
 
     #[test]
