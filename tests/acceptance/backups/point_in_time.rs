@@ -201,13 +201,14 @@ fn restores_to_a_time_and_to_the_latest_delta() -> Outcome {
         attached.contains("TTL(3000s)") && attached.contains("[color]"),
         "{attached}"
     );
-    let hashes: Json =
-        serde_json::from_str(&etcdctl("endpoint hashkv --cluster --write-out=json")?)?;
-    let hash = |member: usize| hashes[member]["HashKV"]["hash"].as_u64();
-    assert!(
-        hash(0).is_some() && hash(0) == hash(1) && hash(0) == hash(2),
-        "{hashes}"
-    );
+    // With `--cluster`, etcd 3.5 can reject the token on a member that has not applied the login yet.
+    let hash = |number| -> Result<u64, Box<dyn Error>> {
+        let words = ["endpoint", "hashkv", "-w", "json", "--user=root:secret"];
+        let text = site.member(number).etcdctl(&words)?;
+        let hashes: Json = serde_json::from_str(&text)?;
+        Ok(hashes[0]["HashKV"]["hash"].as_u64().ok_or(text)?)
+    };
+    assert_eq!([hash(2)?, hash(3)?], [hash(1)?; 2]);
 
     // The restore and a compaction each start a new window.
     scene.point(3)?;
