@@ -21,6 +21,9 @@ use crate::prerequisite;
 use crate::progress;
 use crate::repository;
 
+/// Large programs that no benchmark runs. They are compiled without inlining, which saves a third of their build time.
+const NOT_INLINED: [&str; 2] = ["terraform-provider-proxmox", "terragrunt"];
+
 /// A binary could not be built or found.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -195,17 +198,21 @@ impl Program {
             self.beside("ldflags")?.unwrap_or_default().trim()
         );
         let flags = std::env::var("GOFLAGS").unwrap_or_default();
-        let mut go = command(&[
-            "nice", "-n", "10", "go", "build", "-ldflags", &ldflags, "-o",
-        ]);
+        // `-s -w` would discard the debug information anyway.
+        let gcflags = if NOT_INLINED.contains(&self.name.as_str()) {
+            "all=-dwarf=false -l"
+        } else {
+            "all=-dwarf=false"
+        };
+        let mut go = command(&["nice", "-n", "10", "go", "build"]);
+        go.args(["-gcflags", gcflags, "-ldflags", &ldflags, "-o"]);
         go.arg(output).arg(package).current_dir(&self.module);
         // The compiler is too short-lived for garbage collection to matter.
         go.env("GOGC", "400");
         go.env("GOARCH", self.architecture.to_string());
-        // `-s -w` would discard the debug information anyway.
         go.env("CGO_ENABLED", "0").env(
             "GOFLAGS",
-            format!("{flags} -trimpath -buildvcs=false -gcflags=all=-dwarf=false").trim(),
+            format!("{flags} -trimpath -buildvcs=false").trim(),
         );
         if let Some(toolchain) = self.beside("toolchain")? {
             go.env("GOTOOLCHAIN", toolchain.trim());
