@@ -50,10 +50,14 @@ struct HostStatus {
 /// Prints the lab of this name, or all of them.
 pub(crate) fn print(home: &Home, lab: Option<&str>, json: bool) -> Outcome {
     let names = lab.map_or_else(|| Lab::names(home), |name| Ok(vec![name.to_owned()]))?;
-    let labs = names
-        .iter()
-        .map(|name| Ok(lab_status(&Lab::open(home, name)?)))
-        .collect::<Result<_, lab::lab::Error>>()?;
+    let mut labs = Vec::new();
+    for name in names {
+        match Lab::open(home, &name) {
+            // Another process is creating or removing it.
+            Err(lab::lab::Error::NotUp { .. }) if lab.is_none() => {}
+            opened => labs.push(lab_status(&opened?)),
+        }
+    }
     let status = Status {
         home: home.path().to_owned(),
         demo_dir: home.demo(),

@@ -277,6 +277,17 @@ fn removes_only_the_leftovers_of_a_killed_run() -> Outcome {
     Ok(())
 }
 
+#[test]
+fn the_status_of_all_labs_omits_one_that_is_being_removed() -> Outcome {
+    let home = tempfile::tempdir()?;
+    fs::create_dir_all(home.path().join("labs/leaving"))?;
+    let mut status = Command::new(env!("CARGO_BIN_EXE_lab"));
+    status.arg("status").env("ETCD_LAB_HOME", home.path());
+    assert!(text(&mut status)?.contains("no lab is running"));
+    assert!(text(status.args(["--lab", "leaving"])).is_err());
+    Ok(())
+}
+
 /// Set for the process that is killed.
 const KILLED_LAB: &str = "ETCD_LAB_KILLED_LAB";
 
