@@ -9,4 +9,5 @@ mod local_file;
 mod scene;
 mod secrets;
 mod soak;
+mod upload;
 mod workshop;

@@ -6,8 +6,8 @@ use futures::future::join_all;
 use planning::fact::Fact;
 use registry::{Reference, Registries};
 use talos_planner::{
-    self as planner_artifact, Absent, Desired, Observed, ObservedStorage, ObservedTag, Query,
-    Recorded, RecordedFile, Refused, Source, Tagged, Target, Transfer, listed,
+    self as planner_artifact, Absent, ContentKind, Desired, Observed, ObservedStorage, ObservedTag,
+    Query, Recorded, RecordedFile, Refused, Source, Tagged, Target, Transfer, listed,
 };
 
 use super::{
@@ -29,6 +29,16 @@ pub(super) enum Depth {
     Apply,
 }
 
+impl Depth {
+    /// How long to wait for another upload of the image. Any copy task may be that upload, so a plan waits less.
+    fn copy_timeout(self) -> Duration {
+        Duration::from_mins(match self {
+            Self::Plan => 1,
+            Self::Apply => 5,
+        })
+    }
+}
+
 /// Observes the current state. `before` supplies the record of earlier applies.
 pub(super) async fn all(
     context: &Context,
@@ -36,6 +46,62 @@ pub(super) async fn all(
     before: &Observed,
     depth: Depth,
 ) -> Observed {
+    let mut observed = once(context, desired, before, depth).await;
+    if let Some(bytes) = observed.bytes(desired) {
+        let storages = observed.storages.iter_mut();
+        let waits = storages.flat_map(|(storage, nodes)| {
+            nodes.iter_mut().map(move |(node, fact)| {
+                settle(
+                    &context.services,
+                    desired,
+                    (storage, node),
+                    bytes.size_bytes,
+                    fact,
+                )
+            })
+        });
+        // A file that is still smaller afterwards is judged as it was observed.
+        let _ = tokio::time::timeout(depth.copy_timeout(), join_all(waits)).await;
+    }
+    observed
+}
+
+/// Replaces the size of an image file that another upload is still writing with its final size.
+async fn settle(
+    services: &Services,
+    desired: &Desired,
+    (storage, node): (&str, &str),
+    size_bytes: u64,
+    fact: &mut Fact<ObservedStorage>,
+) {
+    let volume = desired.volume();
+    let (Fact::Known(actual), Some(Ok(client))) = (&mut *fact, services.proxmox()) else {
+        return;
+    };
+    if actual
+        .files
+        .get(&volume)
+        .is_none_or(|size| *size >= size_bytes)
+    {
+        return;
+    }
+    let kind = proxmox_content(desired.content_kind());
+    let settled = client.find_settled(node, storage, kind, &desired.file_name, size_bytes);
+    match settled.await {
+        Ok(Some(found)) => drop(actual.files.insert(volume, found.size_bytes)),
+        Ok(None) => drop(actual.files.remove(&volume)),
+        Err(error) => *fact = unknown(error),
+    }
+}
+
+/// Converts to the Proxmox client's type.
+pub(super) fn proxmox_content(kind: ContentKind) -> proxmox::ContentKind {
+    kind.as_str()
+        .parse()
+        .expect("both types use Proxmox's names")
+}
+
+async fn once(context: &Context, desired: &Desired, before: &Observed, depth: Depth) -> Observed {
     let services = &context.services;
     let tags = planner_artifact::tags(desired);
     let (

@@ -1,6 +1,7 @@
 //! Lists the files on a storage.
 
 use serde::Deserialize;
+use tracing::debug;
 
 use crate::{
     Client, ContentKind, Error, Kind,
@@ -63,6 +64,38 @@ impl Client {
         Ok(listed
             .into_iter()
             .find(|volume| volume.volume_id == expected))
+    }
+
+    /// Like [`Self::find`], but waits while a file that is smaller than `size_bytes` may still be written. Proxmox copies an
+    /// upload in place, so the storage lists the part that exists so far. The caller limits the time.
+    ///
+    /// A copy task does not name its file, so any running one counts. A user sees those of others only with `Sys.Audit`, and the
+    /// list may be unavailable, so a file that grows counts too.
+    pub async fn find_settled(
+        &self,
+        node: &str,
+        storage: &str,
+        content: ContentKind,
+        file_name: &str,
+        size_bytes: u64,
+    ) -> Result<Option<Volume>, Error> {
+        let mut delays = self.settings().pace.delays();
+        let mut found = self.find(node, storage, content, file_name).await?;
+        while found
+            .as_ref()
+            .is_some_and(|volume| volume.size_bytes < size_bytes)
+        {
+            // Before the second listing, so that a copy cannot finish unnoticed between the two.
+            let tasks = self.running_tasks("imgcopy").await.unwrap_or_default();
+            delays.wait().await;
+            let again = self.find(node, storage, content, file_name).await?;
+            if tasks.is_empty() && again == found {
+                break;
+            }
+            debug!(node, storage, file_name, "waiting for another upload");
+            found = again;
+        }
+        Ok(found)
     }
 
     /// Waits until the storage lists the file with this size, or with any size for `None`. A shared

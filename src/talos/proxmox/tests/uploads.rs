@@ -6,7 +6,7 @@ use proxmox::{ContentKind, Kind, Progress, Source, Watch};
 use proxmox_server::Spec;
 
 use crate::support::{
-    Outcome, client, describe, noise, read, server, settings, sha256, source, spec, upload,
+    Outcome, client, describe, noise, read, server, settings, sha256, source, spec, until, upload,
 };
 
 #[tokio::test]
@@ -317,4 +317,42 @@ async fn server_side_rejections_map_to_the_same_kinds() {
             *storage = proxmox_server::Storage::new("local", "dir", &["iso", "import"]);
         });
     }
+}
+
+#[tokio::test]
+async fn reports_the_final_size_of_a_file_that_another_upload_is_copying() -> Outcome {
+    let (server, bytes) = (server(), noise(1000));
+    let (request, source) = (upload("pve01", "local", "x.iso"), source(&bytes));
+    let [first, second] = [client(&server), client(&server)];
+    server.hold_tasks();
+    let later = async {
+        until("the copy task runs", || {
+            server.count("GET", "/tasks/UPID") > 0
+        })
+        .await;
+        let file = server.path("pve01", "local", "iso", "x.iso");
+        std::fs::create_dir_all(file.parent().expect("a directory")).expect("a storage");
+        std::fs::write(file, &bytes[..400]).expect("a storage");
+        let refused = second.upload(&request, &source, None);
+        let release = async {
+            until("it waits", || server.count("GET", "/cluster/tasks") > 1).await;
+            server.release_tasks();
+        };
+        tokio::join!(refused, release).0
+    };
+    let (uploaded, refused) = tokio::join!(first.upload(&request, &source, None), later);
+    uploaded?;
+    let error = refused.expect_err("the file exists");
+    assert!(
+        matches!(
+            error.kind(),
+            Kind::Exists {
+                size_bytes: Some(1000),
+                ..
+            }
+        ),
+        "{}",
+        describe(&error)
+    );
+    Ok(())
 }

@@ -170,7 +170,13 @@ impl Transfer<'_> {
         status
             .check(node, storage, *content, 0, 0)
             .map_err(|kind| self.failed(kind))?;
-        let before = self.find().await?;
+        let before = if self.upload.is_replacing {
+            self.find().await?
+        } else {
+            self.client
+                .find_settled(node, storage, *content, file_name, size_bytes)
+                .await?
+        };
         if let Some(volume) = &before
             && !self.upload.is_replacing
         {

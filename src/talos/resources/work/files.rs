@@ -15,6 +15,7 @@ use crate::{
     cache::{self, JournalEntry},
     claims::Place,
     error::ArtifactError,
+    observe::proxmox_content,
 };
 
 /// How often an interrupted transfer is restarted.
@@ -74,7 +75,7 @@ impl ArtifactWork<'_> {
         });
         let distribution = Distribution {
             targets: targets.collect(),
-            content: content(self.desired.content_kind()),
+            content: proxmox_content(self.desired.content_kind()),
             file_name: self.desired.file_name.clone(),
             transfer,
             is_replacing,
@@ -201,7 +202,7 @@ impl ArtifactWork<'_> {
             return Ok(StepOutcome::default());
         }
         let name = volume.split_once('/').map_or(volume, |(_, name)| name);
-        let kind = content(ContentKind::of(name));
+        let kind = proxmox_content(ContentKind::of(name));
         let client = self.proxmox()?;
         let removed = client
             .delete(node, storage, kind, name, self.deadline)
@@ -225,13 +226,6 @@ impl ArtifactWork<'_> {
             ..StepOutcome::default()
         })
     }
-}
-
-/// Converts to the Proxmox client's type.
-fn content(kind: ContentKind) -> proxmox::ContentKind {
-    kind.as_str()
-        .parse()
-        .expect("both types use Proxmox's names")
 }
 
 /// Logs upload progress separately for each node.
