@@ -61,6 +61,8 @@ pub(crate) async fn receive(
     cut_after: Option<u64>,
     mut body: impl Body<Data = Bytes> + Unpin,
 ) -> Result<Received, Lost> {
+    // Declared first, so that the upload counts as open until its temporary file is deleted.
+    let _open = Open::new(cluster);
     let file_error = |error: io::Error| Lost::from(Broken::from(error));
     let folder = cluster.receiving(node);
     let file = tempfile::Builder::new()
@@ -74,7 +76,6 @@ pub(crate) async fn receive(
     };
     let space = cluster.faults().upload_space.get(node).copied();
     let mut form = Form::new(boundary, Limited { file, space });
-    let _open = Open::new(cluster);
     let half = body.size_hint().exact().unwrap_or_default() / 2;
     let mut taken = 0;
     while let Some(frame) = body.frame().await {

@@ -13,8 +13,21 @@ use crate::scene::{Scene, on_local, on_shared};
 
 /// How long an apply may take to reach the point where it is killed.
 const TIMEOUT: Duration = Duration::from_mins(2);
-/// An image size that exceeds the socket buffers.
-const LARGE: u64 = 24 << 20;
+
+/// An image size whose second half does not fit into this kernel's socket buffers. A smaller upload that is held midway would
+/// still arrive whole after the kill.
+fn larger_than_socket_buffers() -> Result<u64, Box<dyn Error>> {
+    let mut buffered = 0;
+    for setting in ["tcp_rmem", "tcp_wmem"] {
+        let limits = std::fs::read_to_string(format!("/proc/sys/net/ipv4/{setting}"))?;
+        buffered += limits
+            .split_whitespace()
+            .last()
+            .ok_or("a maximum")?
+            .parse::<u64>()?;
+    }
+    Ok(2 * buffered + (16 << 20))
+}
 
 /// Starts an apply, waits until `is_there`, and kills the provider.
 fn kill_when(scene: &Scene, is_there: impl Fn() -> bool) -> Result<(), Box<dyn Error>> {
@@ -114,7 +127,10 @@ fn fetches(scene: &Scene) -> usize {
 #[test]
 fn in_the_middle_of_an_upload() -> Outcome {
     let scene = Scene::new()?;
-    scene.factory.front().set_image_size(LARGE);
+    scene
+        .factory
+        .front()
+        .set_image_size(larger_than_socket_buffers()?);
     scene.artifact(&on_local())?;
     scene.workdir.init()?;
     scene.proxmox.hold_uploads(&["pve03"]);
