@@ -366,8 +366,8 @@ impl RestoreTest<'_> {
         binaries: &str,
         flags: &[String],
     ) -> Result<(EtcdFact, Option<i64>), Failed> {
-        let [client, peer] =
-            free_ports().map_err(|error| Failed::io("listening on", self.place, &error))?;
+        let ([client, peer], reserved) =
+            reserve_ports().map_err(|error| Failed::io("listening on", self.place, &error))?;
         let peer = format!("https://127.0.0.1:{peer}");
         let data = self.place.join("data");
         let path = |path: &Path| path.display().to_string();
@@ -398,6 +398,7 @@ impl RestoreTest<'_> {
         let text = standalone_configuration(&text, &path(&data), &client, &peer);
         let file = self.place.join("conf.yaml");
         fs::write(&file, text).map_err(|error| Failed::io("writing", &file, &error))?;
+        drop(reserved);
         let mut member = Command::new(format!("{binaries}/etcd"));
         let mut member = member
             .arg(format!("--config-file={}", path(&file)))
@@ -474,10 +475,14 @@ fn write(content: &mut impl Read, place: &Path) -> io::Result<Checked> {
     }
 }
 
-fn free_ports() -> io::Result<[u16; 2]> {
+/// Two free ports, and listeners that keep other processes from taking them during the restore.
+fn reserve_ports() -> io::Result<([u16; 2], [TcpListener; 2])> {
     let listen = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
     let (one, other) = (listen()?, listen()?);
-    Ok([one.local_addr()?.port(), other.local_addr()?.port()])
+    Ok((
+        [one.local_addr()?.port(), other.local_addr()?.port()],
+        [one, other],
+    ))
 }
 
 /// Adapts a member's configuration for a single-member cluster on loopback.
