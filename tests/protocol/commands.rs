@@ -43,6 +43,29 @@ async fn install_makes_the_provider_available_to_every_cli() -> Outcome {
 }
 
 #[tokio::test]
+async fn install_fills_a_mirror_and_prints_its_configuration() -> Outcome {
+    for cli in clis()? {
+        let home = tempfile::tempdir()?;
+        let arguments = ["install", "--directory", "a \"mirror\""];
+        let (code, [printed, errors]) = run(&program()?, &arguments, home.path()).await?;
+        assert_eq!(code, Some(0), "{errors}");
+        assert!(!home.path().join(".terraform.d").exists());
+        for (first_line, file) in [
+            ("terraform {", "main.tf"),
+            ("provider_installation {", ".terraformrc"),
+        ] {
+            let block = printed
+                .split("\n\n")
+                .find(|block| block.starts_with(first_line));
+            fs::write(home.path().join(file), block.ok_or("a block to copy")?)?;
+        }
+        let init = run(&cli, &["init"], home.path()).await?;
+        assert_eq!(init.0, Some(0), "{init:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn install_warns_when_the_cli_configuration_hides_the_plugin_directory() -> Outcome {
     let home = tempfile::tempdir()?;
     let direct = "provider_installation {\n  direct {}\n}\n";

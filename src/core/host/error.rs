@@ -470,11 +470,11 @@ impl Error {
             Self::Cut { .. } => "try again. If it fails at the same point, check the sshd log on the host.".to_owned(),
             Self::Start { host, user, refusal, output } => refusal.hint(host, user, output),
             Self::NoHelper { available, .. } if available.is_empty() => {
-                "use a release of the provider, or set ETCD_NODE_PATH to a static etcd-node binary.".to_owned()
+                "build the provider with `cargo install`, or set ETCD_NODE_PATH to a static etcd-node binary.".to_owned()
             }
             Self::NoHelper { available, .. } => {
                 let available: Vec<_> = available.iter().map(ToString::to_string).collect();
-                format!("this build has helpers for {}; use a build that includes this architecture.", available.join(", "))
+                format!("this build has helpers for {}; rebuild it with ETCD_NODE_ARCHITECTURES=amd64,arm64.", available.join(", "))
             }
         }
     }

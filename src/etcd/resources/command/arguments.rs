@@ -1,5 +1,7 @@
 //! The commands and flags of the CLI. Help texts, shell completions and `docs/guides/cli.md` are generated from this file.
 
+use std::path::PathBuf;
+
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 /// Deploys and operates etcd clusters on your own hosts.
@@ -31,8 +33,12 @@ pub(super) enum Command {
     Recover(Box<RecoverArguments>),
     /// Find clusters and CAs on hosts and print the configuration that imports them
     Discover(DiscoverArguments),
-    /// Install this binary into the user plugin directory of OpenTofu and Terraform
-    Install,
+    /// Install this binary into a plugin directory of OpenTofu and Terraform
+    Install {
+        /// The plugin directory or filesystem mirror. It is created if necessary (default: ~/.terraform.d/plugins)
+        #[arg(long, value_name = "DIRECTORY")]
+        directory: Option<PathBuf>,
+    },
     /// Download the release archives that hosts need, for an air-gapped network
     Mirror(MirrorArguments),
     /// Print a shell completion script

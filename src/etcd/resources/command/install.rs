@@ -1,10 +1,11 @@
-//! `terraform-provider-etcd install`: copies this binary to the user's local plugin directory.
+//! `terraform-provider-etcd install`: copies this binary to a plugin directory.
 
 use std::{
     env, fs, io,
     path::{Path, PathBuf},
 };
 
+use host::{Architecture, HelperSource};
 use serde_json::{Map, Value, json};
 
 use super::{VERSION, place};
@@ -21,17 +22,35 @@ const PLUGINS: &str = ".terraform.d/plugins";
 /// Why it could not be installed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
-    #[error("cannot locate the plugin directory: HOME is not set")]
+    #[error(
+        "this build has no helper for hosts, so it could not manage any. Nothing was installed. Build it with \
+         `cargo install --locked --path src/provider`, or set ETCD_NODE_PATH to a static etcd-node binary"
+    )]
+    NoHelper,
+    #[error("cannot locate the plugin directory: HOME is not set. Set it, or pass --directory")]
     NoHome,
     #[error("cannot write {}. Check the owner and permissions of the plugin directory", path.display())]
     File { path: PathBuf, source: io::Error },
 }
 
 /// Returns a summary and the next steps.
-pub(super) fn run() -> Result<String, Error> {
-    let home = env::var_os("HOME").filter(|home| !home.is_empty());
-    let home = PathBuf::from(home.ok_or(Error::NoHome)?);
-    let plugins = home.join(PLUGINS);
+pub(super) fn run(directory: Option<&Path>, helpers: &HelperSource) -> Result<String, Error> {
+    let architectures = Architecture::ALL
+        .into_iter()
+        .filter(|architecture| helpers.get(*architecture).is_some());
+    let architectures: Vec<&str> = architectures.map(Architecture::machine).collect();
+    if architectures.is_empty() {
+        return Err(Error::NoHelper);
+    }
+    let home = env::var_os("HOME")
+        .filter(|home| !home.is_empty())
+        .map(PathBuf::from);
+    let default = home.as_ref().map(|home| home.join(PLUGINS));
+    let plugins = directory.or(default.as_deref()).ok_or(Error::NoHome)?;
+    let plugins = std::path::absolute(plugins).map_err(|source| Error::File {
+        path: plugins.to_owned(),
+        source,
+    })?;
     let platform = platform(env::consts::OS, env::consts::ARCH);
     for registry in REGISTRIES {
         let directory = plugins.join(registry).join(SOURCE);
@@ -41,20 +60,41 @@ pub(super) fn run() -> Result<String, Error> {
             source,
         })?;
     }
-    let plugins = plugins.display();
-    let override_hint = installation_override(&home).map_or_else(String::new, |file| {
+    let override_hint = if default.as_ref() == Some(&plugins) {
+        home.and_then(|home| installation_override(&home)).map_or_else(String::new, |file| {
+            format!(
+                "\n{} configures provider installation. Add this to its `provider_installation` block:\n\n{}",
+                file.display(),
+                mirror_blocks(&plugins)
+            )
+        })
+    } else {
         format!(
-            "\n{} configures provider installation. Add this to its `provider_installation` block:\n\n  \
-             filesystem_mirror {{\n    path = \"{plugins}\"\n  }}\n",
-            file.display()
+            "\nThe CLIs must be configured to search this directory. Add this to ~/.terraformrc, or to the file \
+             that TF_CLI_CONFIG_FILE names:\n\nprovider_installation {{\n{}}}\n",
+            mirror_blocks(&plugins)
         )
-    });
+    };
     Ok(format!(
-        "terraform-provider-etcd {VERSION} is installed for OpenTofu and Terraform, in {plugins}.\n\n\
+        "terraform-provider-etcd {VERSION} is installed for OpenTofu and Terraform, in {}.\n\
+         It can manage {} hosts.\n\n\
          Add it to your configuration, then run `tofu init` or `terraform init`:\n\n\
          terraform {{\n  required_providers {{\n    etcd = {{\n      source  = \"{SOURCE}\"\n      \
-         version = \"{VERSION}\"\n    }}\n  }}\n}}\n{override_hint}"
+         version = \"{VERSION}\"\n    }}\n  }}\n}}\n{override_hint}",
+        plugins.display(),
+        architectures.join(" and ")
     ))
+}
+
+/// The installation methods that take this provider from `plugins`, and never from a registry.
+fn mirror_blocks(plugins: &Path) -> String {
+    let sources = json!(REGISTRIES.map(|registry| format!("{registry}/{SOURCE}")));
+    // The CLI configuration is HCL 1, whose strings have the escapes of JSON.
+    let path = json!(plugins.to_string_lossy());
+    format!(
+        "  filesystem_mirror {{\n    path    = {path}\n    include = {sources}\n  }}\n  \
+         direct {{\n    exclude = {sources}\n  }}\n"
+    )
 }
 
 /// Translates Rust's names to Go's, which the CLIs use for plugin directories.
@@ -129,6 +169,15 @@ fn installation_override(home: &Path) -> Option<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn refuses_a_build_without_a_helper() -> io::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let result = run(Some(directory.path()), &HelperSource::default());
+        assert!(matches!(result, Err(Error::NoHelper)), "{result:?}");
+        assert_eq!(fs::read_dir(directory.path())?.count(), 0);
+        Ok(())
+    }
 
     #[test]
     fn names_platforms_as_the_clis_do() {

@@ -50,6 +50,9 @@ impl From<String> for Output {
     }
 }
 
+/// Loads the helpers of this build.
+type Helpers = fn() -> Result<host::HelperSource, host::HelperError>;
+
 type CommandResult = Result<Output, Box<dyn Error>>;
 
 /// The definition of all commands and flags.
@@ -58,10 +61,7 @@ pub fn definition() -> clap::Command {
 }
 
 /// Runs the command in `arguments`, which exclude the name of the binary.
-pub fn run(
-    arguments: &[&str],
-    helpers: fn() -> Result<host::HelperSource, host::HelperError>,
-) -> ExitCode {
+pub fn run(arguments: &[&str], helpers: Helpers) -> ExitCode {
     login::HELPERS.get_or_init(|| helpers);
     let mut definition = definition();
     let arguments = go_syntax::normalize(&definition, arguments);
@@ -69,7 +69,7 @@ pub fn run(
         return fail(&definition.render_long_help().to_string(), 1);
     };
     let line = std::iter::once(BINARY).chain(arguments.iter().map(String::as_str));
-    match Arguments::try_parse_from(line).map(|parsed| execute(parsed.command)) {
+    match Arguments::try_parse_from(line).map(|parsed| execute(parsed.command, helpers)) {
         Ok(Ok(output)) => print(&output),
         Ok(Err(error)) => fail(&format!("error: {}\n", chain(&*error)), failure_code(name)),
         // `--help` and `--version`.
@@ -81,7 +81,7 @@ pub fn run(
     }
 }
 
-fn execute(command: Command) -> CommandResult {
+fn execute(command: Command, helpers: Helpers) -> CommandResult {
     progress::show_bars();
     match command {
         Command::Status(arguments) => status::run(&arguments),
@@ -90,7 +90,9 @@ fn execute(command: Command) -> CommandResult {
         Command::Backups(arguments) => backups::list::run(&arguments),
         Command::Recover(arguments) => backups::recover::run(&arguments),
         Command::Discover(arguments) => discover::run(&arguments),
-        Command::Install => Ok(install::run()?.into()),
+        Command::Install { directory } => {
+            Ok(install::run(directory.as_deref(), &helpers()?)?.into())
+        }
         Command::Mirror(arguments) => Ok(mirror::run(&arguments)?.into()),
         Command::Completion { shell } => Ok(completion::script(shell)?.into()),
     }
