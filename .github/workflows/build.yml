@@ -81,7 +81,7 @@ jobs:
           helper=$PWD/target/parts/etcd-node_${version}_linux
           export ETCD_NODE_EMBED=${helper}_amd64:${helper}_arm64
           export RUSTFLAGS="--remap-path-prefix=$HOME/.cargo=/cargo --remap-path-prefix=$PWD=/build"
-          cargo build --locked --profile optimised --package provider --bin terraform-provider-etcd
+          cargo build --locked --profile optimised --package terraform-provider-etcd
           cp target/optimised/terraform-provider-etcd "target/parts/terraform-provider-etcd_${version}_$PLATFORM"
       - uses: actions/upload-artifact@v4
         with:

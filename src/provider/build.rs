@@ -1,8 +1,13 @@
 //! Embeds the helpers that run on hosts into the provider, compressed.
 //!
-//! `ETCD_NODE_EMBED` lists static `etcd-node` binaries, separated like `PATH`, at most one per architecture. Without it
-//! the build embeds none, and reads the binary that `ETCD_NODE_PATH` names at run time.
+//! An optimised build, such as that of `cargo install`, builds the helper for its own architecture, or for those in
+//! `ETCD_NODE_ARCHITECTURES`. Other builds embed none, and read the binary that `ETCD_NODE_PATH` names at run time.
+//!
+//! `ETCD_NODE_EMBED` overrides both. It lists static `etcd-node` binaries, separated like `PATH`, at most one per
+//! architecture.
 
+#[path = "build/helper.rs"]
+mod helper;
 #[path = "../node/sources.rs"]
 mod sources;
 
@@ -18,14 +23,44 @@ use std::{
 use flate2::{Compression, write::GzEncoder};
 use sha2::{Digest, Sha256};
 
-fn main() -> Result<(), Box<dyn Error>> {
+fn main() {
+    if let Err(error) = write_table() {
+        println!("cargo::warning={error}");
+        // Not `cargo::error`, with which cargo would hide the output of the helper's build.
+        panic!("{error}");
+    }
+}
+
+/// The helpers to embed, which are built first if necessary.
+fn helpers(src: &Path, out: &Path) -> Result<Vec<PathBuf>, Box<dyn Error>> {
     println!("cargo::rerun-if-env-changed=ETCD_NODE_EMBED");
+    println!("cargo::rerun-if-env-changed=ETCD_NODE_ARCHITECTURES");
+    if let Some(list) = env::var_os("ETCD_NODE_EMBED") {
+        let paths = env::split_paths(&list).filter(|path| !path.as_os_str().is_empty());
+        let watch = |path: &PathBuf| println!("cargo::rerun-if-changed={}", path.display());
+        return Ok(paths.inspect(watch).collect());
+    }
+    let architectures = env::var("ETCD_NODE_ARCHITECTURES")
+        .ok()
+        .filter(|list| !list.is_empty());
+    let is_optimised = env::var("PROFILE")? == "release" && env::var("OPT_LEVEL")? != "0";
+    if !is_optimised && architectures.is_none() {
+        return Ok(Vec::new());
+    }
+    let workspace = src.parent().ok_or("no parent directory")?;
+    for file in ["Cargo.toml", "Cargo.lock"] {
+        println!("cargo::rerun-if-changed={}", workspace.join(file).display());
+    }
+    helper::build(workspace, &helper::targets(architectures.as_deref())?, out)
+}
+
+fn write_table() -> Result<(), Box<dyn Error>> {
     let out = PathBuf::from(env::var("OUT_DIR")?);
-    let list = env::var_os("ETCD_NODE_EMBED").unwrap_or_default();
+    let package = PathBuf::from(env::var("CARGO_MANIFEST_DIR")?);
+    let src = package.parent().ok_or("no parent directory")?;
     let mut entries = BTreeMap::new();
-    for path in env::split_paths(&list).filter(|path| !path.as_os_str().is_empty()) {
-        println!("cargo::rerun-if-changed={}", path.display());
-        let binary = read(&path)?;
+    for path in helpers(src, &out)? {
+        let binary = read(&path, src)?;
         let architecture = architecture(&binary)
             .ok_or_else(|| format!("{} is not a binary for amd64 or arm64", path.display()))?;
         let entry = embed(&binary, architecture, &out)?;
@@ -39,12 +74,8 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 /// Reads a helper, and checks that it was built from these sources.
-fn read(path: &Path) -> Result<Vec<u8>, Box<dyn Error>> {
+fn read(path: &Path, src: &Path) -> Result<Vec<u8>, Box<dyn Error>> {
     let binary = fs::read(path).map_err(|error| format!("reading {}: {error}", path.display()))?;
-    let directory = env::var("CARGO_MANIFEST_DIR")?;
-    let src = Path::new(&directory)
-        .parent()
-        .ok_or("no parent directory")?;
     let expected = format!("{}{}", sources::MARK, sources::digest(src)?);
     if String::from_utf8_lossy(&binary).contains(&expected) {
         Ok(binary)

@@ -1,6 +1,6 @@
 //! The committed code of `proto/` matches what the compiler generates.
 //!
-//! `UPDATE_EXPECT=1` regenerates it. This needs `protoc`.
+//! `UPDATE_EXPECT=1` regenerates it.
 
 mod texts;
 
@@ -22,10 +22,13 @@ fn check(builder: Builder, protos: &[&str], files: &[(&str, &str)]) {
         .iter()
         .map(|proto| root.join("proto").join(proto))
         .collect();
+    let descriptors =
+        protox::compile(protos, [root.join("proto")]).expect("the definitions are valid");
     builder
         .out_dir(directory.path())
-        .compile_protos(&protos, &[root.join("proto")])
-        .expect("protoc is installed and the definitions are valid");
+        .type_attribute(".", "#[allow(clippy::all)]")
+        .compile_fds(descriptors)
+        .expect("a writable directory");
     for (package, committed) in files {
         let generated = std::fs::read_to_string(directory.path().join(format!("{package}.rs")))
             .expect("a generated file");
