@@ -56,12 +56,12 @@ fn crates() -> BTreeMap<String, String> {
         "--locked",
         "--workspace",
         "--prefix=none",
-        "--no-dedupe",
         "--target=x86_64-unknown-linux-gnu",
         "--format={p}|{l}",
     ]);
     let crates = tree.lines().filter_map(|line| {
-        let (package, licence) = line.split_once('|')?;
+        // A crate that is listed again has this mark.
+        let (package, licence) = line.trim_end_matches(" (*)").split_once('|')?;
         let name = package.split(' ').next()?;
         (!package.contains("(/")).then(|| (name.to_owned(), licence.to_owned()))
     });
