@@ -16,10 +16,13 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
+      # The recent commits decide which tests of the full tier run first.
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 21
       - uses: ./.github/actions/lab
       # The lab boots containers, which requires root.
-      - name: Run all tests
+      - name: Run the first tier, and the full tier until minute 60
         env:
           # Optional. It is empty in pull requests from forks, which use debootstrap's default mirror.
           ETCD_LAB_MIRROR: ${{ vars.DEBIAN_MIRROR }}
@@ -36,11 +39,13 @@ jobs:
           tofu_version: 1.11.5
           tofu_wrapper: false
       - uses: Swatinem/rust-cache@v2
-      - name: Build and smoke-test the provider, without helpers
+      # The smoke test reaches no host, so the header of a Linux binary stands in for the helper.
+      - name: Build and smoke-test the provider
         run: |
           rustup toolchain install
-          cargo build --locked --package provider --bin terraform-provider-etcd
-          tests/smoke/run target/debug/terraform-provider-etcd tofu
+          cargo build --locked --package terraform-provider-etcd
+          printf '\177ELF\2\1\1\0\0\0\0\0\0\0\0\0\2\0\76\0' >"$RUNNER_TEMP/helper"
+          ETCD_NODE_PATH=$RUNNER_TEMP/helper tests/smoke/run target/debug/terraform-provider-etcd tofu
       - name: Check that the tests without hosts compile
         run: |
           brew install protobuf

@@ -7,7 +7,7 @@ use std::{
 };
 
 use lab::{Access, Home, HostSpec, Release, provider::Cli};
-use tests::{Outcome, Site, Workdir, newcomer::Newcomer, page::code};
+use tests::{Outcome, Site, Workdir, newcomer::Newcomer};
 
 fn examples() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples")
@@ -197,10 +197,7 @@ mod soak {
         let host = HostSpec::new(Release::Bookworm).v6();
         let site = Site::new("uses", vec![host.access(Access::Sudo("ops".to_owned())); 3])?;
         let newcomer = Newcomer::new(&site)?;
-        newcomer.download()?;
-        newcomer
-            .follow(&code("README.md", "## Install", "shell")?[0])?
-            .expect_ok();
+        newcomer.install()?;
         newcomer
             .follow("ssh-keyscan 10.0.1.10 10.0.1.11 10.0.1.12 >> .ssh/known_hosts")?
             .expect_ok();

@@ -13,7 +13,7 @@ const RECOVERY: &str = "docs/guides/when-hosts-die.md";
 fn the_readme_leads_from_a_release_to_a_cluster() -> Outcome {
     let site = Site::new("readme", vec![HostSpec::new(Release::Bookworm); 3])?;
     let newcomer = Newcomer::new(&site)?;
-    newcomer.download()?;
+    newcomer.install()?;
     // The files that registries require.
     let stem = format!("terraform-provider-etcd_{}_", env!("CARGO_PKG_VERSION"));
     let check = newcomer.follow(&format!(
@@ -23,9 +23,12 @@ fn the_readme_leads_from_a_release_to_a_cluster() -> Outcome {
     for end in ["SHA256SUMS", "linux_amd64.zip", "manifest.json"] {
         check.expect_output(&format!("{stem}{end}"));
     }
+    create_the_cluster_of_the_readme(&site, &newcomer)?;
+    frozen::keep(&newcomer.home().join("examples/quickstart"), site.hosts())?;
+    site.down()
+}
 
-    let install = code("README.md", "## Install", "shell")?;
-    newcomer.follow(&install[0])?.expect_ok();
+fn create_the_cluster_of_the_readme(site: &Site, newcomer: &Newcomer<'_>) -> Outcome {
     let usage = code("README.md", "## Use it on your hosts", "shell")?;
     let [trust, apply, check] = &usage[..] else {
         return Err(format!("three blocks of commands: {usage:?}").into());
@@ -36,8 +39,7 @@ fn the_readme_leads_from_a_release_to_a_cluster() -> Outcome {
     applied.expect_output("Apply complete! Resources: 2 added");
     let health = site.hosts()[0].root_text(&["sh", "-c", &newcomer.read(check)])?;
     assert_eq!(health.matches("is healthy").count(), 3, "{health}");
-    frozen::keep(&newcomer.home().join("examples/quickstart"), site.hosts())?;
-    site.down()
+    Ok(())
 }
 
 /// Follows the first guide with an edit to its configuration, and returns that configuration.
@@ -45,12 +47,17 @@ pub(crate) fn get_started(
     newcomer: &Newcomer<'_>,
     change: impl FnOnce(String) -> String,
 ) -> Result<String, Box<dyn Error>> {
-    newcomer.download()?;
-    for section in ["## 2.", "## 3."] {
-        newcomer
-            .follow(&code(GUIDE, section, "shell")?[0])?
-            .expect_ok();
-    }
+    newcomer.install()?;
+    get_started_when_installed(newcomer, change)
+}
+
+fn get_started_when_installed(
+    newcomer: &Newcomer<'_>,
+    change: impl FnOnce(String) -> String,
+) -> Result<String, Box<dyn Error>> {
+    newcomer
+        .follow(&code(GUIDE, "## 3.", "shell")?[0])?
+        .expect_ok();
     let expected = newcomer.read(&change(code(GUIDE, "## 4.", "terraform")?.concat()));
     fs::write(newcomer.home().join("main.tf"), &expected)?;
     newcomer
@@ -61,6 +68,18 @@ pub(crate) fn get_started(
 
 mod soak {
     use super::*;
+
+    #[test]
+    fn a_user_without_root_installs_from_git_and_creates_a_cluster() -> Outcome {
+        let site = Site::new("source", vec![HostSpec::new(Release::Bookworm); 3])?;
+        let newcomer = Newcomer::with_sources(&site)?;
+        let install = &code("docs/guides/install.md", "## Build from source", "shell")?[1];
+        let installed = newcomer.follow(&install.replace("URL", "file://$HOME/repository"))?;
+        installed.expect_ok();
+        installed.expect_output("is installed for OpenTofu and Terraform");
+        create_the_cluster_of_the_readme(&site, &newcomer)?;
+        site.down()
+    }
 
     #[test]
     fn the_guide_leads_to_a_cluster_and_back() -> Outcome {
@@ -103,7 +122,7 @@ mod soak {
         const GUIDE: &str = "docs/guides/air-gap.md";
         let site = Site::new("air-gap", vec![HostSpec::new(Release::Bookworm); 3])?;
         let newcomer = Newcomer::new(&site)?;
-        newcomer.download()?;
+        newcomer.install()?;
         newcomer
             .follow(&code(GUIDE, "## 1.", "shell")?[0])?
             .expect_ok();
@@ -116,7 +135,7 @@ mod soak {
             download.trim_end().trim_end_matches('}')
         );
         newcomer.has_internet.set(false);
-        get_started(&newcomer, |text| {
+        get_started_when_installed(&newcomer, |text| {
             text.replacen("provider \"etcd\" {\n", &inside, 1)
         })?;
         site.down()

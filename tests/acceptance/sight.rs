@@ -11,11 +11,6 @@ use crate::installation::get_started;
 const SEE: &str = "docs/guides/monitoring.md";
 const TAKE_OVER: &str = "docs/guides/take-over-an-existing-cluster.md";
 
-/// Runs the commands of a page with the binary on `PATH`.
-fn follow(newcomer: &Newcomer<'_>, commands: &str) -> Result<Run, Box<dyn std::error::Error>> {
-    newcomer.follow(&format!("export PATH=$PATH:$HOME/.local/bin\n{commands}"))
-}
-
 /// Installs a stopped etcd and a stopped step-ca, as another tool would.
 fn add_unmanaged_units(host: &Host) -> Outcome {
     for (unit, program) in [("etcd-old", "etcd --name old"), ("step-other", "step-ca")] {
@@ -35,14 +30,15 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     get_started(&newcomer, |text| text)?;
     let commands = |section: &str| code(SEE, section, "shell");
 
-    follow(&newcomer, &commands("## Install the command")?[0])?.expect_ok();
-    let all = follow(&newcomer, &commands("## Check all clusters")?[0])?;
+    let all = newcomer.follow(&commands("## Check all clusters")?[0])?;
     all.expect_ok();
     for words in ["ready k8s 3 of 3", "ready main", "none none"] {
         all.expect_output(words);
     }
-    follow(&newcomer, &commands("## Check one cluster")?[0])?.expect_output("follower");
-    let anywhere = follow(&newcomer, &commands("## Use a remote state, or none")?[0])?;
+    newcomer
+        .follow(&commands("## Check one cluster")?[0])?
+        .expect_output("follower");
+    let anywhere = newcomer.follow(&commands("## Use a remote state, or none")?[0])?;
     anywhere.expect_ok();
     assert_eq!(anywhere.text.matches("3 of 3").count(), 3, "{anywhere}");
 
@@ -68,8 +64,7 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     }
 
     // It refreshes by itself, shows the latest steps, and exits when its reader does.
-    let watched = follow(
-        &newcomer,
+    let watched = newcomer.follow(
         "terraform-provider-etcd status --watch | sed '/^HEALTH *CLUSTER/{x;/./{x;q};x;h}'",
     )?;
     assert_eq!(watched.text.matches("CLUSTER").count(), 2, "{watched}");
@@ -78,14 +73,16 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     // Problems appear in the output and in the exit code.
     let host = &site.hosts()[1];
     host.root_text(&["systemctl", "stop", "etcd-k8s-2"])?;
-    let stopped = follow(&newcomer, &commands("## Check all clusters")?[0])?;
+    let stopped = newcomer.follow(&commands("## Check all clusters")?[0])?;
     assert_eq!(stopped.code, 1, "{stopped}");
     stopped.expect_output("unit etcd-k8s-2.service is stopped");
-    let doctor = follow(&newcomer, &code(SEE, "## Diagnose a cluster", "shell")?[0])?;
+    let doctor = newcomer.follow(&code(SEE, "## Diagnose a cluster", "shell")?[0])?;
     assert_eq!(doctor.code, 1, "{doctor}");
     doctor.expect_output("unit etcd-k8s-2.service is stopped tofu plan tofu apply");
     host.root_text(&["systemctl", "start", "etcd-k8s-2"])?;
-    follow(&newcomer, &commands("## Export HTML or JSON")?[0])?.expect_ok();
+    newcomer
+        .follow(&commands("## Export HTML or JSON")?[0])?
+        .expect_ok();
     let json: Json = serde_json::from_slice(&fs::read(newcomer.home().join("etcd.json"))?)?;
     assert_eq!(json["clusters"][0]["healthy_members"], 3, "{json}");
     let page = fs::read_to_string(newcomer.home().join("etcd.html"))?;
@@ -111,7 +108,7 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
         "## Import a cluster that this provider created",
         "shell",
     )?;
-    follow(&newcomer, &commands[0])?.expect_ok();
+    newcomer.follow(&commands[0])?.expect_ok();
     newcomer.follow("tofu fmt -check -diff")?.expect_ok();
     let found = fs::read_to_string(newcomer.home().join("main.tf"))?;
     assert!(
@@ -141,7 +138,7 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
         .lines()
         .find(|line| line.contains("--host"))
         .ok_or("a command for hosts")?;
-    let nothing = follow(&newcomer, of_hosts)?;
+    let nothing = newcomer.follow(of_hosts)?;
     assert_eq!(nothing.code, 3, "{nothing}");
     site.down()
 }

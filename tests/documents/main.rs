@@ -5,6 +5,7 @@
 mod cli;
 mod dependencies;
 mod groups;
+mod installation;
 mod layers;
 mod limits;
 mod links;

@@ -63,6 +63,11 @@ const RELEASED: [&str; 3] = ["etcd", "step-ca", "step"];
 /// The etcd minor version of a configuration that sets no version.
 const DEFAULT_LINE: &str = "3.5.";
 
+/// Whether hosts install this binary from an archive.
+pub(crate) fn is_released(program: &Program) -> bool {
+    RELEASED.contains(&program.name.as_str())
+}
+
 /// Packs the archives of all versions of etcd, step and step-ca, and returns their directory.
 pub fn ensure(home: &Home) -> Result<PathBuf, Error> {
     for name in RELEASED {

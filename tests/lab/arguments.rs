@@ -22,6 +22,7 @@ pub(crate) struct Arguments {
 }
 
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(crate) struct Soak {
     /// `seeds` (the simulation), `scenarios` (real hosts and programs), or parts of test names. Tests that are named run even if they have passed.
     pub(crate) names: Vec<String>,
@@ -34,9 +35,54 @@ pub(crate) struct Soak {
     /// Use the builds and peers of `test`, and record nothing. For debugging.
     #[arg(long)]
     pub(crate) quick: bool,
-    /// Run nothing, and fail unless every test has passed on this tree.
-    #[arg(long, exclusive = true)]
+    /// Select the gate of a release: the first tier, the full tier, and a fixed set of soak tests.
+    #[arg(long)]
+    pub(crate) gate: bool,
+    /// Run nothing, and fail unless every selected test has a pass that holds for this commit.
+    #[arg(long, conflicts_with_all = ["names", "shard", "budget", "quick"])]
     pub(crate) report: bool,
+    /// Record why a test failed before it passed unchanged.
+    #[arg(long, num_args = 2, value_names = ["TEST", "CAUSE"], value_parser = NonEmptyStringValueParser::new(), exclusive = true)]
+    pub(crate) diagnose: Vec<String>,
+    /// Write the duration and the needs of each test that passes to tests/tiers.tsv.
+    #[arg(long, requires = "quick")]
+    pub(crate) record: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Test {
+    /// Stages (format, build, lint, tests, real), or parts of test names such as `acceptance::drift`, which select from both tiers. A single test shows its output.
+    pub(crate) names: Vec<String>,
+    /// Also run the full tier.
+    #[arg(long)]
+    pub(crate) full: bool,
+    /// Run only the tests of the full tier.
+    #[arg(long, conflicts_with = "full")]
+    pub(crate) rest: bool,
+    /// Run the tests of changed areas first, and start nothing after this many minutes, which include the builds.
+    #[arg(long, value_name = "MINUTES")]
+    pub(crate) budget: Option<u32>,
+    /// Write the duration and the needs of each test that passes to tests/tiers.tsv.
+    #[arg(long)]
+    pub(crate) record: bool,
+}
+
+impl Action {
+    /// Whether it fails on a machine that cannot boot hosts.
+    pub(crate) fn needs_hosts(&self) -> bool {
+        !matches!(
+            self,
+            Self::Provider
+                | Self::Install
+                | Self::Release { .. }
+                | Self::Test(_)
+                | Self::Soak(_)
+                | Self::Tofu { .. }
+                | Self::Terraform { .. }
+                | Self::Terragrunt { .. }
+                | Self::Programs { .. }
+        )
+    }
 }
 
 #[derive(Debug, Subcommand)]
@@ -68,12 +114,9 @@ pub(crate) enum Action {
         #[command(subcommand)]
         step: Option<ReleaseStep>,
     },
-    /// Runs the format, build, lint, tests, real and acceptance stages.
-    Test {
-        /// Stages, or parts of test names such as `acceptance::drift`. A single test shows its output.
-        names: Vec<String>,
-    },
-    /// Runs the long tests that `test` skips, except those that have passed on this tree.
+    /// Runs the linters and the first tier of tests. Without root, it runs those that need no hosts.
+    Test(Test),
+    /// Runs the long tests that `test` skips, except those whose pass still holds.
     Soak(Soak),
     /// Runs OpenTofu with the built provider installed, in the current directory.
     Tofu {

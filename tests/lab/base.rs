@@ -17,7 +17,9 @@ use sha2::{Digest, Sha256};
 
 use crate::command::{self, command, run};
 use crate::home::{self, Home};
+use crate::prerequisite;
 use crate::progress;
+use crate::suite::note;
 
 /// Environment variable that names the Debian mirror to take releases from.
 pub const MIRROR_VARIABLE: &str = "ETCD_LAB_MIRROR";
@@ -138,6 +140,7 @@ impl FromStr for Release {
 
 /// The read-only layers of the base root of `release`, top layer first. Missing layers are created.
 pub fn ensure(home: &Home, release: Release) -> Result<[PathBuf; 2], Error> {
+    note::needs(release.name());
     let plain = home.bases().join(release.name());
     let prepared = home.bases().join(format!("{release}-host-{}", recipe()));
     let layers = [prepared, plain];
@@ -290,6 +293,9 @@ fn mirror() -> Result<Option<String>, Error> {
     let configured = std::env::var(MIRROR_VARIABLE).unwrap_or_default();
     if !configured.is_empty() {
         return Ok(Some(configured));
+    }
+    if !prerequisite::is_there("apt-get") {
+        return Ok(None);
     }
     let targets = run(&[
         "apt-get",

@@ -99,6 +99,11 @@ pub(crate) fn output(command: &mut Command) -> Result<String, Error> {
 /// Runs a command that may take minutes. Its output is kept for the error, and progress is reported
 /// as `what`.
 pub(crate) fn long(what: &str, command: &mut Command) -> Result<String, Error> {
+    with_progress(what, || output(command))
+}
+
+/// Reports at intervals that `what` is still in progress.
+pub(crate) fn with_progress<T>(what: &str, work: impl FnOnce() -> T) -> T {
     let started = Instant::now();
     let (done, waits) = mpsc::channel::<()>();
     thread::scope(|scope| {
@@ -107,10 +112,19 @@ pub(crate) fn long(what: &str, command: &mut Command) -> Result<String, Error> {
                 progress::log(&format!("{what}: {} s so far", started.elapsed().as_secs()));
             }
         });
-        let result = output(command);
+        let result = work();
         drop(done);
         result
     })
+}
+
+/// An error and its causes, on one line.
+pub fn causes(error: &dyn std::error::Error) -> String {
+    let causes = std::iter::successors(Some(error), |error| (*error).source());
+    causes
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(": ")
 }
 
 /// The tail of a command's output, cut at a character boundary.

@@ -17,6 +17,7 @@ use crate::home::{self, Home};
 use crate::host;
 use crate::lab::{self, Lab};
 use crate::prebuilt::Download;
+use crate::preflight;
 use crate::prerequisite;
 use crate::program;
 use crate::progress;
@@ -35,6 +36,8 @@ const NO_PANIC: &str = "preparing the demo does not panic";
 pub enum Error {
     #[error(transparent)]
     Home(#[from] home::Error),
+    #[error(transparent)]
+    Preflight(#[from] preflight::Error),
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
     #[error(transparent)]
@@ -104,9 +107,16 @@ struct ClientCertificate {
 pub fn create(home: &Home) -> Result<Demo, Error> {
     let programs = archive::quickstart()?;
     let mut times = Vec::new();
-    timed(&mut times, "Debian packages", || {
+    timed(&mut times, "prerequisites", || {
+        preflight::require_space_for_demo(home)?;
         prerequisite::for_hosts(home)?;
-        Ok(prerequisite::for_builds(home)?)
+        prerequisite::for_builds(home)?;
+        if prerequisite::for_programs().is_err() {
+            // Without Go, a download that fails is final, and should not wait for the build.
+            archive::ensure_these(home, &programs)?;
+            choose_cli(home)?;
+        }
+        Ok(())
     })?;
     // In parallel: each of them waits for the network or leaves a core idle at times.
     let (cli, archives, provider) =

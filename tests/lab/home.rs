@@ -26,10 +26,13 @@ pub enum Error {
     Lock { path: PathBuf, source: io::Error },
 }
 
-/// The lab's directory: `$ETCD_LAB_HOME`, by default `/var/lib/etcd-lab`.
+/// The lab's directory: `$ETCD_LAB_HOME`, by default `/var/lib/etcd-lab` for root and `~/.cache/etcd-lab` for other users.
 #[derive(Debug, Clone)]
 pub struct Home {
     root: PathBuf,
+    /// Whether upstream binaries are compiled as their makers do. Otherwise they are compiled without inlining, which saves
+    /// a third of the build time.
+    pub(crate) inlines: bool,
 }
 
 /// A cross-process lock, held until it is dropped or its process exits.
@@ -41,13 +44,34 @@ pub struct Lock {
 impl Home {
     /// Opens the home directory, creating it if necessary.
     pub fn open() -> Result<Self, Error> {
-        let root = std::env::var_os(HOME_VARIABLE)
-            .map_or_else(|| PathBuf::from(DEFAULT_HOME), PathBuf::from);
-        let home = Self { root };
+        let set = |name| {
+            std::env::var_os(name)
+                .filter(|value| !value.is_empty())
+                .map(PathBuf::from)
+        };
+        let cache = set("XDG_CACHE_HOME").or_else(|| Some(set("HOME")?.join(".cache")));
+        let own = cache
+            .filter(|_| !rustix::process::geteuid().is_root())
+            .map(|cache| cache.join("etcd-lab"));
+        let root = set(HOME_VARIABLE)
+            .or(own)
+            .unwrap_or_else(|| DEFAULT_HOME.into());
+        let home = Self {
+            root,
+            inlines: false,
+        };
         for directory in ["bases", "labs", "locks", "programs"] {
             make_directory(&home.root.join(directory))?;
         }
         Ok(home)
+    }
+
+    /// The same home with separate upstream binaries, whose speed is that of their releases.
+    pub(crate) fn for_benchmarks(&self) -> Self {
+        Self {
+            inlines: true,
+            ..self.clone()
+        }
     }
 
     /// The directory itself.
@@ -62,7 +86,11 @@ impl Home {
 
     /// Built binaries, one directory per name, version and source hash.
     pub fn programs(&self) -> PathBuf {
-        self.root.join("programs")
+        self.root.join(if self.inlines {
+            "programs/inlined"
+        } else {
+            "programs"
+        })
     }
 
     /// Labs that are up, one directory each.
@@ -72,7 +100,11 @@ impl Home {
 
     /// Release archives in upstream's layout. The provider's `download` block points here.
     pub fn archives(&self) -> PathBuf {
-        self.root.join("archives")
+        self.root.join(if self.inlines {
+            "archives-inlined"
+        } else {
+            "archives"
+        })
     }
 
     /// Built providers as filesystem mirrors, one directory per content.
@@ -88,6 +120,11 @@ impl Home {
     /// Cargo's target directories for other architectures, one per checkout. They survive `cargo clean`.
     pub(crate) fn cross_builds(&self) -> PathBuf {
         self.root.join("cross")
+    }
+
+    /// The compiled third-party crates, which a fresh clone starts with.
+    pub(crate) fn dependencies(&self) -> PathBuf {
+        self.root.join("dependencies")
     }
 
     /// A filesystem mirror of third-party providers, built from source.

@@ -151,6 +151,15 @@ impl Lab {
         Ok(lab)
     }
 
+    /// All labs of this home, sorted by name, except those that another process is creating or removing.
+    pub fn all(home: &Home) -> Result<Vec<Self>, Error> {
+        let labs = Self::names(home)?
+            .into_iter()
+            .map(|name| Self::open(home, &name));
+        labs.filter(|lab| !matches!(lab, Err(Error::NotUp { .. })))
+            .collect()
+    }
+
     /// Names of all labs of this home, sorted.
     pub fn names(home: &Home) -> Result<Vec<String>, Error> {
         let labs = home.labs();

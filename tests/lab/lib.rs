@@ -3,7 +3,7 @@
 //!
 //! A host is a Debian root booted by systemd-nspawn, with real systemd and sshd and its own address
 //! on a bridge without an uplink. The binaries (etcd, step-ca, tofu) are downloaded or built from
-//! source once, and cached. The lab needs root on a Debian-like Linux. It installs missing
+//! source once, and cached. Hosts need root on a Debian-like Linux. The lab installs missing
 //! prerequisites, removes the leftovers of killed runs, and touches nothing else.
 //!
 //! The lab knows nothing about the provider's behaviour: all expectations are in the tests.
@@ -20,22 +20,26 @@ pub mod bridge;
 pub mod bucket;
 pub mod build_host;
 pub mod cgroup;
+mod change;
 pub mod cli;
 pub mod clients;
 pub mod command;
 pub mod credentials;
 pub mod demo;
+mod dependencies;
 mod enter;
 pub mod home;
 pub mod host;
 pub mod lab;
 pub mod link;
+pub mod loopback;
 pub mod machine;
 pub mod mirror;
 pub mod overlay;
 mod package;
 pub mod platform;
 pub mod prebuilt;
+pub mod preflight;
 pub mod prerequisite;
 pub mod pristine;
 pub mod process;
@@ -46,10 +50,12 @@ pub mod record;
 pub mod release;
 pub mod repository;
 pub mod root;
+pub mod run;
 pub mod soak;
 pub mod spec;
 pub mod stage;
 pub mod suite;
+pub mod tier;
 pub mod times;
 pub mod upstream;
 pub mod vm;

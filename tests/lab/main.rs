@@ -8,24 +8,21 @@
 mod arguments;
 mod status;
 mod summary;
+mod testing;
 
 use std::error::Error;
 use std::io::Write;
 use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
 
 use clap::{Parser, ValueEnum as _};
 
-use arguments::{Action, Arguments, ReleaseStep, Soak, Up};
+use arguments::{Action, Arguments, ReleaseStep, Up};
 use lab::program::Program;
 use lab::provider::{self, Cli, Provider};
-use lab::soak::Journal;
-use lab::stage::{self, Stage};
-use lab::suite::Selection;
 use lab::{
-    Home, Host, Lab, Spec, archive, bench, demo, lab as labs, prerequisite, progress, release,
-    upstream,
+    Home, Host, Lab, Spec, archive, bench, demo, lab as labs, preflight, prerequisite, progress,
+    release, upstream,
 };
 
 /// Prints a line, and tolerates a reader that has closed the pipe.
@@ -59,8 +56,10 @@ fn main() -> ExitCode {
 }
 
 fn run(action: Action) -> Outcome {
-    prerequisite::root()?;
     let home = Home::open()?;
+    if action.needs_hosts() {
+        preflight::require_hosts(&home)?;
+    }
     match action {
         Action::Demo { destroy: true } => done(demo::destroy(&home)),
         Action::Demo { destroy: false } => show_demo(&home),
@@ -87,12 +86,8 @@ fn run(action: Action) -> Outcome {
                 .into())
         }
         Action::Release { step } => release_step(&home, step),
-        Action::Test { names } => {
-            let (stages, filters) = Stage::choose(&Stage::ALL, &names);
-            test(&home, &stages, &Selection::short(filters))
-        }
-        Action::Soak(Soak { report: true, .. }) => report_soak(&home),
-        Action::Soak(options) => soak(&home, &options),
+        Action::Test(options) => testing::test(&home, &options),
+        Action::Soak(options) => testing::soak(&home, &options),
         Action::Tofu { arguments } => cli(&home, Cli::Tofu, &arguments),
         Action::Terraform { arguments } => cli(&home, Cli::Terraform, &arguments),
         Action::Terragrunt { arguments } => cli(&home, Cli::Terragrunt, &arguments),
@@ -173,13 +168,14 @@ fn up(home: &Home, options: &Up) -> Outcome {
 
 fn down(home: &Home, lab: &str, all: bool) -> Outcome {
     labs::sweep(home)?;
-    let names = if all {
-        Lab::names(home)?
+    let labs = if all {
+        Lab::all(home)?
     } else {
-        vec![lab.to_owned()]
+        vec![Lab::open(home, lab)?]
     };
-    for name in names {
-        Lab::open(home, &name)?.down()?;
+    for lab in labs {
+        let name = lab.name().to_owned();
+        lab.down()?;
         progress::log(&format!("lab {name} is removed"));
     }
     Ok(ExitCode::SUCCESS)
@@ -254,44 +250,4 @@ fn programs(home: &Home, names: &[String]) -> Outcome {
         say!("{}", archive::ensure(home)?.display());
     }
     Ok(ExitCode::SUCCESS)
-}
-
-fn test(home: &Home, stages: &[Stage], selection: &Selection) -> Outcome {
-    let reports = stage::run(home, stages, selection);
-    let has_passed = summary::print(home, selection, &reports)?;
-    progress::log(if has_passed { "passed" } else { "failed" });
-    Ok(u8::from(!has_passed).into())
-}
-
-fn soak(home: &Home, options: &Soak) -> Outcome {
-    let (stages, filters) = Stage::choose(&Stage::SOAK, &options.names);
-    let mut selection = Selection::soak(filters);
-    selection.shard = options.shard;
-    selection.deadline = options
-        .budget
-        .map(|minutes| Instant::now() + Duration::from_mins(minutes.into()));
-    if options.quick {
-        return test(home, &stages, &selection);
-    }
-    progress::log(
-        &selection
-            .journal
-            .insert(Journal::open(home)?)
-            .earlier
-            .summary(),
-    );
-    let code = test(home, &stages, &selection)?;
-    progress::log(&Journal::open(home)?.earlier.summary());
-    Ok(code)
-}
-
-fn report_soak(home: &Home) -> Outcome {
-    let Journal {
-        directory, earlier, ..
-    } = Journal::open(home)?;
-    for line in earlier.exceptions() {
-        say!("{line}");
-    }
-    say!("{}\nverdicts: {}", earlier.summary(), directory.display());
-    Ok(u8::from(!earlier.is_complete()).into())
 }

@@ -5,6 +5,7 @@ use crate::home::{self, Home};
 use crate::platform::Architecture;
 use crate::progress;
 use crate::repository;
+use crate::suite::note;
 
 /// Pairs of a file (a binary name or a full path) and the package that provides it.
 type Prerequisite = (&'static str, &'static str);
@@ -31,23 +32,15 @@ const VMS: [Prerequisite; 7] = [
     ("qemu-system-aarch64", "qemu-system-arm"),
     ("qemu-system-x86_64", "qemu-system-x86"),
 ];
-/// Packages for building the provider and the helper: a linker and C compiler for the crypto
-/// library, and protoc with its well-known types for etcd-client's build script. Debian's
-/// protobuf-compiler only recommends those types.
-const BUILDS: [Prerequisite; 3] = [
-    ("cc", "build-essential"),
-    ("protoc", "protobuf-compiler"),
-    (
-        "/usr/include/google/protobuf/descriptor.proto",
-        "libprotobuf-dev",
-    ),
-];
+/// A linker, and a C compiler for the crypto library.
+const BUILDS: [Prerequisite; 1] = [("cc", "build-essential")];
 /// For the files of a release, and to unpack them as a user does.
 const RELEASES: [Prerequisite; 3] = [("gpg", "gnupg"), ("unzip", "unzip"), ("zip", "zip")];
 /// For the commands in the examples and their guides.
 const EXAMPLES: [Prerequisite; 2] = [("jq", "jq"), ("zstd", "zstd")];
-/// Packages for the tests that need no host, some of which start their own SSH server. They are
-/// installed in the test root, not on this machine.
+const SCRIPTS: [Prerequisite; 1] = [("shellcheck", "shellcheck")];
+/// Packages for the tests that need no host, some of which start their own SSH server. The base
+/// root has them, so they are not installed on this machine.
 const TESTS: [Prerequisite; 3] = [
     ("curl", "curl"),
     ("ssh-keygen", "openssh-client"),
@@ -59,15 +52,11 @@ const TESTS: [Prerequisite; 3] = [
 pub enum Error {
     #[error(transparent)]
     Home(#[from] home::Error),
-    /// Containers, bridges and mounts need root.
-    #[error("the lab needs root: it boots containers on a bridge (`sudo -E cargo lab …`)")]
-    NotRoot,
+    #[error("install {packages}, which the lab cannot do without root")]
+    NotRoot { packages: String },
     /// A binary that apt does not provide is missing.
     #[error("{program} is missing: {hint}")]
-    Missing {
-        program: &'static str,
-        hint: &'static str,
-    },
+    Missing { program: String, hint: String },
     #[error("this machine has no apt-get: install {packages} with its package manager")]
     NoApt { packages: String },
     #[error("failed to install {packages}")]
@@ -117,43 +106,69 @@ pub fn for_cross_builds(home: &Home, architecture: Architecture) -> Result<(), E
 
 /// Checks that a release can be packed, signed and unpacked.
 pub fn for_releases(home: &Home) -> Result<(), Error> {
-    install(home, &RELEASES)
-}
-
-/// Checks that the shell scripts can be linted.
-pub(crate) fn for_scripts(home: &Home) -> Result<(), Error> {
-    install(home, &[("shellcheck", "shellcheck")])
+    install_noted(home, &RELEASES)
 }
 
 /// Checks that the examples can be tried.
 pub fn for_examples(home: &Home) -> Result<(), Error> {
-    install(home, &EXAMPLES)
+    install_noted(home, &EXAMPLES)
 }
 
-/// Packages with which the workspace can be built and its tests run.
-pub(crate) fn of_tests() -> Vec<&'static str> {
-    let packages = BUILDS.iter().chain(&TESTS).map(|(_, package)| *package);
-    packages.collect()
+/// Installs what a test run with hosts needs on this machine, in one run of apt.
+pub(crate) fn for_tests(home: &Home) -> Result<(), Error> {
+    install(home, &[&HOSTS[..], &EXAMPLES].concat())
+}
+
+/// Checks that a binary is there. An SSH server is never installed on this machine, where its package would start it.
+pub(crate) fn for_tool(home: &Home, name: &str) -> Result<(), Error> {
+    let mut tools = RELEASES.iter().chain(&EXAMPLES).chain(&SCRIPTS);
+    match tools.find(|(file, _)| *file == name) {
+        Some(tool) => install(home, &[*tool]),
+        None if is_there(name) => Ok(()),
+        None => {
+            let package = TESTS.iter().find(|(file, _)| *file == name);
+            Err(Error::Missing {
+                program: name.to_owned(),
+                hint: format!("install {}", package.map_or(name, |(_, package)| package)),
+            })
+        }
+    }
+}
+
+/// Whether the root for the tests without hosts has this binary.
+pub(crate) fn is_in_test_root(name: &str) -> bool {
+    TESTS.iter().any(|(file, _)| *file == name)
+}
+
+fn install_noted(home: &Home, tools: &[Prerequisite]) -> Result<(), Error> {
+    for (file, _) in tools {
+        note::needs(file);
+    }
+    install(home, tools)
 }
 
 /// Checks that the upstream binaries can be built.
 pub fn for_programs() -> Result<(), Error> {
-    if is_there("go") {
+    // From 1.21 on, Go downloads the version that a module requires.
+    let version = command::run(&["go", "env", "GOVERSION"]).unwrap_or_default();
+    let minor = version.strip_prefix("go1.").and_then(|rest| {
+        rest.split(|letter: char| !letter.is_ascii_digit())
+            .next()?
+            .parse::<u32>()
+            .ok()
+    });
+    if minor.is_some_and(|minor| minor >= 21) {
         return Ok(());
     }
     Err(Error::Missing {
-        program: "go",
-        hint: "install Go 1.26 or newer, which builds the binaries that cannot be downloaded",
+        program: "Go".to_owned(),
+        hint: "install Go 1.26 or newer, which builds the binaries that cannot be downloaded"
+            .to_owned(),
     })
 }
 
-/// Fails unless this process runs as root.
-pub fn root() -> Result<(), Error> {
-    if rustix::process::geteuid().is_root() {
-        Ok(())
-    } else {
-        Err(Error::NotRoot)
-    }
+pub(crate) fn is_root() -> bool {
+    rustix::process::geteuid().is_root()
 }
 
 fn install(home: &Home, prerequisites: &[Prerequisite]) -> Result<(), Error> {
@@ -177,6 +192,9 @@ fn install(home: &Home, prerequisites: &[Prerequisite]) -> Result<(), Error> {
     let shown = packages.join(" ");
     if !is_there("apt-get") {
         return Err(Error::NoApt { packages: shown });
+    }
+    if !is_root() {
+        return Err(Error::NotRoot { packages: shown });
     }
     progress::log(&format!("installing {shown}"));
     let apt = |arguments: &[&str]| {

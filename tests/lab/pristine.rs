@@ -1,9 +1,7 @@
-//! A Debian root with only the Rust toolchain and the packages that the lab installs for builds and
-//! tests.
+//! The Debian root in which the tests without hosts run, if the machine can boot hosts.
 //!
-//! The workspace is compiled and tested there, so an undeclared dependency fails here and not on a
-//! new user's machine. The repository and the build output keep their paths, so cargo can reuse the
-//! results outside the root.
+//! It has an SSH server, which the lab must not install on the machine itself, and none of the machine's other packages. The
+//! test binaries are static. The repository and the build output keep their paths.
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
@@ -13,8 +11,8 @@ use crate::base::{self, Release};
 use crate::command::{self, command, run};
 use crate::enter::{PATH, View};
 use crate::home::Home;
-use crate::prerequisite;
 use crate::repository;
+use crate::workspace;
 
 /// Variables that control tests, and are therefore passed into the root.
 const PASSED_ON: [&str; 7] = [
@@ -32,8 +30,6 @@ const PASSED_ON: [&str; 7] = [
 pub enum Error {
     #[error(transparent)]
     Base(#[from] base::Error),
-    #[error(transparent)]
-    Prerequisite(#[from] prerequisite::Error),
     #[error("failed to find the Rust toolchain")]
     Toolchain { source: command::Error },
     /// Crates are downloaded outside the root, which has no CA certificates.
@@ -52,8 +48,7 @@ pub(crate) struct Pristine {
 impl Pristine {
     /// Creates the root if necessary, and downloads crates.
     pub(crate) fn ensure(home: &Home) -> Result<Self, Error> {
-        prerequisite::for_hosts(home)?;
-        let root = base::with_packages(home, Release::Bookworm, &prerequisite::of_tests())?;
+        let [_, root] = base::ensure(home, Release::Bookworm)?;
         let toolchain =
             run(&["rustc", "--print", "sysroot"]).map_err(|source| Error::Toolchain { source })?;
         let mut fetch = command(&["cargo", "fetch", "--locked", "--quiet"]);
@@ -84,7 +79,11 @@ impl Pristine {
             .into_iter()
             .filter_map(|name| Some((name.to_owned(), std::env::var(name).ok()?)));
         let view = View {
-            shared: vec![self.cargo_home.clone(), repository.clone()],
+            shared: vec![
+                self.cargo_home.clone(),
+                repository.clone(),
+                workspace::target_directory(),
+            ],
             shown: vec![self.toolchain.clone()],
             // Cargo searches there first for subcommands, and would find those of rustup.
             hidden: vec![self.cargo_home.join("bin")],

@@ -65,6 +65,23 @@ impl Process {
         Self::of(child)
     }
 
+    /// Its children, their children, and so on.
+    pub(crate) fn descendants(&self) -> Vec<Self> {
+        let threads = fs::read_dir(format!("/proc/{}/task", self.pid))
+            .into_iter()
+            .flatten()
+            .flatten();
+        let lists =
+            threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok());
+        let pids = lists.collect::<Vec<_>>().join(" ");
+        let children = pids
+            .split_whitespace()
+            .filter_map(|pid| Self::of(pid.parse().ok()?));
+        children
+            .flat_map(|child| [vec![child.clone()], child.descendants()].concat())
+            .collect()
+    }
+
     /// Kills the process, unless it has exited, and waits for its exit.
     ///
     /// # Errors

@@ -20,9 +20,7 @@ use crate::prebuilt::{self, Download};
 use crate::prerequisite;
 use crate::progress;
 use crate::repository;
-
-/// Large programs that no benchmark runs. They are compiled without inlining, which saves a third of their build time.
-const NOT_INLINED: [&str; 2] = ["terraform-provider-proxmox", "terragrunt"];
+use crate::suite::note;
 
 /// A binary could not be built or found.
 #[derive(Debug, thiserror::Error)]
@@ -130,6 +128,7 @@ impl Program {
 
     /// The directory of the binaries of exactly this version, which are installed first if necessary.
     pub fn ensure(&self, home: &Home) -> Result<PathBuf, Error> {
+        note::needs(&self.name);
         let directory = self.directory(home)?;
         if !self.download(home)? {
             self.build_all(home, &directory)?;
@@ -142,6 +141,7 @@ impl Program {
         let Some(package) = self.beside("conda-forge")? else {
             return self.ensure(home);
         };
+        note::needs(&self.name);
         let (package, exact) = (package.trim(), self.directory(home)?);
         let substitute = conda_forge_directory(home, package);
         if let Some(installed) = [&exact, &substitute].into_iter().find(|path| path.is_dir()) {
@@ -185,24 +185,24 @@ impl Program {
                 self.name, self.version, self.architecture
             ));
             for package in self.packages()? {
-                self.build(&package, &into.join("bin").join(binary(&package)))?;
+                self.build(home, &package, &into.join("bin").join(binary(&package)))?;
             }
             Ok(true)
         })
         .map(drop)
     }
 
-    fn build(&self, package: &str, output: &Path) -> Result<(), Error> {
+    fn build(&self, home: &Home, package: &str, output: &Path) -> Result<(), Error> {
         let ldflags = format!(
             "-s -w {}",
             self.beside("ldflags")?.unwrap_or_default().trim()
         );
         let flags = std::env::var("GOFLAGS").unwrap_or_default();
         // `-s -w` would discard the debug information anyway.
-        let gcflags = if NOT_INLINED.contains(&self.name.as_str()) {
-            "all=-dwarf=false -l"
-        } else {
+        let gcflags = if home.inlines {
             "all=-dwarf=false"
+        } else {
+            "all=-dwarf=false -l"
         };
         let mut go = command(&["nice", "-n", "10", "go", "build"]);
         go.args(["-gcflags", gcflags, "-ldflags", &ldflags, "-o"]);

@@ -69,6 +69,7 @@ impl Provider {
     /// Builds helper and provider, and installs the provider; quick when nothing has changed.
     pub fn ensure(home: &Home) -> Result<Self, Error> {
         prerequisite::for_builds(home)?;
+        workspace::restore_dependencies(home)?;
         let helper = workspace::binary(workspace::HELPER, None)?;
         let built = workspace::binary(workspace::PROVIDER, Some(&helper))?;
         Self::install(home, &built, &helper)

@@ -19,13 +19,15 @@ pub fn root() -> PathBuf {
         .to_owned()
 }
 
-/// The hash of the checked-out tree. `None` if it has uncommitted changes, or is not in a Git repository.
-pub fn tree() -> Option<String> {
-    let git = |words: [&str; 2]| {
-        // The lab runs as root, and must leave the index to the checkout's owner.
-        let mut git = command(&["git", "--no-optional-locks"]);
-        command::output(git.args(words).current_dir(root())).ok()
-    };
-    git(["status", "--porcelain"]).filter(|changes| changes.trim().is_empty())?;
-    Some(git(["rev-parse", "HEAD^{tree}"])?.trim().to_owned())
+/// The output of a Git command in the checkout. `None` if it fails.
+pub(crate) fn git(arguments: &[&str]) -> Option<String> {
+    // The lab may run as root, and must leave the index to the checkout's owner.
+    let mut git = command(&["git", "--no-optional-locks"]);
+    command::output(git.args(arguments).current_dir(root())).ok()
+}
+
+/// The checked-out commit. `None` if there are uncommitted changes, or outside a Git repository.
+pub fn commit() -> Option<String> {
+    git(&["status", "--porcelain"]).filter(|changes| changes.trim().is_empty())?;
+    Some(git(&["rev-parse", "HEAD"])?.trim().to_owned())
 }

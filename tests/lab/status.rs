@@ -49,15 +49,8 @@ struct HostStatus {
 
 /// Prints the lab of this name, or all of them.
 pub(crate) fn print(home: &Home, lab: Option<&str>, json: bool) -> Outcome {
-    let names = lab.map_or_else(|| Lab::names(home), |name| Ok(vec![name.to_owned()]))?;
-    let mut labs = Vec::new();
-    for name in names {
-        match Lab::open(home, &name) {
-            // Another process is creating or removing it.
-            Err(lab::lab::Error::NotUp { .. }) if lab.is_none() => {}
-            opened => labs.push(lab_status(&opened?)),
-        }
-    }
+    let labs = lab.map_or_else(|| Lab::all(home), |name| Ok(vec![Lab::open(home, name)?]))?;
+    let labs = labs.iter().map(lab_status).collect();
     let status = Status {
         home: home.path().to_owned(),
         demo_dir: home.demo(),

@@ -1,11 +1,13 @@
 //! The summary at the end of `cargo lab test` and `cargo lab soak`.
 
 use std::cmp::Reverse;
-use std::error::Error;
+use std::collections::BTreeMap;
 
-use lab::stage::{Report, Stage};
+use lab::run::{Outcome, Report};
+use lab::stage::Stage;
 use lab::suite::{Finished, Selection, Verdict};
-use lab::{Home, times};
+use lab::tier::Tier;
+use lab::{Home, command, preflight, times};
 
 use crate::say;
 
@@ -17,10 +19,12 @@ const MOST_FLAKY: usize = 1;
 pub(crate) fn print(
     home: &Home,
     selection: &Selection,
-    reports: &[Report],
+    outcome: &Outcome,
 ) -> Result<bool, times::Error> {
+    let reports = &outcome.reports;
     let previous = times::read(home)?;
-    let is_filtered = !selection.filters().is_empty();
+    // The times of stages are comparable only between runs of the same tests.
+    let is_filtered = !selection.filters().is_empty() || selection.tiers() != [Tier::First];
     let mut tests: Vec<&Finished> = reports.iter().flat_map(|report| &report.tests).collect();
     tests.sort_by_key(|test| Reverse(test.time));
     if tests.len() > 1 {
@@ -49,18 +53,23 @@ pub(crate) fn print(
         "all durations: {}\n",
         times::update(home, measured)?.display()
     );
+    print_left_out(selection, outcome, &tests);
     let (mut passed, mut flaky, mut failed, mut skipped) = (0, 0, 0, 0);
     for Finished { name, verdict, .. } in &tests {
         match verdict {
             Verdict::Passed => passed += 1,
-            Verdict::Flaky => {
+            Verdict::Flaky(log) => {
                 flaky += 1;
-                say!("FLAKY    {name}: passed only when retried");
+                say!(
+                    "FLAKY    {name}: passed only when retried. Find the cause in {}",
+                    log.display()
+                );
             }
             Verdict::Skipped(reason) => {
                 skipped += 1;
                 say!("SKIPPED  {name}: {reason}");
             }
+            Verdict::NotRun(_) => skipped += 1,
             Verdict::Failed => {
                 failed += 1;
                 say!("FAILED   {name}");
@@ -71,19 +80,22 @@ pub(crate) fn print(
         "{} passed, {failed} failed, {skipped} skipped",
         passed + flaky
     );
+    let is_first_and_skipped = |test: &&Finished| {
+        matches!(test.verdict, Verdict::Skipped(_))
+            && selection.table.tier(&test.name) == Tier::First
+    };
     let failed = reports.iter().filter(|report| !report.has_passed());
     let failed: Vec<_> = failed.map(|report| report.stage.name()).collect();
     let matches = |filter: &&String| tests.iter().any(|test| test.name.contains(*filter));
     let unmatched = selection.filters().iter().find(|filter| !matches(filter));
-    if selection.is_out_of_time() {
-        say!("The time budget is used up. Run the command again for any tests that did not start.");
-    }
     if !failed.is_empty() {
         say!("FAILED: {}", failed.join(", "));
-    } else if let Some(filter) = unmatched.filter(|_| !selection.is_out_of_time()) {
+    } else if let Some(filter) = unmatched {
         say!(
             "FAILED: no stage or test matches {filter:?}. Tests in a `soak` module run with `cargo lab soak`, all others with `cargo lab test`."
         );
+    } else if preflight::is_ci() && tests.iter().any(is_first_and_skipped) {
+        say!("FAILED: with CI=true, no test of the first tier may be skipped");
     } else if flaky > MOST_FLAKY {
         say!("FAILED: {flaky} tests are flaky, and the limit is {MOST_FLAKY}");
     } else {
@@ -92,19 +104,68 @@ pub(crate) fn print(
     Ok(false)
 }
 
+/// Names the selected tests that did not start, by reason, and counts the tests of the other tiers.
+fn print_left_out(selection: &Selection, outcome: &Outcome, tests: &[&Finished]) {
+    let mut reasons = BTreeMap::<&str, BTreeMap<&str, Vec<&str>>>::new();
+    for test in tests {
+        if let Verdict::NotRun(reason) = &test.verdict {
+            // The tests below a prefix share one line.
+            let row = selection
+                .table
+                .find(&test.name)
+                .map_or(&test.name, |(name, _)| name);
+            reasons
+                .entry(reason)
+                .or_default()
+                .entry(row)
+                .or_default()
+                .push(&test.name);
+        }
+    }
+    for (reason, rows) in reasons {
+        say!("NOT RUN  {reason}");
+        for (row, names) in rows {
+            if let [name] = names[..] {
+                say!("           {name}");
+            } else {
+                say!("           {row}* ({} tests)", names.len());
+            }
+        }
+    }
+    for check in &outcome.omitted {
+        say!("NOT RUN  {check}");
+    }
+    for (tiers, command) in [
+        (&[Tier::Full][..], "cargo lab test --full"),
+        (&[Tier::Gate, Tier::Soak], "cargo lab soak"),
+    ] {
+        let is_later = |tier: &Tier| {
+            tiers.contains(tier) && selection.tiers().iter().all(|selected| selected < tier)
+        };
+        let count = outcome
+            .compiled
+            .iter()
+            .map(|name| selection.table.tier(name))
+            .filter(is_later)
+            .count();
+        if count > 0 && selection.filters().is_empty() {
+            say!("{count} more tests run with `{command}`");
+        }
+    }
+}
+
 fn result(report: &Report) -> String {
     let outcome = if report.has_passed() { "ok" } else { "FAILED" };
-    match (&report.failure, report.tests.len()) {
-        (Some(failure), _) => {
-            let causes =
-                std::iter::successors(Some(failure as &dyn Error), |error| (*error).source());
-            let causes: Vec<_> = causes.map(ToString::to_string).collect();
-            format!("{outcome}: {}", causes.join(": "))
-        }
+    let started = report
+        .tests
+        .iter()
+        .filter(|test| !matches!(test.verdict, Verdict::NotRun(_)));
+    match (&report.failure, started.count()) {
+        (Some(failure), _) => format!("{outcome}: {}", command::causes(failure)),
         (None, 0) if matches!(report.stage, Stage::Format | Stage::Build | Stage::Lint) => {
             outcome.to_owned()
         }
-        (None, 0) => "no tests selected".to_owned(),
+        (None, 0) => "no tests ran".to_owned(),
         (None, count) => format!("{outcome}, {count} tests"),
     }
 }

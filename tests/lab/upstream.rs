@@ -12,8 +12,7 @@ use crate::program::{self, Program};
 use crate::provider::REGISTRIES;
 
 /// The part of their source addresses that users write.
-pub(crate) const SOURCES: [&str; 2] = [PROXMOX, "siderolabs/talos"];
-const PROXMOX: &str = "bpg/proxmox";
+pub(crate) const SOURCES: [&str; 2] = ["bpg/proxmox", "siderolabs/talos"];
 
 /// A provider could not be built or put into the mirror.
 #[derive(Debug, thiserror::Error)]
@@ -26,9 +25,8 @@ pub enum Error {
     File { path: PathBuf, source: io::Error },
 }
 
-/// Builds what is missing and puts it into the mirror; returns the binary of the Proxmox provider.
-pub fn ensure(home: &Home) -> Result<PathBuf, Error> {
-    let mut proxmox = PathBuf::new();
+/// Builds what is missing and puts it into the mirror.
+pub fn ensure(home: &Home) -> Result<(), Error> {
     for source in SOURCES {
         let (_, kind) = source.rsplit_once('/').expect("a source has a namespace");
         let name = format!("terraform-provider-{kind}");
@@ -47,12 +45,9 @@ pub fn ensure(home: &Home) -> Result<PathBuf, Error> {
                     &directory.join(format!("{name}_v{}", program.version)),
                 )?;
             }
-            if source == PROXMOX {
-                proxmox = binary;
-            }
         }
     }
-    Ok(proxmox)
+    Ok(())
 }
 
 /// Whether a configuration in `directory` names one of them.

@@ -1,15 +1,20 @@
 //! Runs cargo on this workspace. All builds use the same flags and features, so that nothing is
 //! compiled twice.
 
+use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::OnceLock;
 
 use serde::Deserialize;
 
 use crate::command::{self, command, run};
+use crate::dependencies::Dependencies;
+use crate::home::Home;
 use crate::platform::Architecture;
-use crate::pristine::{Pristine, cargo_home};
+use crate::pristine::cargo_home;
+use crate::progress;
 use crate::repository;
 
 /// Environment variable that lists the helpers to embed in the provider.
@@ -18,6 +23,8 @@ const EMBED_VARIABLE: &str = "ETCD_NODE_EMBED";
 pub(crate) const HELPER: &str = "etcd-node";
 /// The binary of the provider.
 pub(crate) const PROVIDER: &str = "terraform-provider-etcd";
+/// The replacement for `protoc`.
+const PROTOC: &str = "etcd-protoc";
 /// Links statically, because the helper runs on hosts with an older glibc, and the provider in
 /// images without one.
 const FLAGS: &str = "-C target-feature=+crt-static";
@@ -25,7 +32,7 @@ const FLAGS: &str = "-C target-feature=+crt-static";
 pub(crate) const PROFILE: &str = "lab";
 /// The Cargo profile of release builds.
 const OPTIMISED_PROFILE: &str = "optimised";
-const MESSAGE_FORMAT: &str = "--message-format=json-render-diagnostics";
+const MESSAGE_FORMAT: &str = "--message-format=json";
 /// An example that is built with every binary. Cargo enables the features of dev-dependencies only
 /// when it builds a test or an example, so without it a quarter of all crates would be compiled
 /// twice.
@@ -45,10 +52,10 @@ pub enum Error {
     #[error("failed to read the workspace's test targets")]
     Parse { source: serde_json::Error },
     /// Cargo did not start.
-    #[error("compile {what}")]
+    #[error("failed to start cargo to compile {what}")]
     Start {
         what: String,
-        source: command::Error,
+        source: std::io::Error,
     },
     /// The compiler failed and has printed the reason.
     #[error("failed to compile {what}")]
@@ -70,19 +77,68 @@ pub(crate) struct TestProgram {
     pub(crate) binary: PathBuf,
 }
 
+/// This machine's target.
+fn host_target() -> Result<String, Error> {
+    let about = run(&["rustc", "-vV"]).map_err(|source| Error::Target { source })?;
+    let target = about.lines().find_map(|line| line.strip_prefix("host: "));
+    Ok(target.ok_or(Error::NoTarget)?.to_owned())
+}
+
+pub(crate) fn target_directory() -> PathBuf {
+    let named =
+        std::env::var_os("CARGO_TARGET_DIR").and_then(|path| std::path::absolute(path).ok());
+    named.unwrap_or_else(|| repository::root().join("target"))
+}
+
+/// Whether this checkout has built a binary of the workspace.
+pub(crate) fn is_built(binary: &str) -> bool {
+    host_target().is_ok_and(|target| {
+        target_directory()
+            .join(target)
+            .join(PROFILE)
+            .join(binary)
+            .exists()
+    })
+}
+
+fn dependencies(home: &Home) -> Result<Dependencies<'_>, Error> {
+    let profiles = [PROFILE.into(), Path::new(&host_target()?).join(PROFILE)];
+    Ok(Dependencies {
+        home,
+        target: target_directory(),
+        profiles,
+    })
+}
+
+/// Starts a fresh clone with the dependencies that another has compiled.
+pub(crate) fn restore_dependencies(home: &Home) -> Result<(), Error> {
+    dependencies(home)?.restore();
+    Ok(())
+}
+
 /// A cargo command of this workspace with the flags that all builds share.
 pub(crate) fn cargo() -> Result<Command, Error> {
-    let about = run(&["rustc", "-vV"]).map_err(|source| Error::Target { source })?;
-    let target = about
-        .lines()
-        .find_map(|line| line.strip_prefix("host: "))
-        .ok_or(Error::NoTarget)?;
     let mut cargo = command(&["cargo"]);
     cargo.current_dir(repository::root());
     cargo
         .env("RUSTFLAGS", FLAGS)
-        .env("CARGO_BUILD_TARGET", target);
+        .env("CARGO_BUILD_TARGET", host_target()?)
+        .env("CARGO_TARGET_DIR", target_directory())
+        // Otherwise, an optimised provider would build a helper of its own.
+        .env(EMBED_VARIABLE, "");
     Ok(cargo)
+}
+
+/// Builds the replacement for `protoc`, once in each process.
+fn protoc() -> Result<&'static Path, Error> {
+    static BUILT: OnceLock<PathBuf> = OnceLock::new();
+    if let Some(path) = BUILT.get() {
+        return Ok(path);
+    }
+    let mut cargo = in_profile(PROFILE, &["build", "--bin", PROTOC])?;
+    cargo.args(ONE_FEATURE_SET);
+    let path = program(PROTOC, &artifacts(PROTOC, cargo)?)?;
+    Ok(BUILT.get_or_init(|| path))
 }
 
 /// A binary of the workspace, built with the helper that the provider embeds.
@@ -137,14 +193,8 @@ fn released(binary: &str, architecture: Architecture) -> Result<Command, Error> 
         MESSAGE_FORMAT,
     ]);
     // With both packages selected, both binaries use one build of each dependency.
-    cargo.args([
-        "--package",
-        "node",
-        "--package",
-        "provider",
-        "--bin",
-        binary,
-    ]);
+    cargo.args(["--package", "node", "--package", PROVIDER, "--bin", binary]);
+    cargo.env("PROTOC", protoc()?);
     for_architecture(&mut cargo, architecture);
     Ok(cargo)
 }
@@ -235,19 +285,28 @@ pub(crate) struct Built {
     pub(crate) standalone: Vec<TestProgram>,
     /// Those with `test = false`, which need upstream binaries or hosts.
     pub(crate) with_peers: Vec<TestProgram>,
+    /// The number of distinct warnings, which have been printed.
+    pub(crate) warnings: usize,
 }
 
-/// Compiles helper, provider and tests in the root. If all of `suites` name integration test targets, no other tests are
-/// compiled.
-pub(crate) fn tests(root: &Pristine, suites: Option<Vec<&str>>) -> Result<Built, Error> {
-    let compile = |arguments: &[&str], helper: Option<&Path>| {
-        let cargo = build(PROFILE, arguments, helper)?;
-        artifacts(&arguments.join(" "), root.inside(&cargo))
+/// Compiles helper, provider and tests. If all of `suites` name integration test targets, no
+/// other tests are compiled.
+pub(crate) fn tests(home: &Home, suites: Option<Vec<&str>>) -> Result<Built, Error> {
+    restore_dependencies(home)?;
+    let mut warnings = BTreeSet::new();
+    let mut compile = |arguments: &[&str], helper: Option<&Path>| {
+        let cargo = build(
+            PROFILE,
+            arguments,
+            helper.filter(|_| cfg!(target_os = "linux")),
+        )?;
+        compile(&arguments.join(" "), cargo, &mut warnings)
     };
     let [example, sample] = ONE_FEATURE_SET;
     let helper = compile(&["build", "--bin", HELPER, example, sample], None)?;
     let helper = program(HELPER, &helper)?;
-    let targets = integration_tests()?;
+    let packages = packages()?;
+    let targets = integration_tests(&packages);
     let target_of = |suite| {
         targets
             .iter()
@@ -270,6 +329,11 @@ pub(crate) fn tests(root: &Pristine, suites: Option<Vec<&str>>) -> Result<Built,
         let by_name = by_name.flat_map(|(_, target)| ["--test", &target.name]);
         let arguments: Vec<&str> = ["build"].into_iter().chain(by_name).collect();
         built.extend(compile(&arguments, Some(&helper))?);
+        let own: Vec<String> = packages
+            .iter()
+            .map(|package| package.name.clone())
+            .collect();
+        dependencies(home)?.keep(&own);
     }
     let (standalone, with_peers) = built.into_iter().partition(|artifact| artifact.target.test);
     Ok(Built {
@@ -277,25 +341,31 @@ pub(crate) fn tests(root: &Pristine, suites: Option<Vec<&str>>) -> Result<Built,
         provider,
         standalone: test_programs(standalone),
         with_peers: test_programs(with_peers),
+        warnings: warnings.len(),
     })
 }
 
-/// All integration test targets, each with the name of its suite.
-fn integration_tests() -> Result<Vec<(String, Target)>, Error> {
+/// The packages of the workspace.
+fn packages() -> Result<Vec<Package>, Error> {
     let mut metadata = cargo()?;
     metadata.args(["metadata", "--no-deps", "--format-version=1"]);
     let text = command::output(&mut metadata).map_err(|source| Error::List { source })?;
     let metadata: Metadata =
         serde_json::from_str(&text).map_err(|source| Error::Parse { source })?;
+    Ok(metadata.packages)
+}
+
+/// All integration test targets, each with the name of its suite.
+fn integration_tests(packages: &[Package]) -> Vec<(String, &Target)> {
     let mut found = Vec::new();
-    for package in metadata.packages {
+    for package in packages {
         let targets = package
             .targets
-            .into_iter()
+            .iter()
             .filter(|target| target.kind == ["test"]);
         found.extend(targets.map(|target| (target.suite(&package.manifest_path), target)));
     }
-    Ok(found)
+    found
 }
 
 /// The relevant parts of the output of `cargo metadata`.
@@ -306,17 +376,40 @@ struct Metadata {
 
 #[derive(Deserialize)]
 struct Package {
+    name: String,
     manifest_path: PathBuf,
     targets: Vec<Target>,
 }
 
 fn build(profile: &str, arguments: &[&str], helper: Option<&Path>) -> Result<Command, Error> {
+    let mut cargo = in_profile(profile, arguments)?;
+    cargo
+        .env("PROTOC", protoc()?)
+        .envs(helper.map(|helper| (EMBED_VARIABLE, helper)));
+    Ok(cargo)
+}
+
+fn in_profile(profile: &str, arguments: &[&str]) -> Result<Command, Error> {
     let mut cargo = cargo()?;
     cargo
         .args(arguments)
         .args(["--profile", profile, "--workspace", MESSAGE_FORMAT]);
-    cargo.envs(helper.map(|helper| (EMBED_VARIABLE, helper)));
+    if profile == PROFILE {
+        // Clippy compiles and lints in one pass. `cargo clippy` would check every dependency a second time.
+        cargo.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
+    }
     Ok(cargo)
+}
+
+/// A line of cargo's JSON messages with a diagnostic. Cargo repeats those of crates that it does not compile again.
+#[derive(Deserialize)]
+struct Message {
+    message: Diagnostic,
+}
+
+#[derive(Deserialize)]
+struct Diagnostic {
+    rendered: String,
 }
 
 /// The relevant fields of a line of cargo's JSON messages.
@@ -368,19 +461,38 @@ impl Artifact {
     }
 }
 
-fn artifacts(what: &str, mut cargo: Command) -> Result<Vec<Artifact>, Error> {
-    // Compiler messages go to the terminal.
-    cargo.stderr(Stdio::inherit());
+fn artifacts(what: &str, cargo: Command) -> Result<Vec<Artifact>, Error> {
+    compile(what, cargo, &mut BTreeSet::new())
+}
+
+/// Prints the diagnostics that are not in `diagnostics` yet, and adds them.
+fn compile(
+    what: &str,
+    mut cargo: Command,
+    diagnostics: &mut BTreeSet<String>,
+) -> Result<Vec<Artifact>, Error> {
     let what = what.to_owned();
-    let messages = command::long(&format!("compiling: {what}"), &mut cargo).map_err(|source| {
-        match source {
-            // Its standard output is parsed here and not shown.
-            command::Error::Failed { .. } => Error::Compile { what },
-            source @ command::Error::Start { .. } => Error::Start { what, source },
-        }
+    // Cargo's progress goes to the terminal.
+    cargo.stderr(Stdio::inherit());
+    let output = command::with_progress(&format!("compiling: {what}"), || cargo.output());
+    let output = output.map_err(|source| Error::Start {
+        what: what.clone(),
+        source,
     })?;
-    let lines = messages.lines();
+    let lines = String::from_utf8_lossy(&output.stdout);
+    for Message { message } in lines
+        .lines()
+        .filter_map(|line| serde_json::from_str(line).ok())
+    {
+        if diagnostics.insert(message.rendered.clone()) {
+            progress::pass_on(&message.rendered);
+        }
+    }
+    if !output.status.success() {
+        return Err(Error::Compile { what });
+    }
     Ok(lines
+        .lines()
         .filter_map(|line| serde_json::from_str(line).ok())
         .collect())
 }

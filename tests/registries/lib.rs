@@ -1,6 +1,6 @@
 //! A real registry and a real Image Factory on this machine, for tests.
 //!
-//! Binaries come from the directory in `ETCD_LAB_PROGRAMS`, which `cargo lab test real` sets.
+//! The lab installs the binaries.
 //! Everything listens on loopback, waits for conditions instead of sleeping, and stops when
 //! dropped.
 //!

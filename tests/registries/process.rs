@@ -1,13 +1,8 @@
 //! A child process that runs as long as a test needs it.
 
-use std::{
-    ffi::OsStr,
-    fs,
-    path::{Path, PathBuf},
-    process::Stdio,
-    time::Duration,
-};
+use std::{ffi::OsStr, path::PathBuf, process::Stdio, time::Duration};
 
+use lab::{Home, program::Program};
 use tokio::{
     io::{AsyncBufReadExt, AsyncRead, BufReader},
     process::{Child, Command},
@@ -15,38 +10,17 @@ use tokio::{
     time::timeout,
 };
 
-/// Names the directory of the upstream binaries: `<name>-<version>-<hash>/bin`.
-const PROGRAMS: &str = "ETCD_LAB_PROGRAMS";
 /// The timeout for a process's expected output or action. CI machines are slow, and several tests
 /// start at once.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
-/// The path of the upstream binary `name`.
+/// The path of the upstream binary `name`, which is installed first if necessary.
 fn program(name: &str) -> PathBuf {
-    let directory = std::env::var_os(PROGRAMS)
-        .unwrap_or_else(|| panic!("{PROGRAMS} names no directory: run `cargo lab test real`"));
-    let directory = Path::new(&directory);
-    let entries = fs::read_dir(directory)
-        .unwrap_or_else(|error| panic!("failed to read {}: {error}", directory.display()));
-    let mut found: Vec<PathBuf> = entries
-        .filter_map(|entry| {
-            let entry = entry.ok()?;
-            let file_name = entry.file_name();
-            let version = file_name.to_str()?.strip_prefix(name)?.strip_prefix('-')?;
-            let is_version = version.starts_with(|digit: char| digit.is_ascii_digit());
-            let binary = entry.path().join("bin").join(name);
-            (is_version && binary.is_file()).then_some(binary)
-        })
-        .collect();
-    // The latest build is that of the current sources.
-    found.sort_by_key(|path| {
-        path.metadata()
-            .and_then(|metadata| metadata.modified())
-            .ok()
-    });
-    found
-        .pop()
-        .unwrap_or_else(|| panic!("no {name} in {}", directory.display()))
+    let home = Home::open().expect("the lab's home");
+    let installed = Program::newest(name).and_then(|program| program.ensure(&home));
+    installed
+        .unwrap_or_else(|error| panic!("{}", lab::command::causes(&error)))
+        .join(name)
 }
 
 /// A running process that is killed when dropped.

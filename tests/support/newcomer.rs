@@ -5,11 +5,17 @@ use std::{
     error::Error,
     fs,
     path::{Path, PathBuf},
+    process::Command,
 };
 
-use lab::{Home, cli::Cli, prerequisite, release, workstation::Workstation};
+use lab::{
+    Home,
+    cli::Cli,
+    prerequisite, release, repository,
+    workstation::{UNPRIVILEGED_ID, Workstation},
+};
 
-use crate::{Run, Site, workdir};
+use crate::{Run, Site, page::code, workdir};
 
 /// The host addresses that the docs and examples use.
 const CALLED: [&[&str]; 4] = [
@@ -50,19 +56,50 @@ impl<'a> Newcomer<'a> {
         })
     }
 
+    /// A user without root, who has Rust, the quickstart, and the committed sources in the Git repository `~/repository`. Cargo takes
+    /// the crates from a directory, because the machine has no access to a registry.
+    pub fn with_sources(site: &'a Site) -> Result<Self, Box<dyn Error>> {
+        const PREPARE: &str = r#"mkdir -p "$1/.cargo/bin" "$1/examples"
+            cp -R "$(rustc --print sysroot)" "$1/rust"
+            ln -s "$1/rust/bin/cargo" "$1/rust/bin/rustc" "$1/.cargo/bin"
+            cargo vendor --locked "$1/crates" >"$1/.cargo/config.toml"
+            git clone --quiet --bare --no-hardlinks . "$1/repository"
+            cp -R examples/quickstart "$1/examples"
+            chown -hR "$2:$2" "$1""#;
+        let user = Self {
+            machine: Workstation::for_sources(&Home::open()?)?,
+            ..Self::new(site)?
+        };
+        let mut prepare = Command::new("sh");
+        prepare
+            .args(["-ec", PREPARE, "sh"])
+            .arg(user.home())
+            .arg(UNPRIVILEGED_ID.to_string());
+        Run::from(prepare.current_dir(repository::root()).output()?).expect_ok();
+        Ok(user)
+    }
+
     /// The home directory, which all commands start in.
     pub fn home(&self) -> &Path {
         self.home.path()
     }
 
-    /// Puts the files of a release of the built provider into `release`, and its zip into the home directory.
-    pub fn download(&self) -> Result<(), Box<dyn Error>> {
+    /// Installs the built provider from a zip, as the guide describes. The files of the release stay in `release`.
+    ///
+    /// This replaces the pages' `cargo install`, which takes too long for every test.
+    pub fn install(&self) -> Result<(), Box<dyn Error>> {
         let home = Home::open()?;
         prerequisite::for_releases(&home)?;
         let built = workdir::provider(&home)?.binary;
-        let zip = release::pack(&built, &self.home().join("release"), None)?;
+        let zip = release::pack(
+            &built,
+            &self.home().join("release"),
+            release::Compression::Fastest,
+        )?;
         let name = zip.file_name().ok_or("a file has a name")?;
         fs::copy(&zip, self.home().join(name))?;
+        let commands = code("docs/guides/install.md", "## Share one build", "shell")?;
+        self.follow(&commands[0])?.expect_ok();
         Ok(())
     }
 

@@ -34,6 +34,8 @@ impl Tree {
     pub(crate) fn new() -> Result<Self, Box<dyn Error>> {
         let home = Home::open()?;
         let provider = workdir::provider(&home)?;
+        lab::prerequisite::for_examples(&home)?;
+        lab::upstream::ensure(&home)?;
         let directory = tempfile::tempdir()?;
         let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../terragrunt-examples");
         for name in ["live", "modules"] {

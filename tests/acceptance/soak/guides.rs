@@ -38,9 +38,8 @@ fn follow_twice(cli: Cli) -> Outcome {
 }
 
 fn readme(user: &Newcomer<'_>) -> Outcome {
-    user.download()?;
+    user.install()?;
     let commands = [
-        &code("README.md", "## Install", "shell")?[..1],
         &code("README.md", "## Use it on your hosts", "shell")?[..2],
         &code(START, "## 4.", "shell")?,
     ];

@@ -2,11 +2,8 @@
 
 use std::path::Path;
 
-use rustix::fs::statvfs;
-
 use super::Error;
-
-const BYTES_PER_GB: u64 = 1_000_000_000;
+use crate::preflight;
 
 /// Fails unless the file system of each directory has `needed_gb` free for the benchmark `part`.
 pub(super) fn require(
@@ -16,13 +13,10 @@ pub(super) fn require(
 ) -> Result<(), Error> {
     for directory in directories {
         let path = directory.to_path_buf();
-        let free_gb = match statvfs(*directory) {
-            Ok(found) => found.f_bavail.saturating_mul(found.f_frsize) / BYTES_PER_GB,
-            Err(error) => {
-                let source = error.into();
-                return Err(Error::File { path, source });
-            }
-        };
+        let free_gb = preflight::free_gb(directory).map_err(|source| Error::File {
+            path: path.clone(),
+            source,
+        })?;
         if free_gb < needed_gb {
             return Err(Error::DiskTooSmall {
                 part,

@@ -27,8 +27,6 @@ const ID: &str = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// For three copies of the image on a slow disk.
 const COPIED_WITHIN: Duration = Duration::from_mins(5);
-/// The environment variable that gives the factory the directory of the upstream binaries.
-const PROGRAMS_VARIABLE: &str = "ETCD_LAB_PROGRAMS";
 
 #[derive(Debug)]
 pub(super) struct Servers {
@@ -38,10 +36,11 @@ pub(super) struct Servers {
 
 impl Servers {
     /// Builds them, and the upstream binaries that they run.
-    pub(super) fn ensure(home: &Home) -> Result<Self, Error> {
+    pub(super) fn ensure() -> Result<Self, Error> {
         for name in ["registry", "image-factory"] {
             for program in Program::named(name)? {
-                program.ensure(home)?;
+                // The factory finds them in the default home.
+                program.ensure(&Home::open()?)?;
             }
         }
         Ok(Self {
@@ -68,19 +67,13 @@ struct Server {
 }
 
 impl Server {
-    fn start(
-        home: &Home,
-        binary: &Path,
-        arguments: &[&str],
-        ends_with_input: bool,
-    ) -> Result<Self, Error> {
+    fn start(binary: &Path, arguments: &[&str], ends_with_input: bool) -> Result<Self, Error> {
         let failed = |source| Error::File {
             path: binary.to_owned(),
             source,
         };
         let mut child = command(&[binary])
             .args(arguments)
-            .env(PROGRAMS_VARIABLE, home.programs())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
@@ -142,7 +135,7 @@ pub(super) fn measure(
     provider: &Provider,
     figures: &mut Figures,
 ) -> Result<(), Error> {
-    let servers = Servers::ensure(home)?;
+    let servers = Servers::ensure()?;
     let temporary = tempfile::tempdir_in(LARGE_FILES).map_err(|source| Error::File {
         path: LARGE_FILES.into(),
         source,
@@ -150,8 +143,8 @@ pub(super) fn measure(
     let directory = temporary.path();
     let storages = directory.join("storages").display().to_string();
     home::make_directory(Path::new(&storages))?;
-    let mut proxmox = Server::start(home, &servers.proxmox, &["0", &storages], false)?;
-    let mut factory = Server::start(home, &servers.factory, &[&SIZE.to_string()], true)?;
+    let mut proxmox = Server::start(&servers.proxmox, &["0", &storages], false)?;
+    let mut factory = Server::start(&servers.factory, &[&SIZE.to_string()], true)?;
     let nothing = baseline::plan_of_nothing(home, provider, directory)?;
     let curl = by_curl(&proxmox.about, &factory.about, directory)?;
     let sent_before = sent(&proxmox.ask()?);

@@ -131,6 +131,11 @@ pub fn run(home: &Home, runs: usize, parts: &[Part], is_quick: bool) -> Result<F
         disk::require("deltas", delta::DISK_GB, &directories)?;
     }
     prerequisite::for_hosts(home)?;
+    let home = &if is_quick {
+        home.clone()
+    } else {
+        home.for_benchmarks()
+    };
     let archives = archive::ensure(home)?;
     let provider = if is_quick {
         Provider::ensure(home)?

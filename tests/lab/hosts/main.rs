@@ -288,6 +288,30 @@ fn the_status_of_all_labs_omits_one_that_is_being_removed() -> Outcome {
     Ok(())
 }
 
+/// The lab appears after the sweep of leftovers, as one does whose removal another process has just started.
+#[test]
+fn removing_all_labs_ignores_one_that_is_being_removed() -> Outcome {
+    let home = tempfile::tempdir()?;
+    for directory in ["labs/first", "locks"] {
+        fs::create_dir_all(home.path().join(directory))?;
+    }
+    let lock = fs::File::create(home.path().join("locks/labs"))?;
+    lock.lock()?;
+    let mut down = Command::new(env!("CARGO_BIN_EXE_lab"));
+    let mut down = down
+        .args(["down", "--all"])
+        .env("ETCD_LAB_HOME", home.path())
+        .spawn()?;
+    let waiter = format!(" WRITE {} ", down.id());
+    until("the sweep waits for the lock", || {
+        fs::read_to_string("/proc/locks").is_ok_and(|locks| locks.contains(&waiter))
+    });
+    fs::create_dir(home.path().join("labs/leaving"))?;
+    drop(lock);
+    assert!(down.wait()?.success());
+    Ok(())
+}
+
 /// Set for the process that is killed.
 const KILLED_LAB: &str = "ETCD_LAB_KILLED_LAB";
 

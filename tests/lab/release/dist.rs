@@ -26,13 +26,20 @@ const BESIDE: [&str; 2] = ["LICENSE", "examples/quickstart/main.tf"];
 /// The earliest time that a zip can store: 1 January 1980.
 const TIME: Duration = Duration::from_hours(24 * 3652);
 
+#[derive(Debug, Clone, Copy)]
+pub enum Compression {
+    Best,
+    /// For tests, whose unoptimised provider is large.
+    Fastest,
+}
+
 /// Packs `target/parts` into `target/dist`, and returns that directory. A release that `key` signs must have every
 /// platform; an unsigned trial takes those that were built.
 pub fn pack_parts(home: &Home, key: Option<&str>) -> Result<PathBuf, Error> {
     prerequisite::for_releases(home)?;
     let providers = providers(&Parts::of_repository(), key.is_some())?;
     let directory = repository::root().join("target/dist");
-    write(&providers, &directory, key)?;
+    write(&providers, &directory, key, Compression::Best)?;
     Ok(directory)
 }
 
@@ -42,13 +49,22 @@ pub fn pack_native(home: &Home) -> Result<PathBuf, Error> {
     prerequisite::for_releases(home)?;
     let helpers = [workspace::released_helper(Architecture::NATIVE)?];
     let provider = workspace::released_provider(Architecture::NATIVE, &helpers)?;
-    pack(&provider, &repository::root().join("target/dist"), None)
+    pack(
+        &provider,
+        &repository::root().join("target/dist"),
+        Compression::Best,
+    )
 }
 
 /// Packs one provider for this machine into `directory`, replacing its contents, and returns the zip.
-pub fn pack(provider: &Path, directory: &Path, key: Option<&str>) -> Result<PathBuf, Error> {
+pub fn pack(provider: &Path, directory: &Path, compression: Compression) -> Result<PathBuf, Error> {
     let platform = Platform::Linux(Architecture::NATIVE);
-    write(&[(platform, provider.to_owned())], directory, key)?;
+    write(
+        &[(platform, provider.to_owned())],
+        directory,
+        None,
+        compression,
+    )?;
     Ok(directory.join(file_name(&format!("{platform}.zip"))))
 }
 
@@ -70,6 +86,7 @@ fn write(
     providers: &[(Platform, PathBuf)],
     directory: &Path,
     key: Option<&str>,
+    compression: Compression,
 ) -> Result<(), Error> {
     match fs::remove_dir_all(directory) {
         Err(source) if source.kind() != io::ErrorKind::NotFound => {
@@ -80,7 +97,7 @@ fn write(
     let mut files = Vec::new();
     for (platform, provider) in providers {
         let name = file_name(&format!("{platform}.zip"));
-        zip(provider, directory, &name)?;
+        zip(provider, directory, &name, compression)?;
         files.push(name);
     }
     let manifest = file_name("manifest.json");
@@ -105,7 +122,12 @@ fn write(
     Ok(())
 }
 
-fn zip(provider: &Path, directory: &Path, name: &str) -> Result<(), Error> {
+fn zip(
+    provider: &Path,
+    directory: &Path,
+    name: &str,
+    compression: Compression,
+) -> Result<(), Error> {
     let content = directory.join("content");
     let binary = format!("{PROVIDER}_v{VERSION}");
     place(provider, &content.join(&binary), 0o755)?;
@@ -115,7 +137,10 @@ fn zip(provider: &Path, directory: &Path, name: &str) -> Result<(), Error> {
     // Without directory entries and without owners.
     let mut zip = command(&[
         "zip",
-        "-9",
+        match compression {
+            Compression::Best => "-9",
+            Compression::Fastest => "-1",
+        },
         "-q",
         "-D",
         "-X",

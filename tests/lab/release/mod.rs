@@ -8,7 +8,7 @@ mod version;
 use std::io;
 use std::path::{Path, PathBuf};
 
-pub use dist::{pack, pack_native, pack_parts};
+pub use dist::{Compression, pack, pack_native, pack_parts};
 pub use earlier::Earlier;
 pub use parts::{build_helper, build_provider};
 pub use version::prepare;

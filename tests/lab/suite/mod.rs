@@ -1,27 +1,28 @@
 //! Runs compiled tests and collects their results.
-//!
-//! Tests that need upstream binaries or hosts each get a process, and share a pool of workers. A
-//! test that booted hosts is retried once, alone, if it fails. No other test is retried.
 
 pub mod note;
 mod output;
+mod pool;
 mod selection;
 
-use std::fs;
+use std::collections::BTreeSet;
 use std::io;
-use std::num::NonZero;
-use std::path::Path;
+use std::path::PathBuf;
 use std::process::{Command, ExitStatus};
-use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::command;
 use crate::progress;
 use crate::soak::{self, Mark};
 use crate::workspace::TestProgram;
-use note::Note;
+pub(crate) use pool::Pool;
 pub use selection::{Selection, Shard};
+
+/// Why a test did not start under `--budget`.
+pub const OUT_OF_TIME: &str = "the time budget is used up";
+
+/// The limit for a formatter or a linter.
+const CHECK_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// A test binary or a linter could not be run, or failed outside a test.
 #[derive(Debug, thiserror::Error)]
@@ -37,20 +38,27 @@ pub enum Error {
     /// The command failed and printed the cause.
     #[error("`{argv}` failed with {status}")]
     Failed { argv: String, status: ExitStatus },
+    #[error("`{0}` timed out")]
+    TimedOut(String),
+    /// What a test needs could not be installed.
+    #[error("{0}")]
+    Need(String),
 }
 
 /// The result of one test.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
     Passed,
-    /// It failed, then passed when retried alone.
-    Flaky,
+    /// It failed, then passed when retried alone. This file has the output of the failure.
+    Flaky(PathBuf),
     /// It did not run in full, for this reason.
     Skipped(String),
+    /// It did not start, for this reason.
+    NotRun(String),
     Failed,
 }
 
-/// A test that has run.
+/// A selected test, with its result.
 #[derive(Debug, Clone)]
 pub struct Finished {
     /// Suite and test, as `cargo lab test` accepts it.
@@ -58,85 +66,57 @@ pub struct Finished {
     /// The duration of its last attempt.
     pub time: Duration,
     pub verdict: Verdict,
+    pub has_own_process: bool,
+    /// What it asked the lab for. Known only for a test with its own process.
+    pub needs: BTreeSet<String>,
 }
 
 impl Finished {
-    fn record(&self, selection: &Selection) -> Result<(), soak::Error> {
-        let mark = match self.verdict {
-            Verdict::Passed | Verdict::Flaky => Mark::Passed,
-            Verdict::Skipped(_) => Mark::Skipped,
-            Verdict::Failed => Mark::Failed,
-        };
-        let mut journal = selection.journal.iter();
-        journal.try_for_each(|journal| {
-            journal.record(mark, self.time.as_secs(), std::slice::from_ref(&self.name))
-        })
+    fn new(name: String, time: Duration, verdict: Verdict) -> Self {
+        Self {
+            name,
+            time,
+            verdict,
+            has_own_process: false,
+            needs: BTreeSet::new(),
+        }
     }
+
+    pub(crate) fn not_run(name: String, reason: &str) -> Self {
+        Self::new(name, Duration::ZERO, Verdict::NotRun(reason.to_owned()))
+    }
+}
+
+/// Adds the verdicts to the journal, if the run has one.
+fn record(tests: &[Finished], selection: &Selection) -> Result<(), soak::Error> {
+    let Some(journal) = &selection.journal else {
+        return Ok(());
+    };
+    let mark = |test: &Finished| match test.verdict {
+        Verdict::Passed | Verdict::Flaky(_) => Mark::Passed,
+        Verdict::Skipped(_) | Verdict::NotRun(_) => Mark::Skipped,
+        Verdict::Failed => Mark::Failed,
+    };
+    for run in tests.chunk_by(|one, other| mark(one) == mark(other)) {
+        let names: Vec<String> = run.iter().map(|test| test.name.clone()).collect();
+        journal.record(mark(&run[0]), "", &names)?;
+    }
+    Ok(())
 }
 
 /// Adapts the command of a test binary to the place where it runs.
 pub(crate) type Prepare<'a> = &'a (dyn Fn(Command) -> Command + Sync);
 
-/// A test that runs in its own process.
+/// A compiled test.
 #[derive(Debug)]
 pub(crate) struct Test<'a> {
-    program: &'a TestProgram,
+    pub(crate) program: &'a TestProgram,
     path: String,
 }
 
 impl Test<'_> {
     pub(crate) fn name(&self) -> String {
         format!("{}::{}", self.program.suite, self.path)
-    }
-
-    /// Runs the test once, and returns whether it booted hosts. Its output is saved in `logs`, or with `streams`, shown
-    /// as it is written.
-    fn attempt(
-        &self,
-        prepare: Prepare<'_>,
-        logs: &Path,
-        streams: bool,
-    ) -> Result<(Finished, bool), Error> {
-        // An ignored test would exit with code 0 and count as passed.
-        let arguments = ["--exact", &self.path, "--include-ignored", "--nocapture"];
-        let mut command = prepare(start(self.program, &arguments));
-        let argv = command::shown(&command);
-        let failed = |source| Error::Run {
-            argv: argv.clone(),
-            source,
-        };
-        let notes = tempfile::NamedTempFile::new().map_err(failed)?;
-        command.env(note::VARIABLE, notes.path());
-        let started = Instant::now();
-        let (status, text) = output::capture(command, streams).map_err(failed)?;
-        let time = started.elapsed();
-        let notes = note::read(&fs::read_to_string(notes.path()).map_err(failed)?);
-        let skipped = notes.iter().find_map(|note| match note {
-            Note::Skipped(reason) => Some(Verdict::Skipped(reason.clone())),
-            Note::BootedHosts => None,
-        });
-        let verdict = if status.success() {
-            skipped.unwrap_or(Verdict::Passed)
-        } else {
-            Verdict::Failed
-        };
-        let name = self.name();
-        fs::write(logs.join(name.replace('/', "-")), &text).map_err(failed)?;
-        let label = match verdict {
-            Verdict::Passed | Verdict::Flaky => "ok",
-            Verdict::Skipped(_) => "SKIPPED",
-            Verdict::Failed => "FAILED",
-        };
-        progress::log(&format!("{label} {name} ({:.1} s)", time.as_secs_f64()));
-        if verdict == Verdict::Failed && !streams {
-            progress::pass_on(&text);
-        }
-        let finished = Finished {
-            name,
-            time,
-            verdict,
-        };
-        Ok((finished, notes.contains(&Note::BootedHosts)))
     }
 }
 
@@ -150,32 +130,36 @@ fn start(program: &TestProgram, arguments: &[&str]) -> Command {
     command
 }
 
-/// The selected tests of a binary.
+/// All tests of these binaries.
 pub(crate) fn list<'a>(
-    program: &'a TestProgram,
-    selection: &Selection,
+    programs: impl IntoIterator<Item = &'a TestProgram>,
 ) -> Result<Vec<Test<'a>>, Error> {
-    let text = command::output(&mut start(program, &["--list", "--format=terse"]))?;
-    let tests = text.lines().filter_map(|line| line.strip_suffix(": test"));
-    let tests = tests.map(|path| Test {
-        program,
-        path: path.to_owned(),
-    });
-    Ok(tests
-        .filter(|test| selection.includes(&test.name()))
-        .collect())
+    let mut tests = Vec::new();
+    for program in programs {
+        let text = command::output(&mut start(program, &["--list", "--format=terse"]))?;
+        let paths = text.lines().filter_map(|line| line.strip_suffix(": test"));
+        tests.extend(paths.map(|path| Test {
+            program,
+            path: path.to_owned(),
+        }));
+    }
+    Ok(tests)
 }
 
-/// Runs the selected tests of a binary in one process, without retries.
+/// Runs tests of one binary in one process, without retries. If it times out, the tests without a result have failed.
 pub(crate) fn run_together(
-    program: &TestProgram,
+    tests: &[Test<'_>],
     selection: &Selection,
     prepare: Prepare<'_>,
 ) -> Result<Vec<Finished>, Error> {
-    let tests = list(program, selection)?;
-    if tests.is_empty() || selection.is_out_of_time() {
+    let Some(timeout) = tests
+        .iter()
+        .map(|test| selection.timeout(&test.name()))
+        .max()
+    else {
         return Ok(Vec::new());
-    }
+    };
+    let program = tests[0].program;
     let mut command = start(
         program,
         &[
@@ -191,106 +175,71 @@ pub(crate) fn run_together(
         .env("RUSTC_BOOTSTRAP", "1");
     let argv = program.binary.display().to_string();
     let started = Instant::now();
-    let (status, text) = output::capture(prepare(command), false).map_err(|source| Error::Run {
-        argv: argv.clone(),
-        source,
-    })?;
-    let finished = output::results(&program.suite, &text);
+    let (status, text) =
+        output::capture(prepare(command), false, timeout).map_err(|source| Error::Run {
+            argv: argv.clone(),
+            source,
+        })?;
+    let mut finished = output::results(&program.suite, &text);
+    if status.is_none() {
+        let mut names: Vec<String> = tests.iter().map(Test::name).collect();
+        names.retain(|name| finished.iter().all(|test| test.name != *name));
+        finished.extend(
+            names
+                .into_iter()
+                .map(|name| Finished::new(name, timeout, Verdict::Failed)),
+        );
+    }
+    let label = status.map_or(
+        "TIMED OUT",
+        |status| if status.success() { "ok" } else { "FAILED" },
+    );
     progress::log(&format!(
-        "{} {}: {} tests ({:.1} s)",
-        if status.success() { "ok" } else { "FAILED" },
+        "{label} {}: {} tests ({:.1} s)",
         program.suite,
         finished.len(),
         started.elapsed().as_secs_f64()
     ));
     let has_failure = finished.iter().any(|test| test.verdict == Verdict::Failed);
-    let is_complete = finished.len() == tests.len() && (status.success() || has_failure);
+    let is_complete = finished.len() == tests.len()
+        && (status.is_some_and(|status| status.success()) || has_failure);
     if has_failure || !is_complete {
         progress::pass_on(&text);
     }
-    if is_complete {
-        finished
-            .iter()
-            .try_for_each(|test| test.record(selection))?;
-        Ok(finished)
-    } else {
-        Err(Error::Failed { argv, status })
+    if !is_complete {
+        return Err(failure(argv, status));
     }
-}
-
-/// Runs each test in its own process, in the given order, `workers` at a time. A single test shows
-/// its output and is not retried, because it is being debugged.
-pub(crate) fn run_each(
-    tests: &[Test<'_>],
-    selection: &Selection,
-    workers: NonZero<usize>,
-    logs: &Path,
-    prepare: Prepare<'_>,
-) -> Result<Vec<Finished>, Error> {
-    let is_single = tests.len() == 1 && !selection.filters().is_empty();
-    let attempt = |test: &Test<'_>| {
-        let (finished, booted_hosts) = test.attempt(prepare, logs, is_single)?;
-        finished.record(selection)?;
-        Ok::<_, Error>((finished, booted_hosts))
-    };
-    let queue = Mutex::new(tests.iter());
-    let attempts = Mutex::new(Vec::new());
-    thread::scope(|scope| {
-        for _ in 0..workers.get() {
-            scope.spawn(|| {
-                while !selection.is_out_of_time() {
-                    let Some(test) = lock(&queue).next() else {
-                        return;
-                    };
-                    let result = attempt(test);
-                    if result.is_err() {
-                        *lock(&queue) = [].iter();
-                    }
-                    lock(&attempts).push((test, result));
-                }
-            });
-        }
-    });
-    let mut results = Vec::new();
-    for (test, result) in lock(&attempts).drain(..) {
-        let (mut finished, booted_hosts) = result?;
-        if finished.verdict == Verdict::Failed
-            && booted_hosts
-            && !is_single
-            && !selection.is_out_of_time()
-        {
-            progress::log(&format!("retrying {} alone", finished.name));
-            finished = attempt(test)?.0;
-            if finished.verdict != Verdict::Failed {
-                finished.verdict = Verdict::Flaky;
-            }
-        }
-        results.push(finished);
-    }
-    Ok(results)
+    record(&finished, selection)?;
+    Ok(finished)
 }
 
 /// Runs a formatter or a linter, and shows its output. `argv` is the command as a developer would type it.
 pub(crate) fn check(argv: String, command: Command) -> Result<(), Error> {
-    match output::capture(command, true) {
-        Ok((status, _)) if status.success() => Ok(()),
-        Ok((status, _)) => Err(Error::Failed { argv, status }),
+    match output::capture(command, true, CHECK_TIMEOUT) {
+        Ok((Some(status), _)) if status.success() => Ok(()),
+        Ok((status, _)) => Err(failure(argv, status)),
         Err(source) => Err(Error::Run { argv, source }),
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+fn failure(argv: String, status: Option<ExitStatus>) -> Error {
+    match status {
+        Some(status) => Error::Failed { argv, status },
+        None => Error::TimedOut(argv),
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::{fs, num::NonZero, path::Path};
+
     use super::*;
+    use crate::tier::{Installer, Table, Tier};
 
     /// A test binary whose tests write the notes in `<test>.notes`, and fail once for each line of `<test>.failures`.
     const SCRIPT: &str = r#"
 case "$1" in
-  --list) printf '%s: test\n' first second soak::long ;;
+  --list) printf '%s: test\n' first second ;;
   --exact)
     echo "running $2"
     [ ! -f "$2.notes" ] || cat "$2.notes" >>"$ETCD_LAB_TEST_NOTES"
@@ -316,19 +265,33 @@ esac
         }
     }
 
+    fn selection() -> Selection {
+        let table =
+            Table::parse("first 1 suite::first\nfirst 1 suite::second peer").expect("a table");
+        Selection::new(table, &[Tier::First], Vec::new())
+    }
+
+    fn run(
+        directory: &Path,
+        files: &[(&str, &str)],
+        selection: &Selection,
+        installer: &Installer,
+    ) -> Vec<Finished> {
+        let program = program(directory, files);
+        let pool = Pool {
+            selection,
+            installer,
+            workers: NonZero::<usize>::MIN,
+            logs: directory.to_owned(),
+            prepare: &|command| command,
+        };
+        pool.run(&list([&program]).expect("a list")).expect("a run")
+    }
+
     /// The verdicts of `first` and `second`.
     fn verdicts(files: &[(&str, &str)]) -> Vec<Verdict> {
         let directory = tempfile::tempdir().expect("a directory");
-        let program = program(directory.path(), files);
-        let tests = list(&program, &Selection::short(Vec::new())).expect("a list");
-        let finished = run_each(
-            &tests,
-            &Selection::default(),
-            NonZero::<usize>::MIN,
-            directory.path(),
-            &|command| command,
-        )
-        .expect("a run");
+        let finished = run(directory.path(), files, &selection(), &Installer::default());
         let log = fs::read_to_string(directory.path().join("suite::first")).expect("a log");
         assert_eq!(log, "running first\n");
         finished.into_iter().map(|test| test.verdict).collect()
@@ -338,7 +301,10 @@ esac
     fn retries_a_test_on_hosts_once() {
         let booted = ("first.notes", "booted-hosts\n");
         let once = verdicts(&[booted, ("first.failures", "1\n")]);
-        assert_eq!(once, [Verdict::Flaky, Verdict::Passed]);
+        assert!(
+            matches!(once[..], [Verdict::Flaky(_), Verdict::Passed]),
+            "{once:?}"
+        );
         let twice = verdicts(&[booted, ("first.failures", "1\n2\n")]);
         assert_eq!(twice, [Verdict::Failed, Verdict::Passed]);
     }
@@ -360,23 +326,34 @@ esac
     fn a_binary_that_crashes_is_an_error() {
         let directory = tempfile::tempdir().expect("a directory");
         let program = program(directory.path(), &[]);
-        let result = run_together(&program, &Selection::short(Vec::new()), &|command| command);
+        let tests = list([&program]).expect("a list");
+        let result = run_together(&tests, &selection(), &|command| command);
         assert!(matches!(result, Err(Error::Failed { .. })), "{result:?}");
     }
 
     #[test]
-    fn starts_no_test_after_the_deadline() {
-        let directory = tempfile::tempdir().expect("a directory");
-        let (program, mut selection) = (program(directory.path(), &[]), Selection::default());
+    fn names_the_tests_that_did_not_start_before_the_deadline() {
+        let (directory, mut selection) = (tempfile::tempdir().expect("a directory"), selection());
         selection.deadline = Some(Instant::now());
-        let tests = list(&program, &selection).expect("a list");
-        let finished = run_each(
-            &tests,
-            &selection,
-            NonZero::<usize>::MIN,
+        let finished = run(directory.path(), &[], &selection, &Installer::default());
+        let verdicts: Vec<_> = finished.into_iter().map(|test| test.verdict).collect();
+        assert_eq!(verdicts, vec![Verdict::NotRun(OUT_OF_TIME.to_owned()); 2]);
+    }
+
+    #[test]
+    fn a_test_does_not_start_while_its_peer_is_being_installed() {
+        let (directory, mut selection) = (tempfile::tempdir().expect("a directory"), selection());
+        selection.deadline = Some(Instant::now() + Duration::from_secs(1));
+        let finished = run(
             directory.path(),
-            &|command| command,
+            &[],
+            &selection,
+            &Installer::new([&"peer".to_owned()]),
         );
-        assert_eq!((tests.len(), finished.expect("a run").len()), (2, 0));
+        let second = finished
+            .iter()
+            .find(|test| test.name == "suite::second")
+            .expect("a result");
+        assert_eq!(second.verdict, Verdict::NotRun(OUT_OF_TIME.to_owned()));
     }
 }

@@ -7,11 +7,13 @@ use std::io::{self, Write};
 pub(super) const VARIABLE: &str = "ETCD_LAB_TEST_NOTES";
 
 const BOOTED_HOSTS: &str = "booted-hosts";
+const NEEDS: &str = "needs ";
 const SKIPPED: &str = "skipped ";
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Note {
     BootedHosts,
+    Needs(String),
     Skipped(String),
 }
 
@@ -29,6 +31,11 @@ pub(crate) fn boots_hosts() {
     append(BOOTED_HOSTS);
 }
 
+/// Reports that this test uses something that the table of tiers lists as a need.
+pub(crate) fn needs(name: &str) {
+    append(&format!("{NEEDS}{name}"));
+}
+
 /// Returns `false` outside the runner.
 fn append(line: &str) -> bool {
     let Some(path) = std::env::var_os(VARIABLE) else {
@@ -41,9 +48,12 @@ fn append(line: &str) -> bool {
 }
 
 pub(super) fn read(text: &str) -> Vec<Note> {
-    let note = |line: &str| match line.strip_prefix(SKIPPED) {
-        Some(reason) => Some(Note::Skipped(reason.to_owned())),
-        None => (line == BOOTED_HOSTS).then_some(Note::BootedHosts),
+    let note = |line: &str| {
+        let after = |start: &str| line.strip_prefix(start).map(str::to_owned);
+        let booted = (line == BOOTED_HOSTS).then_some(Note::BootedHosts);
+        booted
+            .or_else(|| after(NEEDS).map(Note::Needs))
+            .or_else(|| after(SKIPPED).map(Note::Skipped))
     };
     text.lines().filter_map(note).collect()
 }

@@ -2,22 +2,46 @@
 
 use std::io::{self, Read, Seek};
 use std::process::{Command, ExitStatus};
-use std::time::Duration;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use super::{Finished, Verdict};
+use crate::process::Process;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs a command and returns its standard output and standard error as one text. With `streams`, both go to this
-/// process's standard error instead.
-pub(super) fn capture(mut command: Command, streams: bool) -> io::Result<(ExitStatus, String)> {
-    if streams {
-        return Ok((command.stdout(io::stderr()).status()?, String::new()));
-    }
+/// process's standard error instead. After `timeout`, it is killed with its descendants, and has no status.
+pub(super) fn capture(
+    mut command: Command,
+    streams: bool,
+    timeout: Duration,
+) -> io::Result<(Option<ExitStatus>, String)> {
     // A file, not a pipe: a server that the test leaves behind would keep a pipe open.
     let mut file = tempfile::tempfile()?;
-    let status = command
-        .stdout(file.try_clone()?)
-        .stderr(file.try_clone()?)
-        .status()?;
+    if streams {
+        command.stdout(io::stderr());
+    } else {
+        command.stdout(file.try_clone()?).stderr(file.try_clone()?);
+    }
+    let (mut child, started) = (command.spawn()?, Instant::now());
+    let mut status = child.try_wait()?;
+    while status.is_none() && started.elapsed() < timeout {
+        thread::sleep(POLL_INTERVAL);
+        status = child.try_wait()?;
+    }
+    if status.is_none() {
+        // Not a process group, which would keep Ctrl-C from reaching the tests.
+        let process = i32::try_from(child.id()).ok().and_then(Process::of);
+        let descendants = process.map(|process| process.descendants());
+        child.kill()?;
+        for process in descendants.unwrap_or_default() {
+            process
+                .kill(Duration::from_secs(30))
+                .map_err(io::Error::other)?;
+        }
+        child.wait()?;
+    }
     let mut bytes = Vec::new();
     file.rewind()?;
     file.read_to_end(&mut bytes)?;
@@ -39,11 +63,11 @@ pub(super) fn results(suite: &str, text: &str) -> Vec<Finished> {
             "ignored" => Verdict::Skipped(rest.to_owned()),
             _ => return None,
         };
-        Some(Finished {
-            name: format!("{suite}::{path}"),
-            time: seconds.unwrap_or_default(),
+        Some(Finished::new(
+            format!("{suite}::{path}"),
+            seconds.unwrap_or_default(),
             verdict,
-        })
+        ))
     };
     // What follows repeats the output of failed tests, which may contain the lines of another test binary.
     let lines = text.lines().take_while(|line| *line != "failures:");
@@ -53,6 +77,17 @@ pub(super) fn results(suite: &str, text: &str) -> Vec<Finished> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_timeout_kills_the_test_and_what_it_started() {
+        let hung = crate::command::command(&["sh", "-c", "sleep 600 & echo $!; wait"]);
+        let (status, text) = capture(hung, false, Duration::from_secs(3)).expect("it starts");
+        assert_eq!(status, None);
+        assert_eq!(
+            Process::of(text.trim().parse().expect("a process ID")),
+            None
+        );
+    }
 
     #[test]
     fn parses_verdicts_and_times() {

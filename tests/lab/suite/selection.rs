@@ -1,14 +1,19 @@
 //! Which tests run.
 
 use std::str::FromStr;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use sha2::{Digest, Sha256};
 
 use crate::soak::Journal;
+use crate::tier::{Table, Tier};
 
-/// Tests in a module of this name run in `cargo lab soak` and not in `cargo lab test`.
-const SOAK: &str = "::soak::";
+/// The limit for one test. It lets a test that CI starts in its last minute end well before CI's own limit.
+const TIMEOUT: Duration = Duration::from_mins(15);
+/// A soak test may have to build an earlier release or the image of a virtual machine, or run at the lowest priority.
+const SOAK_TIMEOUT: Duration = Duration::from_hours(3);
+/// Each of these makes a test as long as the developer wants, so it lifts the limit.
+const LENGTHS: [&str; 3] = ["PROPERTY_SCALE", "SIMULATION_RUNS", "SOAK_MINUTES"];
 
 /// One of several disjoint parts of the tests. A test's name alone decides its part, so all machines agree.
 #[derive(Debug, Clone, Copy)]
@@ -41,11 +46,14 @@ impl Shard {
     }
 }
 
-/// The tests of `cargo lab test` or of `cargo lab soak`, or those among them that match a filter.
+/// The tests of some tiers, or those among them that match a filter.
 #[derive(Debug, Default)]
 pub struct Selection {
-    is_soak: bool,
+    pub table: Table,
+    tiers: Vec<Tier>,
     filters: Vec<String>,
+    /// Whether the run updates the table, instead of failing if it is outdated.
+    pub is_recording: bool,
     pub shard: Option<Shard>,
     /// No test starts after it.
     pub deadline: Option<Instant>,
@@ -54,19 +62,11 @@ pub struct Selection {
 }
 
 impl Selection {
-    /// Tests of `cargo lab test` whose name contains one of `filters`; all of them if there is no filter.
-    pub fn short(filters: Vec<String>) -> Self {
+    /// The tests of `tiers` whose name contains one of `filters`; all of them if there is no filter.
+    pub fn new(table: Table, tiers: &[Tier], filters: Vec<String>) -> Self {
         Self {
-            is_soak: false,
-            filters,
-            ..Self::default()
-        }
-    }
-
-    /// Tests of `cargo lab soak`, filtered in the same way.
-    pub fn soak(filters: Vec<String>) -> Self {
-        Self {
-            is_soak: true,
+            table,
+            tiers: tiers.to_vec(),
             filters,
             ..Self::default()
         }
@@ -77,8 +77,27 @@ impl Selection {
         &self.filters
     }
 
-    pub(crate) fn is_soak(&self) -> bool {
-        self.is_soak
+    pub fn tiers(&self) -> &[Tier] {
+        &self.tiers
+    }
+
+    pub(super) fn timeout(&self, test: &str) -> Duration {
+        if LENGTHS.iter().any(|name| std::env::var_os(name).is_some()) {
+            Duration::MAX
+        } else if self.table.tier(test).is_soak() {
+            SOAK_TIMEOUT
+        } else {
+            TIMEOUT
+        }
+    }
+
+    /// The names of the rows whose tests may be selected. Unlike the tests, they are known before the build.
+    pub(crate) fn rows(&self) -> impl Iterator<Item = &String> {
+        self.table.0.keys().filter(|name| {
+            // Any filter can match a test below a prefix.
+            let is_prefix = name.ends_with("::") && self.tiers.contains(&self.table.tier(name));
+            is_prefix || self.includes(name)
+        })
     }
 
     pub fn is_out_of_time(&self) -> bool {
@@ -87,15 +106,16 @@ impl Selection {
     }
 
     /// Whether the test `<suite>::<path>` runs. A filter also selects tests that have passed.
-    pub(super) fn includes(&self, name: &str) -> bool {
+    pub(crate) fn includes(&self, name: &str) -> bool {
         let matches = |filter: &String| name.contains(filter);
-        let has_passed = self
-            .journal
-            .as_ref()
-            .is_some_and(|journal| journal.earlier.has_passed(name));
-        name.contains(SOAK) == self.is_soak
+        let has_passed = || {
+            self.journal
+                .as_ref()
+                .is_some_and(|journal| journal.has_passed(&self.table, name))
+        };
+        self.tiers.contains(&self.table.tier(name))
             && self.shard.is_none_or(|shard| shard.contains(name))
-            && ((self.filters.is_empty() && !has_passed) || self.filters.iter().any(matches))
+            && ((self.filters.is_empty() && !has_passed()) || self.filters.iter().any(matches))
     }
 
     /// What precedes the first `::` of each filter, if every filter has one. These may be names of suites.
@@ -112,22 +132,33 @@ impl Selection {
 mod tests {
     use super::*;
 
+    fn select(tier: Tier, filters: &[&str]) -> Selection {
+        let table = Table::parse("first 1 a::b\ngate 1 a::soak::b").expect("a table");
+        Selection::new(
+            table,
+            &[tier],
+            filters.iter().map(ToString::to_string).collect(),
+        )
+    }
+
     #[test]
-    fn every_test_belongs_to_exactly_one_command() {
+    fn every_test_belongs_to_exactly_one_tier() {
         for name in ["a::b", "a::soak::b", "a::b::soak::c", "a::no_soak::b"] {
-            let short = Selection::short(Vec::new()).includes(name);
-            assert_ne!(short, Selection::soak(Vec::new()).includes(name), "{name}");
+            let tiers = Tier::ALL
+                .into_iter()
+                .filter(|tier| select(*tier, &[]).includes(name));
+            assert_eq!(tiers.count(), 1, "{name}");
         }
     }
 
     #[test]
     fn a_filter_matches_any_part_of_a_name() {
-        let selection = Selection::short(vec!["acceptance::drift".to_owned(), "ipv6".to_owned()]);
+        let selection = select(Tier::Full, &["acceptance::drift", "ipv6"]);
         assert!(selection.includes("acceptance::drift::a_stopped_member"));
         assert!(selection.includes("lab/hosts::boots_with_ipv6_only"));
         assert!(!selection.includes("acceptance::backups::restores"));
         assert_eq!(selection.prefixes(), None);
-        let named = Selection::short(vec!["acceptance::drift::a".to_owned()]);
+        let named = select(Tier::Full, &["acceptance::drift::a"]);
         assert_eq!(named.prefixes(), Some(vec!["acceptance"]));
     }
 
@@ -135,7 +166,7 @@ mod tests {
     fn every_test_belongs_to_exactly_one_shard() {
         let shards = ["1/3", "2/3", "3/3"].map(|text| Selection {
             shard: text.parse().ok(),
-            ..Selection::soak(Vec::new())
+            ..select(Tier::Soak, &[])
         });
         let names: Vec<String> = (0..60).map(|number| format!("a::soak::{number}")).collect();
         for name in &names {

@@ -2,6 +2,7 @@
 
 use std::{error::Error, fs, path::PathBuf, process::Stdio, time::Duration};
 
+use lab::{Home, cli::Cli, program::Program};
 use proxmox_server::{ROOT_PASSWORD, ROOT_TOKEN, Server, Spec};
 use tokio::process::Command;
 
@@ -48,27 +49,22 @@ impl Run {
     }
 }
 
-fn variable(name: &str) -> Result<PathBuf, Failure> {
-    std::env::var_os(name)
-        .map(PathBuf::from)
-        .ok_or_else(|| format!("{name} is not set: see the head of this target").into())
-}
+const PROVIDER: &str = "terraform-provider-proxmox";
 
 fn tofu() -> Result<PathBuf, Failure> {
-    variable("ETCD_LAB_TOFU")
+    Ok(Cli::Tofu.binary(&Home::open()?)?)
 }
 
 impl Site {
     pub(crate) fn new(login: Login) -> Result<Self, Failure> {
-        let provider = variable("PROXMOX_PROVIDER_PATH")?;
+        let provider = Program::newest(PROVIDER)?
+            .ensure(&Home::open()?)?
+            .join(PROVIDER);
         let server = Server::start(Spec::default())?;
         let directory = tempfile::tempdir()?;
         let programs = directory.path().join("programs");
         fs::create_dir(&programs)?;
-        std::os::unix::fs::symlink(
-            fs::canonicalize(&provider)?,
-            programs.join("terraform-provider-proxmox"),
-        )?;
+        std::os::unix::fs::symlink(fs::canonicalize(&provider)?, programs.join(PROVIDER))?;
         let overrides = format!(
             "provider_installation {{\n  dev_overrides {{\n    \"bpg/proxmox\" = \"{}\"\n  }}\n  direct {{}}\n}}\n",
             programs.display()

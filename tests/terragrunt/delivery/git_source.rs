@@ -1,4 +1,4 @@
-//! The modules, used by a tag of a git repository.
+//! The modules, used from a clone and by a tag of a git repository.
 
 use std::{error::Error, fs};
 
@@ -8,7 +8,9 @@ use tests::Outcome;
 use super::example;
 use crate::tree::Tree;
 
-const PUBLIC: &str = "https://github.com/etcd-fleet/terraform-provider-etcd.git";
+const PLACEHOLDER: &str = "https://git.example.com/terraform-provider-etcd.git";
+/// The clone beside the root module.
+const CLONE: &str = "terraform-provider-etcd";
 const TAG: &str = "v1.2.3";
 
 /// Moves the tree's modules into a new repository, in which only the tag has them. Returns its URL.
@@ -35,19 +37,23 @@ fn publish(tree: &Tree) -> Result<String, Box<dyn Error>> {
 #[test]
 fn the_call_in_every_readme_is_valid() -> Outcome {
     let tree = Tree::new()?;
-    let mut calls = String::new();
+    let (mut calls, mut pages) = (String::new(), Vec::new());
     for entry in fs::read_dir(tree.module(""))? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        let page = fs::read_to_string(entry.path().join("README.md"))?;
-        let call = example(&page).ok_or_else(|| format!("the README of {name} has no call"))?;
-        let source = format!("\"git::{PUBLIC}//terragrunt-examples/modules/{name}?ref=vX.Y.Z\"");
-        assert!(call.contains(&source), "{call}");
-        calls += call;
+        pages.push((name, fs::read_to_string(entry.path().join("README.md"))?));
     }
-    let calls = calls
-        .replace(PUBLIC, &publish(&tree)?)
-        .replace("vX.Y.Z", TAG);
+    let url = publish(&tree)?;
+    for (name, page) in pages {
+        let call = example(&page).ok_or_else(|| format!("the README of {name} has no call"))?;
+        let source = format!("\"./{CLONE}/terragrunt-examples/modules/{name}\"");
+        assert!(call.contains(&source), "{call}");
+        let from_git = format!("\"git::{url}//terragrunt-examples/modules/{name}?ref={TAG}\"");
+        calls += call;
+        calls += &call
+            .replace(&source, &from_git)
+            .replace("module \"", "module \"git_");
+    }
 
     let mut clis = vec![Cli::Tofu];
     if has_terraform_or_skip() {
@@ -58,7 +64,10 @@ fn the_call_in_every_readme_is_valid() -> Outcome {
         fs::create_dir(&directory)?;
         fs::write(directory.join("main.tf"), &calls)?;
         let binary = cli.binary(&Home::open()?)?;
-        let script = format!("'{0}' init && '{0}' validate", binary.display());
+        let script = format!(
+            "git clone -q --branch {TAG} {url} {CLONE} && '{0}' init && '{0}' validate",
+            binary.display()
+        );
         let run = tree.shell(cli.name(), &script)?;
         run.expect_ok();
         run.expect_output("The configuration is valid");
@@ -70,7 +79,7 @@ fn the_call_in_every_readme_is_valid() -> Outcome {
 fn one_file_points_every_unit_at_a_tag() -> Outcome {
     let tree = Tree::new()?;
     let file = "common/modules.hcl";
-    tree.edit(file, PUBLIC, &publish(&tree)?)?;
+    tree.edit(file, PLACEHOLDER, &publish(&tree)?)?;
     tree.edit(file, "ref        = \"\"", &format!("ref = \"{TAG}\""))?;
 
     // This downloads the module of every unit.

@@ -37,13 +37,9 @@ pub(crate) fn versions(program: &str) -> Vec<String> {
 impl Archive {
     pub(crate) fn of(program: &str, version: &str) -> Self {
         let home = Home::open().expect("the lab's home");
-        let directory = home.archives().join(program).join(format!("v{version}"));
-        let missing = || -> ! {
-            panic!(
-                "no release archive in {}: `cargo lab test real` creates it",
-                directory.display()
-            )
-        };
+        let archives = lab::archive::ensure(&home).expect("the release archives");
+        let directory = archives.join(program).join(format!("v{version}"));
+        let missing = || -> ! { panic!("no release archive in {}", directory.display()) };
         let files: Vec<PathBuf> = fs::read_dir(&directory)
             .unwrap_or_else(|_| missing())
             .map(|entry| entry.expect("a readable directory").path())

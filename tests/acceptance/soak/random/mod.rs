@@ -161,10 +161,11 @@ fn no_write_is_lost_in_run_5() -> Outcome {
     run(5)
 }
 
-/// Each tree has other seeds, and a resumed soak repeats the one that failed.
+/// Each commit has other seeds, and a resumed soak repeats the one that failed.
 fn run(number: u64) -> Outcome {
-    let tree = lab::repository::tree().map_or(Ok(0), |tree| u64::from_str_radix(&tree[..8], 16))?;
-    let seed = setting("SOAK_SEED", tree + number)?;
+    let commit =
+        lab::repository::commit().map_or(Ok(0), |commit| u64::from_str_radix(&commit[..8], 16))?;
+    let seed = setting("SOAK_SEED", commit + number)?;
     let host = HostSpec::new(Release::Bookworm).disk(8 << 30);
     let site = Site::new("random", vec![host.clone(); KEYS.len()])?;
     let network = site.lab.network().ok_or("a network")?;

@@ -118,6 +118,11 @@ fn upgrades_from_0_3_0() -> Outcome {
     check_upgrade(&with_backups("0.3.0", &[]))
 }
 
+#[test]
+fn upgrades_from_0_4_0() -> Outcome {
+    check_upgrade(&with_backups("0.4.0", &[]))
+}
+
 fn with_backups(name: &'static str, repairs: &'static [&'static str]) -> Case {
     Case {
         name,
@@ -277,8 +282,7 @@ impl<'a> Scene<'a> {
 
     /// Follows the guide, and applies the repairs. The modules are still those of the release.
     fn upgrade_provider(&self, case: &Case) -> Outcome {
-        self.user.download()?;
-        self.follow(&code(GUIDE, "## 2.", "shell")?[0])?;
+        self.user.install()?;
         let upgraded = self.follow(&code(GUIDE, "## Upgrade the provider", "shell")?[0])?;
         upgraded.expect_output(concat!("etcd v", env!("CARGO_PKG_VERSION")));
         if case.repairs.is_empty() {

@@ -2,7 +2,6 @@
 
 use std::{
     fs,
-    net::TcpListener,
     path::{Path, PathBuf},
     process::Stdio,
 };
@@ -53,9 +52,7 @@ impl Etcd {
     /// Starts it empty, or from a snapshot with extra flags for `etcdutl snapshot restore`.
     pub(super) async fn start(binaries: &Path, restore: Option<(&[u8], &[String])>) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
-        let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port"));
-        let [url, peer] = listeners
-            .map(|listener| format!("http://{}", listener.local_addr().expect("an address")));
+        let [url, peer] = [(); 2].map(|()| format!("http://{}", lab::loopback::unused_address()));
         let command = |name: &str, words: &[&str]| {
             let mut command = Command::new(binaries.join(name));
             command
