@@ -24,5 +24,5 @@ for name in $there; do
 done
 [ -z "$gone" ] && exit 0
 
-echo "This would destroy control plane nodes without removing their etcd members: $gone. Restore the previous cluster_name and controlplanes in cluster.hcl. To scale down, remove one node at a time: https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides/talos-clusters.md#fewer-control-planes" >&2
+echo "This would destroy control plane nodes without removing their etcd members: $gone. Restore the previous cluster_name and controlplanes in cluster.hcl. To scale down, remove one node at a time, as 'Fewer control planes' in the provider's docs/guides/talos-clusters.md describes." >&2
 exit 1
