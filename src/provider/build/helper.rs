@@ -135,7 +135,7 @@ fn check_toolchain(target: &str, out: &Path) -> Result<(), Box<dyn Error>> {
         format!(
             "cannot link a static binary for {target}. The helper for hosts needs the Rust target \
              (`rustup target add {target}`), the C compiler `{}`, and a static C library \
-             (libc6-dev on Debian and Ubuntu, glibc-static on Fedora and RHEL)",
+             for that target. docs/guides/install.md lists the packages",
             linker.as_deref().unwrap_or("cc")
         )
         .into()

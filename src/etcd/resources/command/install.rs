@@ -70,8 +70,8 @@ pub(super) fn run(directory: Option<&Path>, helpers: &HelperSource) -> Result<St
         })
     } else {
         format!(
-            "\nThe CLIs must be configured to search this directory. Add this to ~/.terraformrc, or to the file \
-             that TF_CLI_CONFIG_FILE names:\n\nprovider_installation {{\n{}}}\n",
+            "\nThe CLIs must be configured to search this directory. Add this to the file that TF_CLI_CONFIG_FILE names, \
+             or else to ~/.terraformrc. OpenTofu reads ~/.tofurc instead if that exists:\n\nprovider_installation {{\n{}}}\n",
             mirror_blocks(&plugins)
         )
     };
