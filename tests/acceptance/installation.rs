@@ -74,6 +74,8 @@ mod soak {
         let site = Site::new("source", vec![HostSpec::new(Release::Bookworm); 3])?;
         let newcomer = Newcomer::with_sources(&site)?;
         let install = &code("docs/guides/install.md", "## Build from source", "shell")?[1];
+        // The machine's /tmp is a small tmpfs.
+        let install = format!("export TMPDIR=$HOME\n{install}");
         let installed = newcomer.follow(&install.replace("URL", "file://$HOME/repository"))?;
         installed.expect_ok();
         installed.expect_output("is installed for OpenTofu and Terraform");

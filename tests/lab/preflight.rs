@@ -72,6 +72,13 @@ impl Preflight {
         };
         require_space(home, needed_gb)?;
         let no_hosts = why_no_hosts(home);
+        if let Some(reason) = &no_hosts
+            && is_ci()
+            && needs.iter().any(|need| tier::needs_root(need))
+        {
+            // Before the other needs, whose check may download them.
+            return Err(Error::Incomplete(vec![reason.clone()]));
+        }
         prerequisite::for_builds(home)?;
         if no_hosts.is_none() {
             prerequisite::for_tests(home)?;

@@ -59,8 +59,8 @@ impl<'a> Newcomer<'a> {
     /// A user without root, who has Rust, the quickstart, and the committed sources in the Git repository `~/repository`. Cargo takes
     /// the crates from a directory, because the machine has no access to a registry.
     pub fn with_sources(site: &'a Site) -> Result<Self, Box<dyn Error>> {
-        const PREPARE: &str = r#"mkdir -p "$1/.cargo/bin" "$1/examples"
-            cp -R "$(rustc --print sysroot)" "$1/rust"
+        const PREPARE: &str = r#"mkdir -p "$1/.cargo/bin" "$1/examples" "$1/rust"
+            cp -R "$(rustc --print sysroot)/bin" "$(rustc --print sysroot)/lib" "$1/rust"
             ln -s "$1/rust/bin/cargo" "$1/rust/bin/rustc" "$1/.cargo/bin"
             cargo vendor --locked "$1/crates" >"$1/.cargo/config.toml"
             git clone --quiet --bare --no-hardlinks . "$1/repository"

@@ -4,7 +4,7 @@ mod need;
 mod table;
 
 pub use need::Installer;
-pub(crate) use need::{WORKSTATION, why_unavailable};
+pub(crate) use need::{WORKSTATION, needs_root, why_unavailable};
 pub use table::{Error, FILE, Row, Table};
 
 /// Tests in a module of this name run only in `cargo lab soak`.

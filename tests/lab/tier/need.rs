@@ -59,6 +59,13 @@ impl<'a> Need<'a> {
     }
 }
 
+pub(crate) fn needs_root(name: &str) -> bool {
+    matches!(
+        Need::named(name),
+        Need::Hosts(_) | Need::Workstation | Need::Root
+    )
+}
+
 /// Why this machine cannot provide a need. `no_hosts` is the reason why it cannot boot hosts, if there is one.
 pub(crate) fn why_unavailable(home: &Home, name: &str, no_hosts: Option<&str>) -> Option<String> {
     let need = Need::named(name);
