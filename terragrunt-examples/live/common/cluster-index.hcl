@@ -26,6 +26,14 @@ locals {
     keys(local.shared_file),
   )
 
+  # Every unit of a cluster refuses a destroy, because `run --all` destroys the secrets before it reaches the VMs. A saved
+  # plan is refused when it is created.
+  is_protected    = !contains(["false", "0", "no", "off"], lower(get_env("TALOS_PROTECTED", "true")))
+  arguments       = concat(get_terraform_cli_args(), [for end in ["", "_${get_terraform_command()}"] : get_env("TF_CLI_ARGS${end}", "")])
+  destroys        = get_terraform_command() == "destroy" || can(regex("(^|[\\s'\"])--?destroy(=[tT1]|[\\s'\"]|$)", join(" ", local.arguments)))
+  refuses_destroy = local.is_protected && local.destroys
+  protect         = ["sh", "${get_terragrunt_dir()}/units/protect.sh"]
+
   # The keys that each section of a cluster.hcl sets, and the keys that it supports. OpenTofu silently ignores the rest.
   parts = {
     for name, cluster in local.clusters : name => concat(

@@ -21,6 +21,12 @@ locals {
 terraform {
   source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-bootstrap")
 
+  before_hook "protected" {
+    commands = ["plan", "apply", "destroy"]
+    execute  = concat(local.clusters.protect, [local.cluster.cluster_name])
+    if       = local.clusters.refuses_destroy
+  }
+
   before_hook "shared_names" {
     commands = ["plan", "apply"]
     execute  = local.clusters.check_shared_names

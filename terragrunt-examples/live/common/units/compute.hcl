@@ -23,6 +23,12 @@ locals {
 terraform {
   source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-compute")
 
+  before_hook "protected" {
+    commands = ["plan", "apply", "destroy"]
+    execute  = concat(local.clusters.protect, [local.cluster.cluster_name])
+    if       = local.clusters.refuses_destroy
+  }
+
   before_hook "shared_names" {
     commands = ["plan", "apply"]
     execute  = local.clusters.check_shared_names
@@ -40,15 +46,6 @@ terraform {
       ["sh", "${local.live}/common/units/keep-controlplanes.sh", tostring(local.cluster.cluster_id)],
       [for i in range(local.cluster.controlplanes) : format("%scp%02d", local.cluster.cluster_name, i + 1)],
     )
-  }
-
-  before_hook "protected" {
-    commands = ["destroy"]
-    execute = [
-      "sh", "-c", "\"$TG_CTX_TF_PATH\" state list 2>/dev/null | grep -q ^proxmox_virtual_environment_vm || exit 0; echo \"$0\" >&2; exit 1",
-      "The VMs of ${local.cluster.cluster_name} are protected. To destroy them, including their etcd data, set TALOS_PROTECTED=false and run the command again.",
-    ]
-    if = get_env("TALOS_PROTECTED", "true") == "true"
   }
 }
 

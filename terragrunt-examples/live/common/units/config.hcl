@@ -25,6 +25,12 @@ locals {
 terraform {
   source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "talos-config")
 
+  before_hook "protected" {
+    commands = ["plan", "apply", "destroy"]
+    execute  = concat(local.clusters.protect, [local.cluster.cluster_name])
+    if       = local.clusters.refuses_destroy
+  }
+
   before_hook "shared_names" {
     commands = ["plan", "apply"]
     execute  = local.clusters.check_shared_names
@@ -35,6 +41,19 @@ terraform {
     execute  = ["sh", "-c", "echo \"$0\" >&2; exit 1", local.refusal]
     if       = local.refusal != ""
   }
+}
+
+# Also refuses -replace. prevent_destroy must be a literal, so the module cannot take it as a variable.
+generate "protection" {
+  path      = "protection_override.tf"
+  if_exists = "overwrite_terragrunt"
+  contents  = <<-EOF
+    resource "talos_machine_secrets" "this" { # No node accepts other secrets. TALOS_PROTECTED=false lifts the protection.
+      lifecycle {
+        prevent_destroy = ${local.clusters.is_protected}
+      }
+    }
+  EOF
 }
 
 # Ordering only. No output of compute is needed, because all addresses are derived from the cluster ID.
