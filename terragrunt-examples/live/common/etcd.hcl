@@ -22,10 +22,12 @@ locals {
     delete_data         = get_env("ETCD_DELETE_DATA", "false") == "true"
   }
 
-  # Backups require age recipients. Without a bucket, each host stores its backups locally, and they are lost with the host.
+  # Backups require age recipients or a KMS key. Without a bucket, each host stores its backups locally, and they are lost with the host.
   # etcd/README.md describes the variables.
   recipients    = compact(split(",", get_env("ETCD_BACKUP_RECIPIENTS", "")))
   ca_recipients = compact(split(",", get_env("ETCD_CA_BACKUP_RECIPIENTS", "")))
+  kms_key       = get_env("ETCD_BACKUP_KMS_KEY_ID", "")
+  ca_kms_key    = get_env("ETCD_CA_BACKUP_KMS_KEY_ID", "")
   bucket        = get_env("ETCD_BACKUP_BUCKET", "")
   endpoint      = get_env("ETCD_BACKUP_ENDPOINT", "")
   has_bucket    = local.bucket != ""
@@ -38,8 +40,20 @@ locals {
   } : name => value if value != "" }
 
   # Access keys by the block that uses them. Without one, a block uses the key in s3, or else the host's instance role.
-  key_variables = { s3 = "ETCD_BACKUP", retention = "ETCD_RETENTION", rehearsal = "ETCD_RESTORE_TEST" }
-  key_ids       = { for block, prefix in local.key_variables : block => try(coalesce(get_env("${prefix}_ACCESS_KEY_ID", "")), null) }
+  key_variables = {
+    s3  = "ETCD_BACKUP", retention = "ETCD_RETENTION", rehearsal = "ETCD_RESTORE_TEST"
+    kms = "ETCD_BACKUP_KMS", rehearsal_kms = "ETCD_RESTORE_TEST_KMS", restore_kms = "ETCD_RESTORE_KMS"
+  }
+  key_ids = { for block, prefix in local.key_variables : block => try(coalesce(get_env("${prefix}_ACCESS_KEY_ID", "")), null) }
+
+  # KMS does not know the access key of a bucket outside AWS. An empty kms_credentials selects the instance role instead.
+  is_outside_aws = local.endpoint != "" && !strcontains(local.endpoint, ".amazonaws.com")
+  kms_endpoint   = { for url in compact([get_env("ETCD_BACKUP_KMS_ENDPOINT", "")]) : "kms_endpoint" => url }
+  kms_credentials = {
+    for use in ["kms", "rehearsal_kms", "restore_kms"] :
+    use => local.key_ids[use] != null || (use == "kms" && local.is_outside_aws) ? { kms_credentials = { access_key_id = local.key_ids[use] } } : {}
+  }
+  restore_kms = merge(local.kms_endpoint, local.kms_credentials.restore_kms)
 
   # Each unit reads its secrets from UNIT.tfvars in this directory. Terragrunt would export inputs to the environment.
   secrets_directory = get_env("ETCD_SECRETS_DIRECTORY", "${get_env("HOME", "")}/.config/etcd-secrets")
@@ -47,8 +61,12 @@ locals {
   # Secrets are not stored in the state. Increase this number when one of them changes.
   secrets_version = 1
 
-  backup = length(local.recipients) == 0 ? null : {
-    recipients  = local.recipients
+  # Uses indexes, because a conditional would convert both values to one type.
+  has_backups   = length(local.recipients) > 0 || local.kms_key != ""
+  encryption    = [{ recipients = local.recipients }, merge({ kms_key_id = local.kms_key }, local.kms_endpoint)][local.kms_key == "" ? 0 : 1]
+  ca_encryption = [{ recipients = local.ca_recipients }, merge({ kms_key_id = local.ca_kms_key }, local.kms_endpoint)][local.ca_kms_key == "" ? 0 : 1]
+
+  backup = !local.has_backups ? null : merge(local.encryption, local.kms_key == "" ? {} : local.kms_credentials.kms, {
     compression = "zstd"
     directory   = local.has_bucket ? null : "/var/lib/etcd/backups"
     s3          = local.has_bucket ? merge(local.s3, { access_key_id = local.key_ids.s3 }) : null
@@ -61,22 +79,21 @@ locals {
       monthly       = 12
     }
     point_in_time_recovery = local.has_bucket ? { interval = "1m" } : null
-    rehearsal = get_env("ETCD_RESTORE_TEST", "false") != "true" ? null : {
+    rehearsal = get_env("ETCD_RESTORE_TEST", "false") != "true" ? null : merge(local.kms_credentials.rehearsal_kms, {
       node          = reverse(keys(local.nodes))[0]
       schedule      = "Sun 04:00"
       access_key_id = local.key_ids.rehearsal
-    }
-  }
+    })
+  })
 
-  final_snapshot = local.has_bucket && length(local.recipients) > 0 ? { recipients = local.recipients, compression = "zstd", s3 = local.s3 } : null
+  final_snapshot = local.has_bucket && local.has_backups ? merge(local.encryption, { compression = "zstd", s3 = local.s3 }) : null
 
-  # Whoever can decrypt the CA's keys can access every cluster, so they have their own recipients.
-  ca_backup = length(local.ca_recipients) == 0 ? null : {
-    recipients      = local.ca_recipients
+  # Whoever can decrypt the CA's keys can access every cluster, so they have their own recipients or KMS key.
+  ca_backup = length(local.ca_recipients) == 0 && local.ca_kms_key == "" ? null : merge(local.ca_encryption, local.ca_kms_key == "" ? {} : local.kms_credentials.kms, {
     compression     = "zstd"
     s3              = local.has_bucket ? merge(local.s3, { access_key_id = local.key_ids.s3 }) : null
-    secrets_version = local.key_ids.s3 == null ? null : local.secrets_version
-  }
+    secrets_version = local.key_ids.s3 == null && (local.ca_kms_key == "" || local.key_ids.kms == null) ? null : local.secrets_version
+  })
 
   # An invalid cluster.hcl fails only its own unit.
   directory = "${get_terragrunt_dir()}/../etcd"

@@ -27,9 +27,15 @@ locals {
   merged_backup = [lookup(local.settings, "backup", null), {}][lookup(local.defaults, "backup", null) == null && !contains(keys(local.own), "backup") ? 1 : 0]
   is_encrypted  = lookup(local.settings, "backup_key", null) != null || anytrue([for name in ["recipients", "kms_key_id", "passphrase"] : can(local.merged_backup[name])])
   lacks_key     = can(keys(local.merged_backup)) && !local.is_encrypted
+
+  # A restore test needs no identity with a KMS key, and the provider rejects a secrets_version without secrets.
+  uses_kms = local.etcd.kms_key != "" && try(local.merged_backup.kms_key_id != null, false)
   has_secrets = anytrue([
     for name, block in try(merge(local.merged_backup, {}), {}) :
-    block != null && (contains(["passphrase", "ping", "proxy", "rehearsal"], name) || try(block.access_key_id != null, false))
+    block != null && anytrue([
+      contains(["passphrase", "ping", "proxy"], name), name == "rehearsal" && !local.uses_kms,
+      try(block.access_key_id != null, false), try(block.kms_credentials.access_key_id != null, false),
+    ])
   ])
   # Uses indexes, because a conditional would convert both values to one type.
   backup = [
@@ -46,7 +52,7 @@ locals {
 
   # Matches a backup's path relative to the cluster's folder, its key and its URL, but not a path that starts with /, . or ~.
   is_in_bucket = can(regex("^(latest$|s3://|([^/.~][^/]*/)*[0-9]{4}/)", local.requested["from"]))
-  restore      = try(merge({ s3 = local.is_in_bucket ? local.restore_s3 : null, from = local.requested["from"] }, local.requested), local.requested)
+  restore      = try(merge({ s3 = local.is_in_bucket ? local.restore_s3 : null, from = local.requested["from"] }, local.etcd.restore_kms, local.requested), local.requested)
 
   # Ports that other units use on the same hosts. Hosts cannot detect a conflict between two clusters that do not exist yet.
   listens = merge({ ca = [for node in local.etcd.ca_nodes : "${node.host}:9000"] }, {
@@ -71,6 +77,13 @@ locals {
     )
   ])
   follows = local.command == "apply" && local.name != local.etcd.first
+
+  errors = compact([
+    local.etcd.kms_key != "" && length(local.etcd.recipients) > 0 ? "Backups have one kind of encryption. Unset ETCD_BACKUP_RECIPIENTS or ETCD_BACKUP_KMS_KEY_ID." : "",
+    local.etcd.kms_key == "" && local.etcd.key_ids.rehearsal_kms != null ? "ETCD_RESTORE_TEST_KMS_ACCESS_KEY_ID requires ETCD_BACKUP_KMS_KEY_ID." : "",
+    local.etcd.kms_key == "" && local.etcd.ca_kms_key == "" && local.etcd.key_ids.kms != null ? "ETCD_BACKUP_KMS_ACCESS_KEY_ID requires ETCD_BACKUP_KMS_KEY_ID or ETCD_CA_BACKUP_KMS_KEY_ID." : "",
+    local.etcd.is_outside_aws && try(local.settings.final_snapshot.kms_key_id == local.etcd.kms_key, false) && !can(local.settings.final_snapshot.kms_endpoint) ? "The final snapshot of etcd/${local.name} would use the same credentials for AWS KMS and a bucket outside AWS. Give final_snapshot age recipients or set it to null, in common/etcd.hcl or cluster.hcl." : "",
+  ])
 }
 
 terraform {
@@ -84,6 +97,12 @@ terraform {
       "${join("; ", local.collisions)}. Set different ports in etcd/${local.name}/cluster.hcl.",
     ]
     if = length(local.collisions) > 0
+  }
+
+  before_hook "errors" {
+    commands = ["plan", "apply"]
+    execute  = ["sh", "-c", "echo \"$0\" >&2; exit 1", join(" ", local.errors)]
+    if       = length(local.errors) > 0
   }
 
   before_hook "misplaced" {
@@ -116,7 +135,7 @@ terraform {
 
   before_hook "no_backups" {
     commands = ["plan", "apply"]
-    execute  = ["sh", "-c", "echo \"$0\" >&2", "Warning: etcd/${local.name} has no backups, and its backup settings are unused. Set ETCD_BACKUP_RECIPIENTS."]
+    execute  = ["sh", "-c", "echo \"$0\" >&2", "Warning: etcd/${local.name} has no backups, and its backup settings are unused. Set ETCD_BACKUP_RECIPIENTS or ETCD_BACKUP_KMS_KEY_ID."]
     if       = local.lacks_key
   }
 }
