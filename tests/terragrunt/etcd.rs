@@ -1,6 +1,8 @@
 //! The etcd units: their own validation, and their lifecycle on real hosts, including a host that
 //! is down.
 
+mod own_settings;
+
 use std::{error::Error, fs, os::unix::fs::PermissionsExt};
 
 use lab::{HostSpec, Release};
@@ -22,7 +24,7 @@ fn without_hosts() -> Result<Tree, Box<dyn Error>> {
 fn an_input_that_no_module_has_is_refused() -> Outcome {
     let tree = without_hosts()?;
     for (unit, file, before, input) in [
-        ("etcd/ca", "terragrunt.hcl", "  name ", "prot"),
+        ("etcd/ca", "ca.hcl", "  # port ", "prot"),
         ("etcd/k8s", "cluster.hcl", "  client_port ", "metric_port"),
     ] {
         let with_input = format!("  {input} = 2381\n{before}");
@@ -204,6 +206,7 @@ fn a_shared_default_meets_one_member(site: &Site, tree: &Tree) -> Outcome {
 }
 
 mod soak {
+    mod own_ca;
     mod recovery;
 
     use super::*;

@@ -98,4 +98,14 @@ locals {
   # An invalid cluster.hcl fails only its own unit.
   directory = "${get_terragrunt_dir()}/../etcd"
   clusters  = { for file in fileset(local.directory, "*/cluster.hcl") : dirname(file) => try(merge({}, read_terragrunt_config("${local.directory}/${file}").locals), {}) }
+
+  # The CAs by unit. Each copy of etcd/ca has its own name, and an instance that separates its files and service from the others.
+  cas = {
+    for unit, own in { for file in fileset(local.directory, "*/ca.hcl") : dirname(file) => try(merge({}, read_terragrunt_config("${local.directory}/${file}").locals), {}) } :
+    unit => merge({
+      name        = unit == "ca" ? "main" : unit
+      nodes       = local.ca_nodes
+      active_node = try(keys(own.nodes)[0], local.ca_active_node)
+    }, unit == "ca" ? {} : { instance = unit }, own)
+  }
 }

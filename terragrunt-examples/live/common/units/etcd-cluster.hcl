@@ -1,4 +1,4 @@
-# An etcd cluster that uses the shared CA. Per-cluster settings are in cluster.hcl, named like the module's variables.
+# An etcd cluster. Per-cluster settings are in cluster.hcl, named like the module's variables.
 
 locals {
   live    = dirname(find_in_parent_folders("root.hcl"))
@@ -54,22 +54,14 @@ locals {
   is_in_bucket = can(regex("^(latest$|s3://|([^/.~][^/]*/)*[0-9]{4}/)", local.requested["from"]))
   restore      = try(merge({ s3 = local.is_in_bucket ? local.restore_s3 : null, from = local.requested["from"] }, local.etcd.restore_kms, local.requested), local.requested)
 
-  # Ports that other units use on the same hosts. Hosts cannot detect a conflict between two clusters that do not exist yet.
-  listens = merge({ ca = [for node in local.etcd.ca_nodes : "${node.host}:9000"] }, {
-    for name, cluster in { for name, own in local.etcd.clusters : name => merge(local.defaults, own) } : name => [
-      for pair in setproduct(
-        try([for node in cluster.nodes : node.host], []),
-        compact([for key, port in { client_port = "2379", peer_port = "2380", metrics_port = "" } : try(coalesce(tostring(cluster[key])), port)]),
-      ) : join(":", pair)
-    ]
-  })
-  shared     = { for other, places in local.listens : other => setintersection(places, local.listens[local.name]) if other != local.name }
-  ports      = { for other, places in local.shared : other => distinct([for place in places : reverse(split(":", place))[0]]) }
-  collisions = [for other, ports in local.ports : "etcd/${other} also uses port ${join(" and ", ports)} on the same hosts" if length(ports) > 0]
+  # An unknown name must neither select the shared CA, nor add a dependency that fails the other units.
+  ca_unit     = try(local.settings.ca_unit == null, true) ? "ca" : try(tostring(local.settings.ca_unit), "")
+  is_ca_known = contains(keys(local.etcd.cas), local.ca_unit)
+  ca          = "${local.live}/etcd/${local.ca_unit}"
 
   # An apply waits for the CA's unit only if the CA does not exist yet or may be restored, so that a failing CA never blocks
   # the repair of a cluster. Reading the output as a dependency would make Terragrunt cache its absence for the whole run.
-  ca_states = [for _ in range(local.command == "apply" && local.lost == null ? 1 : 0) : read_terragrunt_config("${local.live}/etcd/ca/terragrunt.hcl").remote_state]
+  ca_states = [for _ in range(local.command == "apply" && local.lost == null && local.is_ca_known ? 1 : 0) : read_terragrunt_config("${local.ca}/terragrunt.hcl").remote_state]
   has_ca = anytrue([
     for state in local.ca_states : "" != run_cmd(
       "--terragrunt-quiet", "--terragrunt-global-cache", "sh", "${local.live}/common/units/has-output.sh",
@@ -79,6 +71,8 @@ locals {
   follows = local.command == "apply" && local.name != local.etcd.first
 
   errors = compact([
+    local.is_ca_known ? "" : "The ca_unit of etcd/${local.name} is ${jsonencode(lookup(local.settings, "ca_unit", "ca"))}, but only these directories of etcd have a ca.hcl: ${join(", ", keys(local.etcd.cas))}. Correct the name, or copy etcd/ca.",
+    local.ca_unit != "ca" && contains(keys(local.settings), "issuer") ? "etcd/${local.name} has both ca_unit and issuer. Remove one of them." : "",
     local.etcd.kms_key != "" && length(local.etcd.recipients) > 0 ? "Backups have one kind of encryption. Unset ETCD_BACKUP_RECIPIENTS or ETCD_BACKUP_KMS_KEY_ID." : "",
     local.etcd.kms_key == "" && local.etcd.key_ids.rehearsal_kms != null ? "ETCD_RESTORE_TEST_KMS_ACCESS_KEY_ID requires ETCD_BACKUP_KMS_KEY_ID." : "",
     local.etcd.kms_key == "" && local.etcd.ca_kms_key == "" && local.etcd.key_ids.kms != null ? "ETCD_BACKUP_KMS_ACCESS_KEY_ID requires ETCD_BACKUP_KMS_KEY_ID or ETCD_CA_BACKUP_KMS_KEY_ID." : "",
@@ -88,16 +82,6 @@ locals {
 
 terraform {
   source = format(read_terragrunt_config("${local.live}/common/modules.hcl").locals.source, "etcd-cluster")
-
-  # Checks new clusters only. Hosts reject ports that are in use, but cannot detect a conflict with another new cluster.
-  before_hook "collision" {
-    commands = ["plan", "apply"]
-    execute = [
-      "sh", "-c", "\"$TG_CTX_TF_PATH\" output -json endpoints >/dev/null 2>&1 || { echo \"$0\" >&2; exit 1; }",
-      "${join("; ", local.collisions)}. Set different ports in etcd/${local.name}/cluster.hcl.",
-    ]
-    if = length(local.collisions) > 0
-  }
 
   before_hook "errors" {
     commands = ["plan", "apply"]
@@ -143,7 +127,7 @@ terraform {
 # A plan does not wait for other units.
 dependencies {
   paths = concat(
-    local.command == "plan" || local.has_ca ? [] : ["../ca"],
+    local.command == "plan" || local.has_ca || !local.is_ca_known ? [] : ["../${local.ca_unit}"],
     local.follows ? ["../${local.etcd.first}"] : [],
   )
 }
@@ -155,11 +139,11 @@ inputs = merge(
 
     # The second read is a retry. The CA's unit may start at the same time, and its outputs cannot be read while Terragrunt
     # regenerates its backend.tf.
-    issuer = try(
-      read_terragrunt_config("${local.live}/common/issuer.hcl"),
-      read_terragrunt_config("${local.live}/common/issuer.hcl"),
+    issuer = !local.is_ca_known ? null : try(
+      read_terragrunt_config("${local.ca}/issuer.hcl"),
+      read_terragrunt_config("${local.ca}/issuer.hcl"),
     ).dependency.ca.outputs.issuer
   },
-  local.settings,
+  { for key, value in local.settings : key => value if key != "ca_unit" },
   { backup = local.backup, restore = local.restore },
 )

@@ -1,4 +1,4 @@
-# The settings of an etcd cluster, which are the variables of modules/etcd-cluster. Other locals of common/etcd.hcl are helpers.
+# The settings of an etcd cluster, which are ca_unit and the variables of modules/etcd-cluster. Other locals of common/etcd.hcl are helpers.
 locals {
   names = [
     "accept_losses", "admin_user", "api_servers", "auto_compaction_mode", "auto_compaction_retention", "backup", "backup_key",
@@ -11,7 +11,7 @@ locals {
     "restart_trigger", "restore", "restore_identity", "restore_passphrase", "restore_secrets", "retire", "server_sans",
     "signed_certificates", "snapshot", "snapshot_count", "snapshot_secrets", "take_over", "take_over_credentials", "timeouts",
     "trusted_roots", "user", "verify_client_name", "wal_dir",
-    "bin_dir", "certificate_dir", "config_dir",
+    "bin_dir", "ca_unit", "certificate_dir", "config_dir",
   ]
 
   # A cluster replaces these whole. Merging would add hosts or principals, or mix two sources of one thing.

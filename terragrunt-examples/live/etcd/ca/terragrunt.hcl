@@ -9,16 +9,29 @@ include "etcd" {
 locals {
   live = dirname(find_in_parent_folders("root.hcl"))
   etcd = read_terragrunt_config("${local.live}/common/etcd.hcl").locals
+  unit = basename(get_terragrunt_dir())
+
+  # Unlike common/etcd.hcl, this read fails if ca.hcl is invalid.
+  file     = read_terragrunt_config("${get_terragrunt_dir()}/ca.hcl")
+  settings = local.etcd.cas[local.unit]
+  backup   = try(local.settings.backup == null ? null : merge(local.etcd.ca_backup, local.settings.backup), local.settings.backup, local.etcd.ca_backup)
+
+  # The name selects the CA's folder of backups and its files on the members' hosts.
+  namesakes = [for unit, ca in local.etcd.cas : "etcd/${unit}" if ca.name == local.settings.name && unit != local.unit]
 
   # The backup is read with the controller's AWS credentials, and only if no node has the keys.
-  restore_s3 = try({ for name, value in local.etcd.ca_backup.s3 : name => value if !contains(["access_key_id", "server_side_encryption", "sse_kms_key_id"], name) }, null)
+  restore_s3 = try({ for name, value in local.backup.s3 : name => value if !contains(["access_key_id", "server_side_encryption", "sse_kms_key_id"], name) }, null)
   is_lost    = get_env("ETCD_RESTORE_LOST", "false") == "true" && local.restore_s3 != null
 
-  errors = local.etcd.ca_kms_key == "" ? [] : compact([
+  kms_errors = local.etcd.ca_kms_key == "" ? [] : [
     length(local.etcd.ca_recipients) > 0 ? "Backups have one kind of encryption. Unset ETCD_CA_BACKUP_RECIPIENTS or ETCD_CA_BACKUP_KMS_KEY_ID." : "",
     local.etcd.ca_kms_key == local.etcd.kms_key ? "Whoever can restore a cluster could decrypt the CA's keys. Set ETCD_CA_BACKUP_KMS_KEY_ID and ETCD_BACKUP_KMS_KEY_ID to different keys." : "",
     local.etcd.has_bucket ? "" : "ETCD_CA_BACKUP_KMS_KEY_ID requires ETCD_BACKUP_BUCKET.",
-  ])
+  ]
+  errors = compact(concat(local.kms_errors, [
+    local.unit != "ca" && length(local.namesakes) > 0 ? "The CA of ${join(" and ", local.namesakes)} is also named ${local.settings.name}. Rename etcd/${local.unit}, or set another name in its ca.hcl." : "",
+    can(keys(local.file.inputs)) ? "etcd/${local.unit}/ca.hcl has inputs, which would be ignored. Move them into its locals block." : "",
+  ]))
 }
 
 terraform {
@@ -31,11 +44,12 @@ terraform {
   }
 }
 
-inputs = merge(local.etcd.deletion, {
-  name           = "main"
-  nodes          = local.etcd.ca_nodes
-  active_node    = local.etcd.ca_active_node
-  standbys_renew = true
-  backup         = local.etcd.ca_backup
-  restore        = local.is_lost ? merge(local.etcd.restore_kms, { from = "latest", s3 = local.restore_s3 }) : null
-})
+inputs = merge(
+  local.etcd.deletion,
+  {
+    standbys_renew = true
+    restore        = local.is_lost ? merge(local.etcd.restore_kms, { from = "latest", s3 = local.restore_s3 }) : null
+  },
+  local.settings,
+  { backup = local.backup },
+)
