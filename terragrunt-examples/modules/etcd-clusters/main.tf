@@ -9,15 +9,23 @@ terraform {
 }
 
 locals {
+  # The issuer of a new CA is partly unknown, and lookup returns an unknown value for any key of an object that contains it.
+  # Issuers are therefore passed separately from the other settings.
+  placed = { for name, own in var.clusters : name => merge({ wave = 1, issuer = null }, own) }
   waves = { for wave in [1, 2, 3] : wave => {
-    for name, own in var.clusters : name => merge(var.defaults, own) if lookup(own, "wave", 1) == wave
+    for name, own in var.clusters : name => merge(var.defaults, { for key, value in own : key => value if key != "issuer" })
+    if local.placed[name].wave == wave
   } }
+  issuers = { for name, own in local.placed : name => [var.issuer, own.issuer][own.issuer == null ? 0 : 1] }
+
+  # The password of the shared CA is never sent to another one.
+  issuer_passwords = merge({ for name, own in local.placed : name => own.issuer == null ? var.issuer_password : null }, var.issuer_passwords)
 }
 
 module "wave_1" {
   source             = "./wave"
-  issuer             = var.issuer
-  issuer_password    = var.issuer_password
+  issuers            = local.issuers
+  issuer_passwords   = local.issuer_passwords
   restore_identity   = var.restore_identity
   restore_passphrase = var.restore_passphrase
   backup_secrets     = var.backup_secrets
@@ -29,8 +37,8 @@ module "wave_1" {
 
 module "wave_2" {
   source             = "./wave"
-  issuer             = var.issuer
-  issuer_password    = var.issuer_password
+  issuers            = local.issuers
+  issuer_passwords   = local.issuer_passwords
   restore_identity   = var.restore_identity
   restore_passphrase = var.restore_passphrase
   backup_secrets     = var.backup_secrets
@@ -43,8 +51,8 @@ module "wave_2" {
 
 module "wave_3" {
   source             = "./wave"
-  issuer             = var.issuer
-  issuer_password    = var.issuer_password
+  issuers            = local.issuers
+  issuer_passwords   = local.issuer_passwords
   restore_identity   = var.restore_identity
   restore_passphrase = var.restore_passphrase
   backup_secrets     = var.backup_secrets

@@ -1,5 +1,5 @@
 variable "issuer" {
-  description = "The issuer of an etcd_step_ca."
+  description = "The issuer of an etcd_step_ca, for the clusters that set no issuer of their own."
   type        = any
 }
 
@@ -8,6 +8,18 @@ variable "issuer_password" {
   type        = string
   default     = null
   ephemeral   = true
+}
+
+variable "issuer_passwords" {
+  description = "Provisioner passwords by cluster name. A cluster with its own issuer does not get issuer_password."
+  type        = map(string)
+  default     = {}
+  nullable    = false
+  ephemeral   = true
+  validation {
+    condition     = length(setsubtract(keys(var.issuer_passwords), keys(var.clusters))) == 0
+    error_message = "issuer_passwords has a key that is not in clusters."
+  }
 }
 
 variable "restore_passphrase" {
@@ -84,16 +96,16 @@ variable "defaults" {
 }
 
 variable "clusters" {
-  description = "Settings by cluster name. Each entry overrides defaults and may set wave (1, 2 or 3; default 1)."
+  description = "Settings by cluster name. Each entry overrides defaults and may set issuer and wave (1, 2 or 3; default 1)."
   type        = any
 
   validation {
-    condition     = alltrue([for own in var.clusters : length(setsubtract(keys(own), concat(local.settings, ["wave"]))) == 0])
-    error_message = "Unknown settings: ${join(", ", setsubtract(flatten([for own in var.clusters : keys(own)]), concat(local.settings, ["wave"])))}."
+    condition     = alltrue([for own in var.clusters : length(setsubtract(keys(own), concat(local.settings, ["issuer", "wave"]))) == 0])
+    error_message = "Unknown settings: ${join(", ", setsubtract(flatten([for own in var.clusters : keys(own)]), concat(local.settings, ["issuer", "wave"])))}."
   }
 
   validation {
-    condition     = alltrue([for own in var.clusters : contains([1, 2, 3], lookup(own, "wave", 1))])
+    condition     = alltrue([for own in var.clusters : contains([1, 2, 3], merge({ wave = 1 }, own).wave)])
     error_message = "wave must be 1, 2 or 3."
   }
 }

@@ -73,3 +73,59 @@ run "rejects_secrets_of_an_unknown_cluster" {
   }
   expect_failures = [var.rbac_passwords]
 }
+
+run "a_cluster_may_have_its_own_issuer" {
+  command = plan
+  variables {
+    issuer_password  = "shared"
+    issuer_passwords = { external = "own" }
+    clusters = {
+      shared = {}
+      unset  = { issuer = null }
+      own = {
+        wave = 2
+        issuer = {
+          directory        = "/etc/step-ca"
+          name             = "own"
+          nodes            = []
+          port             = 9000
+          provisioner      = "etcd-provisioner"
+          root_fingerprint = "1111111111111111111111111111111111111111111111111111111111111111"
+          urls             = ["https://10.0.1.11:9000"]
+        }
+      }
+      external = {
+        issuer = {
+          directory        = "/etc/step-ca"
+          name             = "external"
+          nodes            = []
+          port             = 9000
+          provisioner      = "etcd-provisioner"
+          root_fingerprint = "2222222222222222222222222222222222222222222222222222222222222222"
+          urls             = ["https://10.0.1.12:9000"]
+        }
+      }
+    }
+  }
+  assert {
+    condition     = { for name, issuer in local.issuers : name => issuer.name } == { shared = "main", unset = "main", own = "own", external = "external" }
+    error_message = jsonencode(local.issuers)
+  }
+  assert {
+    condition     = keys(module.wave_2.clusters) == ["own"]
+    error_message = "A cluster with its own issuer keeps its wave."
+  }
+  assert {
+    condition     = local.issuer_passwords.shared == "shared" && local.issuer_passwords.own == null && local.issuer_passwords.external == "own"
+    error_message = "A CA must get only its own password."
+  }
+}
+
+run "rejects_the_issuer_password_of_an_unknown_cluster" {
+  command = plan
+  variables {
+    clusters         = { main = {} }
+    issuer_passwords = { other = "secret" }
+  }
+  expect_failures = [var.issuer_passwords]
+}

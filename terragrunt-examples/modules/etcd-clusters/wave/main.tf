@@ -4,15 +4,14 @@ variable "clusters" {
   type        = any
 }
 
-variable "issuer" {
-  description = "The CA that issues the certificates of all clusters."
+variable "issuers" {
+  description = "The issuer of the etcd-cluster module, by cluster name."
   type        = any
 }
 
-variable "issuer_password" {
-  description = "Provisioner password, if the issuer is an externally managed step-ca."
-  type        = string
-  default     = null
+variable "issuer_passwords" {
+  description = "The issuer_password of the etcd-cluster module, by cluster name."
+  type        = map(string)
   ephemeral   = true
 }
 
@@ -67,8 +66,8 @@ module "cluster" {
   for_each = var.clusters
 
   name                      = each.key
-  issuer                    = var.issuer
-  issuer_password           = var.issuer_password
+  issuer                    = var.issuers[each.key]
+  issuer_password           = var.issuer_passwords[each.key]
   restore_identity          = var.restore_identity
   restore_passphrase        = var.restore_passphrase
   backup_secrets            = lookup(var.backup_secrets, each.key, {})
