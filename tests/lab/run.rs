@@ -1,6 +1,5 @@
 //! Runs the stages of `cargo lab test` and `cargo lab soak`.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::process::Command;
@@ -9,7 +8,6 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::change::Change;
 use crate::command;
 use crate::home::{self, Home};
 use crate::lab;
@@ -22,7 +20,7 @@ use crate::provider::{self, Provider};
 use crate::repository;
 use crate::soak::Mark;
 use crate::stage::Stage;
-use crate::suite::{self, Finished, Pool, Selection, Test, Verdict};
+use crate::suite::{self, Finished, Order, Pool, Selection, Test, Verdict};
 use crate::tier::{self, Installer};
 use crate::times;
 use crate::workspace::{self, TestProgram};
@@ -35,9 +33,6 @@ const ARM64: &str = "arm64";
 
 /// Tests on hosts per core. They spend much of their time waiting for timers and elections.
 const WORKERS_PER_CORE: NonZero<usize> = NonZero::new(2).expect("it is not zero");
-
-/// Under a time budget, the tests that this many commits and the uncommitted changes concern run first.
-const RECENT_COMMITS: &str = "--max-count=20";
 
 /// A stage could not be run or has failed.
 #[derive(Debug, thiserror::Error)]
@@ -175,47 +170,6 @@ pub fn run(home: &Home, stages: &[Stage], selection: &Selection) -> Result<Outco
     })
 }
 
-/// The order of tests: the longest first, and under a time budget, those of changed areas before all others.
-struct Order<'a> {
-    selection: &'a Selection,
-    changes: Vec<Change>,
-    times: times::Times,
-}
-
-impl<'a> Order<'a> {
-    fn new(home: &Home, selection: &'a Selection) -> Result<Self, Error> {
-        let names: Vec<&str> = selection.table.0.keys().map(String::as_str).collect();
-        let commands = [&["diff", "HEAD"][..], &["log", "--format=", RECENT_COMMITS]];
-        let commands = commands
-            .into_iter()
-            .filter(|_| selection.deadline.is_some());
-        let changes = commands.filter_map(|command| Change::from_git(command, &names));
-        Ok(Self {
-            selection,
-            changes: changes.collect(),
-            times: times::read(home)?,
-        })
-    }
-
-    fn sort<T>(&self, items: &mut [T], name: impl Fn(&T) -> String) {
-        items.sort_by_cached_key(|item| {
-            let name = name(item);
-            let concern = self
-                .changes
-                .iter()
-                .map(|change| change.concern(&name))
-                .max();
-            let recorded = self
-                .selection
-                .table
-                .find(&name)
-                .map(|(_, row)| Duration::from_secs(row.seconds));
-            let time = recorded.or_else(|| self.times.get(&name).copied());
-            Reverse((concern, time.unwrap_or(Duration::MAX)))
-        });
-    }
-}
-
 /// The compiled workspace.
 struct Build {
     programs: workspace::Built,
@@ -254,7 +208,7 @@ impl Run<'_> {
     fn format(&self) -> Result<(), Error> {
         // Most scripts are fragments without a shebang, so the dialect is given.
         const SCRIPT: &str = "find .ci/run src tests examples terragrunt-examples -type f \\( -name '*.sh' -o -path .ci/run \\) \
-            -not -path '*/.terra*' -exec shellcheck --shell=bash --severity=warning {} +";
+            -not -path '*/.terra*' -exec shellcheck --external-sources --shell=bash --severity=warning {} +";
         let mut format = workspace::cargo()?;
         format.args(["fmt", "--all", "--check", "--", "-l"]);
         suite::check(command::shown(&format), format)?;

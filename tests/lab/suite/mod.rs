@@ -1,6 +1,7 @@
 //! Runs compiled tests and collects their results.
 
 pub mod note;
+mod order;
 mod output;
 mod pool;
 mod selection;
@@ -15,6 +16,7 @@ use crate::command;
 use crate::progress;
 use crate::soak::{self, Mark};
 use crate::workspace::TestProgram;
+pub(crate) use order::Order;
 pub(crate) use pool::Pool;
 pub use selection::{Selection, Shard};
 
