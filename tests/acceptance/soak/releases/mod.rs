@@ -319,9 +319,13 @@ impl<'a> Scene<'a> {
 
     /// Upgrades etcd, restores both backups, and takes another one with the schedule.
     fn upgrade_etcd_and_restore(&self) -> Outcome {
+        // Since 0.4.0, the quickstart has the newest version. A downgrade could not read its backups.
+        let quickstart = fs::read_to_string(self.user.home().join("main.tf"))?;
+        let is_newest = quickstart.contains("\"3.7.3\"");
+        let version = if is_newest { "3.7.3" } else { "3.6.16" };
         let apply_with = |lines: &str| {
             let cluster = "resource \"etcd_cluster\" \"demo\"";
-            let text = format!("{cluster} {{\n  version = \"3.6.16\"\n{lines}}}\n");
+            let text = format!("{cluster} {{\n  version = \"{version}\"\n{lines}}}\n");
             fs::write(self.user.home().join("override.tf"), text)?;
             self.apply()
         };
