@@ -185,3 +185,16 @@ fn a_ca_that_is_misspelt_or_collides_is_refused() -> Outcome {
     tree.edit(CLUSTER, "config-ca", "confg-ca")?;
     expect_refusal(&tree, "etcd/config", "have a ca.hcl: ca, config-ca")
 }
+
+#[test]
+fn the_recipients_of_a_ca_replace_the_shared_kms_key() -> Outcome {
+    let tree = with_kms()?;
+    add_own_ca(&tree)?;
+    let own = format!("backup = {{ recipients = [\"{RECIPIENT}\"] }}\nport =");
+    tree.edit("etcd/config-ca/ca.hcl", "port =", &own)?;
+    let backup = &inputs(&tree, "etcd/config-ca")?["backup"];
+    assert_eq!(backup["recipients"], json!([RECIPIENT]), "{backup}");
+    assert_eq!(backup["kms_key_id"], Json::Null, "{backup}");
+    assert_eq!(backup["s3"]["bucket"], "acme", "{backup}");
+    Ok(())
+}

@@ -14,7 +14,12 @@ locals {
   # Unlike common/etcd.hcl, this read fails if ca.hcl is invalid.
   file     = read_terragrunt_config("${get_terragrunt_dir()}/ca.hcl")
   settings = local.etcd.cas[local.unit]
-  backup   = try(local.settings.backup == null ? null : merge(local.etcd.ca_backup, local.settings.backup), local.settings.backup, local.etcd.ca_backup)
+
+  # A CA's own encryption replaces the shared one.
+  encryption = ["recipients", "passphrase", "kms_key_id"]
+  own_key    = anytrue([for name in local.encryption : can(local.settings.backup[name])])
+  inherited  = try({ for name, value in local.etcd.ca_backup : name => value if !local.own_key || !contains(concat(local.encryption, can(local.settings.backup.kms_key_id) ? [] : ["kms_endpoint", "kms_credentials"]), name) }, null)
+  backup     = try(local.settings.backup == null ? null : merge(local.inherited, local.settings.backup), local.settings.backup, local.etcd.ca_backup)
 
   # The name selects the CA's folder of backups and its files on the members' hosts.
   namesakes = [for unit, ca in local.etcd.cas : "etcd/${unit}" if ca.name == local.settings.name && unit != local.unit]
@@ -25,10 +30,10 @@ locals {
 
   kms_errors = local.etcd.ca_kms_key == "" ? [] : [
     length(local.etcd.ca_recipients) > 0 ? "Backups have one kind of encryption. Unset ETCD_CA_BACKUP_RECIPIENTS or ETCD_CA_BACKUP_KMS_KEY_ID." : "",
-    local.etcd.ca_kms_key == local.etcd.kms_key ? "Whoever can restore a cluster could decrypt the CA's keys. Set ETCD_CA_BACKUP_KMS_KEY_ID and ETCD_BACKUP_KMS_KEY_ID to different keys." : "",
     local.etcd.has_bucket ? "" : "ETCD_CA_BACKUP_KMS_KEY_ID requires ETCD_BACKUP_BUCKET.",
   ]
   errors = compact(concat(local.kms_errors, [
+    try(local.backup.kms_key_id == local.etcd.kms_key, false) ? "Whoever can restore a cluster could decrypt the CA's keys. Set ETCD_CA_BACKUP_KMS_KEY_ID and ETCD_BACKUP_KMS_KEY_ID to different keys." : "",
     local.unit != "ca" && length(local.namesakes) > 0 ? "The CA of ${join(" and ", local.namesakes)} is also named ${local.settings.name}. Rename etcd/${local.unit}, or set another name in its ca.hcl." : "",
     can(keys(local.file.inputs)) ? "etcd/${local.unit}/ca.hcl has inputs, which would be ignored. Move them into its locals block." : "",
   ]))
