@@ -8,7 +8,11 @@ locals {
   # Every setting of a cluster.hcl, with the value that units read if it is unset. A plan fails if a required setting is
   # missing.
   required = { cluster_name = "", cluster_id = 0, controlplanes = 0, workers = 0, proxmox_nodes = [], storage_default = "", network = {} }
-  optional = { node_overrides = {}, artifact_overrides = {}, proxmox_hostnames = [], nameservers = null, config_patches = [], mesh_interface = null, install_disk = null }
+  optional = {
+    node_overrides = {}, artifact_overrides = {}, proxmox_hostnames = [], nameservers = null, mesh_interface = null, install_disk = null
+    config_patches = [], controlplane_patches = [], worker_patches = []
+    bgp            = null, firewall = false, health_checks = true, rolling_upgrades = false
+  }
   defaults = merge(local.required, local.optional)
 
   # README.md, "Shared settings", has the rule for merging. Earlier trees kept shared values in `optional`.
@@ -34,12 +38,18 @@ locals {
   refuses_destroy = local.is_protected && local.destroys
   protect         = ["sh", "${get_terragrunt_dir()}/units/protect.sh"]
 
+  # Terragrunt generates files with mode 0644, and those with variables hold secrets.
+  private = {
+    commands = concat(["init", "output", "show", "state", "validate"], get_terraform_commands_that_need_vars())
+    execute  = ["sh", "-c", "chmod 700 . && chmod 600 ./*.auto.tfvars.json"]
+  }
+
   # The keys that each section of a cluster.hcl sets, and the keys that it supports. OpenTofu silently ignores the rest.
   parts = {
     for name, cluster in local.clusters : name => concat(
       [{ path = "", names = keys(cluster), known = keys(local.defaults) }],
       [{ path = "network.", names = keys(try(merge({}, cluster.network), {})), known = ["bridge_public", "vlan_public", "bridge_mesh", "vlan_mesh", "public_mtu", "mesh_mtu", "use_sdn", "ipv6"] }],
-      [for node, override in try(merge({}, cluster.node_overrides), {}) : { path = "node_overrides.${node}.", names = keys(try(merge({}, override), {})), known = ["cores", "memory_mb", "disk_gb", "gpu_passthrough"] }],
+      [for node, override in try(merge({}, cluster.node_overrides), {}) : { path = "node_overrides.${node}.", names = keys(try(merge({}, override), {})), known = ["cores", "memory_mb", "disk_gb", "gpu_passthrough", "config_patches"] }],
       [for node, override in try(merge({}, cluster.node_overrides), {}) : { path = "node_overrides.${node}.gpu_passthrough.", names = keys(try(merge({}, override.gpu_passthrough), {})), known = ["mapping", "pcie"] }],
     )
   }

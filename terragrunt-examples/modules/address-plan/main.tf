@@ -23,6 +23,7 @@ locals {
       public_ipv4  = "10.0.${local.id}.${node.suffix}"
       global_ipv6  = var.gua_prefix == null ? null : cidrhost(var.gua_prefix, parseint(tostring(node.suffix), 16))
       loopback     = "fd00:255:${local.id}::${node.suffix}"
+      mesh_ipv6    = "fd00:256:${local.id}::${node.suffix}"
       asn          = 4210000000 + var.cluster_id * 1000 + node.suffix
       public_mac   = format("02:54:%02x:%02x:00:00", var.cluster_id, node.suffix)
       mesh_mac     = format("02:54:%02x:%02x:00:01", var.cluster_id, node.suffix)

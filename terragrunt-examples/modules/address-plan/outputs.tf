@@ -7,6 +7,8 @@ output "network" {
     public_ipv4_gateway = "10.0.${local.id}.1"
     global_ipv6         = var.gua_prefix
     loopbacks           = "fd00:255:${local.id}::/64"
+    mesh_ipv6           = "fd00:256:${local.id}::/64"
+    mesh_ipv6_gateway   = "fd00:256:${local.id}::1"
     control_plane_vip   = local.vip
     vnet                = "vnet${local.id}"
     pods_ipv6           = "fd00:${local.id}:1::/56"
@@ -15,7 +17,7 @@ output "network" {
 }
 
 output "bgp" {
-  description = "Settings for unnumbered BGP with the SDN's anycast gateway: the peer, the routes that nodes learn, and their ASNs."
+  description = "The routes that nodes learn, their ASNs, and the peer of the deprecated unnumbered peering."
   value = {
     gateway        = "fe80::255:ffff"
     default_routes = ["::/0", "0.0.0.0/0"]

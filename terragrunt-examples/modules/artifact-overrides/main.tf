@@ -2,6 +2,11 @@ terraform {
   required_version = ">= 1.11"
 }
 
+locals {
+  # A tag is the version, a pre-release if it is one, and anything else after a hyphen. A digest may follow.
+  tag_version = ":v?(1\\.[0-9]+\\.[0-9]+(?:-(?:alpha|beta|rc)\\.[0-9]+)?)(?:-[^/@]*)?(?:@.*)?$"
+}
+
 variable "overrides" {
   description = "The cluster's artifact_overrides. A null value is treated as unset."
   type        = map(string)
@@ -15,11 +20,11 @@ variable "overrides" {
 
   validation {
     condition = (
-      lookup(var.overrides, "installer_image", null) == null && lookup(var.overrides, "iso_file_id", null) == null
-      ) || (
-      lookup(var.overrides, "talos_version", null) != null && lookup(var.overrides, "kubernetes_version", null) != null
+      lookup(var.overrides, "installer_image", null) == null
+      || lookup(var.overrides, "talos_version", null) != null
+      || can(regex(local.tag_version, var.overrides["installer_image"]))
     )
-    error_message = "artifact_overrides sets a custom image without its versions. With installer_image or iso_file_id, also set talos_version and kubernetes_version, because the shared versions may not match that image."
+    error_message = "The tag of installer_image in artifact_overrides does not start with a Talos version, as v1.12.0-frr-1.0.19 does. Also set talos_version."
   }
 
   validation {
@@ -52,4 +57,9 @@ output "has_own_iso" {
 output "has_own_installer" {
   description = "Whether the cluster uses a custom installer image."
   value       = lookup(var.overrides, "installer_image", null) != null
+}
+
+output "tagged_talos_version" {
+  description = "Talos version in the tag of the custom installer. Null without one, or if talos_version is set."
+  value       = lookup(var.overrides, "talos_version", null) != null ? null : try("v${regex(local.tag_version, var.overrides["installer_image"])[0]}", null)
 }

@@ -22,18 +22,16 @@ module "no_mocks" {
 
 locals {
   # Versions are accepted with or without the v prefix and normalized here.
-  talos_version      = try("v${trimprefix(var.talos_version, "v")}", null)
+  talos_version      = try(coalesce(module.overrides.tagged_talos_version, "v${trimprefix(var.talos_version, "v")}"), module.overrides.tagged_talos_version)
   kubernetes_version = try(trimprefix(var.kubernetes_version, "v"), null)
 
   # Lists of both address families start with IPv6, which an IPv4-only cluster skips.
   first_family = var.network.ipv6 ? 0 : 1
 
-  # Loopback addresses are reachable from other nodes only if BGP advertises them.
-  node_networks = var.frr ? [module.plan.network.loopbacks] : slice([module.plan.network.public_ipv6, module.plan.network.public_ipv4], local.first_family, 2)
-
   # With BGP, the static routes are a fallback. FRR reads the high byte of a metric as the administrative distance, so 200
   # ranks below BGP routes (20). Any metric below 2^24 would have distance 0 and always win.
-  route_preference = var.frr ? { metric = 200 * pow(2, 24) } : {}
+  fallback_metric  = 200 * pow(2, 24)
+  route_preference = local.has_bgp ? { metric = local.fallback_metric } : {}
 
   default_routes = slice([
     merge({ network = "::/0", gateway = module.plan.network.public_ipv6_gateway }, local.route_preference),
@@ -53,6 +51,13 @@ locals {
     )
   }
 
+  mesh_interface = {
+    for name, node in module.plan.nodes : name => merge(
+      { deviceSelector = { hardwareAddr = node.mesh_mac }, dhcp = false, mtu = var.network.mesh_mtu },
+      local.peering == "numbered" ? { addresses = ["${node.mesh_ipv6}/64"] } : {},
+    )
+  }
+
   machine = {
     for name, node in module.plan.nodes : name => {
       machine = {
@@ -61,7 +66,7 @@ locals {
           nameservers = var.nameservers != null ? var.nameservers : slice(["2606:4700:4700::1111", "1.1.1.1"], local.first_family, 2)
           interfaces = concat(
             [local.public_interface[name]],
-            [for use_sdn in [var.network.use_sdn] : { deviceSelector = { hardwareAddr = node.mesh_mac }, dhcp = false, mtu = var.network.mesh_mtu } if use_sdn],
+            [for use_sdn in [var.network.use_sdn] : local.mesh_interface[name] if use_sdn],
             [for ipv6 in [var.network.ipv6] : { interface = "lo", addresses = ["${node.loopback}/128"] } if ipv6],
           )
         }
@@ -88,30 +93,9 @@ locals {
       etcd      = { advertisedSubnets = local.node_networks }
     }
   }
-
-  frr = {
-    for name, node in module.plan.nodes : name => {
-      apiVersion = "v1alpha1"
-      kind       = "ExtensionServiceConfig"
-      name       = "frr"
-      configFiles = [
-        {
-          mountPath = "/usr/local/etc/frr/frr.conf"
-          content = templatefile("${path.module}/frr.conf.tftpl", {
-            name        = name
-            asn         = node.asn
-            loopback    = node.loopback
-            public_ipv4 = node.public_ipv4
-            interface   = var.mesh_interface
-            gateway     = module.plan.bgp.gateway
-          })
-        },
-      ]
-    }
-  }
 }
 
-resource "talos_machine_secrets" "this" {
+resource "talos_machine_secrets" "this" { # In live, only TALOS_PROTECTED=false allows their destruction.
   talos_version = local.talos_version
 
   lifecycle {
@@ -125,6 +109,17 @@ resource "talos_machine_secrets" "this" {
   }
 
   depends_on = [module.no_mocks, module.overrides]
+}
+
+check "pinned_installer" {
+  assert {
+    condition     = !module.overrides.has_own_installer || lookup(var.artifact_overrides, "kubernetes_version", null) != null
+    error_message = "installer_image pins Talos, but Kubernetes stays unpinned, and follows the shared version: now ${coalesce(local.kubernetes_version, "?")}. To pin it, set kubernetes_version in artifact_overrides."
+  }
+  assert {
+    condition     = try(split(".", var.boot_talos_version)[1] == split(".", local.talos_version)[1], true)
+    error_message = "New VMs boot an image of Talos ${coalesce(var.boot_talos_version, "?")} to install ${coalesce(local.talos_version, "?")}, which is another minor version. An older image may reject the configuration. Before you create a VM, set iso_file_id in artifact_overrides to a matching image."
+  }
 }
 
 # The version selects the defaults of the generated configuration. Those of a later version can require a reboot, and Talos
@@ -152,6 +147,18 @@ data "talos_machine_configuration" "unpatched" {
   kubernetes_version = local.kubernetes_version
   docs               = false
   examples           = false
+
+  # These concern the whole cluster, and would be repeated for each node below.
+  lifecycle {
+    precondition {
+      condition     = local.address_refusal == null
+      error_message = coalesce(local.address_refusal, "-")
+    }
+    precondition {
+      condition     = length(local.rejected_by_workers) == 0
+      error_message = "A patch for workers sets ${join(" and ", local.rejected_by_workers)}, which Talos accepts only on control planes. Move that to controlplane_patches."
+    }
+  }
 }
 
 module "hostname" {
@@ -171,12 +178,29 @@ data "talos_machine_configuration" "node" {
   kubernetes_version = local.kubernetes_version
   docs               = false
   examples           = false
-  config_patches = concat(
+
+  # A patch can hold a registry's password, and a plan would print it once for each node.
+  config_patches = sensitive(concat(
     [yamlencode(local.machine[each.key]), module.hostname.patches[each.key], yamlencode(local.cluster)],
     [for role in [each.value.role] : yamlencode(local.control_plane) if role == "controlplane"],
-    [for frr in [var.frr] : yamlencode(local.frr[each.key]) if frr],
+    [for has_bgp in [local.has_bgp] : yamlencode(local.frr[each.key]) if has_bgp],
     var.config_patches,
-  )
+    each.value.role == "controlplane" ? var.controlplane_patches : var.worker_patches,
+    lookup(var.node_patches, each.key, []),
+  ))
+
+  # A patch can change the addresses, too.
+  lifecycle {
+    postcondition {
+      condition = !contains(keys(local.previous), each.key) || alltrue([
+        for now in [try(yamldecode(split("\n---\n", self.machine_configuration)[0]), {})] :
+        try(now.cluster.etcd.advertisedSubnets, null) == try(local.previous[each.key].cluster.etcd.advertisedSubnets, null) &&
+        try(now.cluster.etcd.listenSubnets, null) == try(local.previous[each.key].cluster.etcd.listenSubnets, null) &&
+        try(now.machine.kubelet.nodeIP.validSubnets, null) == try(local.previous[each.key].machine.kubelet.nodeIP.validSubnets, null)
+      ])
+      error_message = "This would change the addresses of etcd or the kubelet on ${each.key}, and etcd would lose its quorum at the next restarts. Nothing was changed. Restore cluster_id, network.ipv6, and any patch of advertisedSubnets, listenSubnets or validSubnets. If the cluster has no nodes yet, destroy this unit with TALOS_PROTECTED=false and apply again."
+    }
+  }
 }
 
 data "talos_client_configuration" "this" {

@@ -42,9 +42,25 @@ output "kubernetes_version" {
 }
 
 output "upgrade_commands" {
-  description = "Commands that upgrade the nodes one at a time. Run them before you apply these configurations: an apply never upgrades Talos, and changes the Kubernetes version on all nodes at once."
+  description = "Commands that upgrade the nodes one at a time, for a cluster without rolling_upgrades. Run them before you apply these configurations."
   value = concat(
     [for name, node in module.plan.nodes : "talosctl upgrade --nodes ${node.address} --image ${var.installer_image}"],
     ["talosctl upgrade-k8s --nodes ${[for node in module.plan.nodes : node.address if node.role == "controlplane"][0]} --to ${coalesce(local.kubernetes_version, "?")}"],
   )
+}
+
+output "bgp_gateway" {
+  description = "What the gateway needs for the nodes' BGP sessions: its address on the VNet, the Proxmox command that assigns it, and FRR's configuration. Null without bgp."
+  value = local.peering != "numbered" ? null : {
+    address        = "${module.plan.network.mesh_ipv6_gateway}/64"
+    subnet_command = "pvesh create /cluster/sdn/vnets/${module.plan.network.vnet}/subnets --type subnet --subnet ${module.plan.network.mesh_ipv6} --gateway ${module.plan.network.mesh_ipv6_gateway}"
+
+    # FRR sends router advertisements on the VNet. Nodes must get neither a route nor an address from them.
+    frr_conf = templatefile("${path.module}/gateway.conf.tftpl", merge(var.bgp_gateway, {
+      group     = "talos${var.cluster_id}"
+      vnet      = module.plan.network.vnet
+      mesh      = module.plan.network.mesh_ipv6
+      loopbacks = module.plan.network.loopbacks
+    }))
+  }
 }

@@ -68,14 +68,21 @@ variable "talos_image_id" {
   default     = null
 }
 
+variable "boot_talos_version" {
+  description = "Talos version of the boot image, or null if that is unknown."
+  type        = string
+  default     = null
+}
+
 variable "talos_version" {
-  description = "Talos version."
+  description = "Talos version. The tag of an installer_image in artifact_overrides takes precedence, unless they also set talos_version."
   type        = string
 }
 
 variable "kubernetes_version" {
   description = "Kubernetes version."
   type        = string
+  nullable    = false
 }
 
 variable "artifact_overrides" {
@@ -91,7 +98,7 @@ variable "shared_talos_version" {
 }
 
 variable "frr" {
-  description = "Whether to run BGP with the FRR extension, which the image must include."
+  description = "Deprecated: use bgp. Runs unnumbered BGP, and puts etcd and the kubelet on the loopbacks. Keep it for a cluster that was created with it, unless you pass previous_outputs."
   type        = bool
   default     = false
   validation {
@@ -100,8 +107,34 @@ variable "frr" {
   }
 }
 
+variable "bgp" {
+  description = "Whether the nodes peer with the gateway of the mesh network. The installer must include FRR. If null, an existing cluster keeps its peering, and a new one follows installer_has_frr."
+  type        = bool
+  default     = null
+}
+
+variable "bgp_gateway" {
+  description = "The gateway's ASN and, if it routes the mesh network in one, its VRF. Only the output bgp_gateway uses them."
+  type        = object({ asn = optional(number, 65000), vrf = optional(string) })
+  default     = {}
+  nullable    = false
+}
+
+variable "installer_has_frr" {
+  description = "Whether the installer includes FRR, or null if that is unknown."
+  type        = bool
+  default     = null
+}
+
+variable "previous_outputs" {
+  description = "What `tofu output -json` prints for this module's state. With it, an existing cluster keeps its peering, and a change of its addresses is refused."
+  type        = any
+  default     = {}
+  sensitive   = true
+}
+
 variable "mesh_interface" {
-  description = "Name of the mesh interface in Talos, used by FRR. If a node has no such interface, the extension selects the one with the mesh network's MAC address."
+  description = "Name of the mesh interface in Talos, used by unnumbered BGP. If a node has no such interface, the extension selects the one with the mesh network's MAC address."
   type        = string
   default     = "enp6s19"
 }
@@ -110,4 +143,29 @@ variable "config_patches" {
   description = "Additional YAML configuration patches for all nodes."
   type        = list(string)
   default     = []
+}
+
+variable "controlplane_patches" {
+  description = "Patches for the control planes, applied after config_patches."
+  type        = list(string)
+  default     = []
+  nullable    = false
+}
+
+variable "worker_patches" {
+  description = "Patches for the workers, applied after config_patches."
+  type        = list(string)
+  default     = []
+  nullable    = false
+}
+
+variable "node_patches" {
+  description = "Patches by node name, applied last."
+  type        = map(list(string))
+  default     = {}
+  nullable    = false
+  validation {
+    condition     = length(setsubtract(keys(var.node_patches), keys(module.plan.nodes))) == 0
+    error_message = "There are patches for unknown nodes: ${join(", ", setsubtract(keys(var.node_patches), keys(module.plan.nodes)))}. The cluster's nodes are ${join(", ", keys(module.plan.nodes))}."
+  }
 }

@@ -20,6 +20,12 @@ locals {
 
   uses_shared_iso       = local.overrides.iso_file_id == null
   uses_shared_installer = local.overrides.installer_image == null
+
+  patches = merge({ for key in ["controlplane_patches", "worker_patches"] : key => local.cluster[key] }, {
+    # In this setting, a doubled $ before a brace is an escape, as it is in Terragrunt's inputs.
+    config_patches = [for patch in local.cluster.config_patches : replace(patch, format("%s{", "$$"), format("%s{", "$"))]
+    node_patches   = { for node, override in local.cluster.node_overrides : node => override.config_patches if try(override.config_patches != null, false) }
+  })
 }
 
 terraform {
@@ -41,14 +47,33 @@ terraform {
     execute  = ["sh", "-c", "echo \"$0\" >&2; exit 1", local.refusal]
     if       = local.refusal != ""
   }
+
+  before_hook "private_variables" {
+    commands = local.clusters.private.commands
+    execute  = local.clusters.private.execute
+  }
+
+  # The state decides the addresses and the peering of an existing cluster. A destroy must not depend on them.
+  before_hook "previous_outputs" {
+    commands = get_terraform_commands_that_need_vars()
+    execute  = ["sh", "${local.live}/common/units/previous-outputs.sh", local.clusters.destroys ? "ignore" : "read"]
+  }
 }
 
-# Also refuses -replace. prevent_destroy must be a literal, so the module cannot take it as a variable.
+# Terragrunt passes each input in an environment variable, which Linux limits to 128 KiB.
+generate "patches" {
+  path              = "patches.auto.tfvars.json"
+  if_exists         = "overwrite"
+  disable_signature = true
+  contents          = jsonencode({ for key, value in local.patches : key => value if length(value) > 0 })
+}
+
+# No node accepts other secrets, so this also refuses -replace. prevent_destroy must be a literal, so the module cannot take it as a variable.
 generate "protection" {
   path      = "protection_override.tf"
   if_exists = "overwrite_terragrunt"
   contents  = <<-EOF
-    resource "talos_machine_secrets" "this" { # No node accepts other secrets. TALOS_PROTECTED=false lifts the protection.
+    resource "talos_machine_secrets" "this" {
       lifecycle {
         prevent_destroy = ${local.clusters.is_protected}
       }
@@ -87,7 +112,7 @@ dependency "images" {
   mock_outputs_allowed_terraform_commands = ["init", "validate", "plan", "show", "destroy"]
 }
 
-inputs = merge({ for key in ["mesh_interface", "install_disk"] : key => local.cluster[key] if local.cluster[key] != null }, {
+inputs = merge({ for key in ["mesh_interface", "install_disk", "bgp"] : key => local.cluster[key] if local.cluster[key] != null }, {
   cluster_id    = local.cluster.cluster_id
   cluster_name  = local.cluster.cluster_name
   controlplanes = local.cluster.controlplanes
@@ -96,19 +121,21 @@ inputs = merge({ for key in ["mesh_interface", "install_disk"] : key => local.cl
   network       = local.cluster.network
   gua_prefix    = lookup(local.prefixes, tostring(local.cluster.cluster_id), null)
 
-  nameservers    = local.cluster.nameservers
-  config_patches = local.cluster.config_patches
+  nameservers = local.cluster.nameservers
 
   installer_image         = local.uses_shared_installer ? dependency.images.outputs.installer_image : local.overrides.installer_image
   installer_talos_version = local.uses_shared_installer ? dependency.images.outputs.talos_version : null
   talos_image_id          = local.uses_shared_iso ? dependency.registry.outputs.talos_image_id : null
-  talos_version           = local.overrides.talos_version != null ? local.overrides.talos_version : local.uses_shared_iso ? dependency.registry.outputs.talos_version : null
-  kubernetes_version      = local.overrides.kubernetes_version != null ? local.overrides.kubernetes_version : local.uses_shared_iso ? dependency.registry.outputs.kubernetes_version : null
+  boot_talos_version      = local.uses_shared_iso ? dependency.registry.outputs.talos_version : try(regex("v1\\.[0-9]+\\.[0-9]+", local.overrides.iso_file_id), null)
+
+  # The shared versions are those that were built, or those of versions.hcl for a cluster that uses no shared artifact.
+  talos_version      = coalesce(local.overrides.talos_version, local.uses_shared_iso ? dependency.registry.outputs.talos_version : local.uses_shared_installer ? dependency.images.outputs.talos_version : local.versions.talos_version)
+  kubernetes_version = coalesce(local.overrides.kubernetes_version, local.uses_shared_iso ? dependency.registry.outputs.kubernetes_version : local.versions.kubernetes_version)
 
   artifact_overrides = local.given
   # Use the version that was built, which may differ from the current versions.hcl.
   shared_talos_version = local.uses_shared_installer ? dependency.images.outputs.talos_version : null
 
-  # BGP runs on the mesh network, over IPv6.
-  frr = local.schematic.has_frr && local.cluster.network.use_sdn && coalesce(try(local.cluster.network.ipv6, null), true)
+  installer_has_frr = local.uses_shared_installer ? local.schematic.has_frr : null
+  bgp_gateway       = try(local.proxmox.bgp_gateway, {})
 })

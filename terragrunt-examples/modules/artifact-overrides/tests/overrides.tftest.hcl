@@ -82,18 +82,32 @@ run "a_unit_without_shared_artifacts_compares_nothing" {
   }
 }
 
-run "an_iso_without_versions_is_refused" {
+run "the_tag_of_an_installer_gives_its_version" {
   command = plan
   variables {
-    overrides = { iso_file_id = "resources:iso/x.iso" }
+    overrides = { installer_image = "registry.example.org:5000/installer:v1.12.0-frr-1.0.19@sha256:00ff" }
   }
-  expect_failures = [var.overrides]
+  assert {
+    condition     = output.tagged_talos_version == "v1.12.0"
+    error_message = "the suffix and the digest are not part of the version"
+  }
 }
 
-run "an_installer_with_one_version_is_refused" {
+run "a_pre_release_is_part_of_the_version" {
   command = plan
   variables {
-    overrides = { installer_image = "x/y:z", talos_version = "v1.12.0" }
+    overrides = { installer_image = "x/y:v1.14.0-beta.1-frr" }
+  }
+  assert {
+    condition     = output.tagged_talos_version == "v1.14.0-beta.1"
+    error_message = "nodes report the pre-release"
+  }
+}
+
+run "an_installer_without_any_version_is_refused" {
+  command = plan
+  variables {
+    overrides = { installer_image = "x/y:z" }
   }
   expect_failures = [var.overrides]
 }

@@ -92,6 +92,7 @@ run "frr_speaks_for_the_loopback" {
     condition     = strcontains(output.machine_configurations["solwk01"], "router bgp 4210101021") && strcontains(output.machine_configurations["solwk01"], "network fd00:255:101::21/128")
     error_message = "ASN and loopback of solwk01"
   }
+  expect_failures = [check.peering]
 }
 
 # The extension is the second document of the configuration.
@@ -164,6 +165,7 @@ run "frr_is_told_to_learn_the_way_out_and_nothing_else" {
     condition     = yamldecode(split("\n---\n", output.machine_configurations["solwk01"])[0]).machine.kubelet.nodeIP.validSubnets == ["fd00:255:101::/64"]
     error_message = "the kubelet must use the loopback address"
   }
+  expect_failures = [check.peering]
 }
 
 run "another_version_of_the_shared_installer_is_refused" {

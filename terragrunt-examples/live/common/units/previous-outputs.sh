@@ -1,0 +1,15 @@
+# Passes the unit's current outputs to its module, as the variable previous_outputs.
+# Argument: read, or ignore to pass none.
+if ! grep -qs '^variable "previous_outputs"' ./*.tf; then
+  echo "The module talos-config is older than this tree, and could change the addresses of etcd. Nothing was changed. Update the modules, or ref in common/modules.hcl." >&2
+  exit 1
+fi
+file=previous.auto.tfvars.json
+umask 077
+rm -f $file
+[ "$1" = read ] || exit 0
+if ! outputs=$("$TG_CTX_TF_PATH" output -json); then
+  echo "The state cannot be read, so the addresses of this cluster's etcd members are unknown. Nothing was changed. Restore access to the state, and run the command again." >&2
+  exit 1
+fi
+printf '{"previous_outputs": %s}' "$outputs" >$file
