@@ -32,4 +32,13 @@ locals {
   # their rules stay for as long as the firewall does. If the datacenter has rules of its own, set [] and add these there.
   # null stands for admin_networks, while firewall_enabled is true.
   node_networks = null
+
+  # The networks from which the Proxmox API and SSH stay reachable. They must include the machine that runs Terragrunt. If
+  # the datacenter has an IP set named management, set [] and add them there. null works as for node_networks, so set
+  # them together with firewall_enabled, too.
+  management_networks = null
+
+  # For clusters with BGP: the mesh networks of modules/address-plan, and the EVPN controller's ASN and the zone's VRF.
+  bgp_networks = ["fd00:256::/32"]
+  bgp_gateway  = { asn = 65000, vrf = "vrf_talos" }
 }

@@ -34,14 +34,26 @@ variable "node_networks" {
   nullable    = false
 }
 
+variable "management_networks" {
+  description = "Networks that may reach the Proxmox API and SSH, such as that of the machine that runs this module. They become the IP set management. Set [] if that set exists."
+  type        = list(string)
+  default     = null
+}
+
+variable "bgp_networks" {
+  description = "Networks from which Talos nodes open BGP sessions to the Proxmox nodes, in addition to link-local addresses. Ignored without node_networks."
+  type        = list(string)
+  default     = []
+  nullable    = false
+}
+
 locals {
   bgp      = { name = "BGP", proto = "tcp", dport = "179" }
   services = [{ name = "Ceph", proto = "tcp", dport = "3300,6789,6800:7568" }, local.bgp, { name = "VXLAN", proto = "udp", dport = "4789" }]
 
-  # Talos nodes peer with their gateway over link-local addresses.
   node_rules = concat(
     [for pair in setproduct(local.services, var.node_networks) : merge(pair[0], { source = pair[1] })],
-    [merge(local.bgp, { source = "fe80::/10" })],
+    [for network in concat(["fe80::/10"], var.bgp_networks) : merge(local.bgp, { source = network })],
   )
 }
 
@@ -61,7 +73,27 @@ resource "proxmox_virtual_environment_firewall_rules" "nodes" {
   }
 }
 
-# Once the firewall is enabled, Proxmox allows the management network to reach its nodes and drops other incoming traffic.
+resource "proxmox_virtual_environment_firewall_ipset" "management" {
+  count = try(length(var.management_networks), 0) > 0 ? 1 : 0
+
+  name    = "management"
+  comment = "From where Proxmox is operated"
+  dynamic "cidr" {
+    for_each = var.management_networks
+    content {
+      name = cidr.value
+    }
+  }
+}
+
+check "management" {
+  assert {
+    condition     = !var.enabled || var.management_networks != null
+    error_message = "The firewall admits the Proxmox API and SSH only from Proxmox's own network and the IP set management, which may lock out this machine. Set management_networks, or set it to [] if that IP set exists."
+  }
+}
+
+# Once the firewall is enabled, Proxmox admits its API and SSH only from its own network and from the IP set management.
 # The firewall also protects unmanaged workloads, so this module never disables it: Proxmox keeps the options when this
 # resource is destroyed.
 resource "proxmox_virtual_environment_cluster_firewall" "this" {
@@ -72,7 +104,7 @@ resource "proxmox_virtual_environment_cluster_firewall" "this" {
   input_policy  = "DROP"
   output_policy = "ACCEPT"
 
-  depends_on = [proxmox_virtual_environment_firewall_rules.nodes]
+  depends_on = [proxmox_virtual_environment_firewall_rules.nodes, proxmox_virtual_environment_firewall_ipset.management]
 }
 
 resource "proxmox_virtual_environment_firewall_ipset" "admin" {

@@ -96,6 +96,7 @@ resource "proxmox_virtual_environment_vm" "node" {
     vlan_id     = var.network.vlan_public
     mtu         = var.network.public_mtu
     mac_address = upper(each.value.public_mac)
+    firewall    = var.security_group != null
   }
 
   dynamic "network_device" {
@@ -105,6 +106,7 @@ resource "proxmox_virtual_environment_vm" "node" {
       vlan_id     = var.network.vlan_mesh
       mtu         = var.network.mesh_mtu
       mac_address = upper(each.value.mesh_mac)
+      firewall    = var.security_group != null
     }
   }
 

@@ -1,6 +1,6 @@
 output "talos_version" {
-  description = "Talos version of the boot image."
-  value       = try("v${trimprefix(var.talos_version, "v")}", null)
+  description = "Talos version of the cluster."
+  value       = try(coalesce(module.overrides.tagged_talos_version, "v${trimprefix(var.talos_version, "v")}"), module.overrides.tagged_talos_version)
 }
 
 output "kubernetes_version" {

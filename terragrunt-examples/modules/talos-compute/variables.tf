@@ -104,3 +104,9 @@ variable "started" {
   type        = bool
   default     = true
 }
+
+variable "security_group" {
+  description = "Security group that filters the VMs' incoming traffic, from proxmox-firewall. If null, the VMs are not filtered."
+  type        = string
+  default     = null
+}

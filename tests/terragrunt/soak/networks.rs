@@ -182,6 +182,9 @@ fn the_firewall_is_created_and_destroyed_with_each_cluster() -> Outcome {
             .all(|name| rules.contains(name)),
         "{rules}"
     );
+    let management = &proxmox.firewall()["sets"]["management"];
+    assert_eq!(*management, json!(["10.0.0.0/24", "fd00::/64"]));
+    assert!(rules.contains("fd00:256::/32"), "{rules}");
     let options = proxmox.firewall()["options"].clone();
     for (option, value) in [
         ("enable", json!(1)),

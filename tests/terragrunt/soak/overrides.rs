@@ -1,4 +1,4 @@
-//! A cluster uses the shared artifacts or overrides them completely.
+//! A cluster uses the shared artifacts or overrides them.
 
 use std::fs;
 
@@ -138,10 +138,37 @@ fn an_old_installer_pins_a_cluster() -> Outcome {
 }
 
 #[test]
-fn a_manually_uploaded_iso_is_accepted() -> Outcome {
-    let tree = overridden(
-        "artifact_overrides = { iso_file_id = \"resources:iso/by-hand.iso\", talos_version = \"v1.11.5\", kubernetes_version = \"1.31.4\" }",
+fn an_installer_alone_gives_the_talos_version() -> Outcome {
+    let alone = format!("installer_image = \"{OWN_INSTALLER}\"");
+    let tree = overridden(&format!("artifact_overrides = {{ {alone} }}"))?;
+    plan(&tree, "compute")?.expect_output("talos_version = \"v1.12.0\"");
+    let config = plan(&tree, "config")?;
+    config.expect_ok();
+    config.expect_output("talos_version = \"v1.12.0\"");
+    config.expect_output("Kubernetes stays unpinned, and follows the shared version: now 1.31.4");
+    config.expect_output("boot an image of Talos v1.11.5 to install v1.12.0");
+
+    let file = format!("{STAGING}/cluster.hcl");
+    tree.edit(
+        &file,
+        &alone,
+        &format!("{alone}, iso_file_id = \"{OWN_ISO}\""),
     )?;
+    let with_iso = plan(&tree, "config")?;
+    with_iso.expect_output("talos_version = \"v1.12.0\"");
+    assert!(!with_iso.text.contains("boot an image"), "{with_iso}");
+    tree.edit(
+        &file,
+        &alone,
+        &format!("{alone}, talos_version = \"v1.12.1\""),
+    )?;
+    plan(&tree, "config")?.expect_output("talos_version = \"v1.12.1\"");
+    Ok(())
+}
+
+#[test]
+fn a_manually_uploaded_iso_is_accepted() -> Outcome {
+    let tree = overridden("artifact_overrides = { iso_file_id = \"resources:iso/by-hand.iso\" }")?;
     assert_eq!(dependencies(&tree, "compute")?, [NETWORKS]);
     assert_eq!(
         dependencies(&tree, "config")?,
@@ -175,18 +202,14 @@ fn clusters_use_the_built_artifacts_and_not_the_configured_version() -> Outcome 
 }
 
 #[test]
-fn a_partial_override_is_refused_with_an_explanation() -> Outcome {
+fn an_inconsistent_override_is_refused_with_an_explanation() -> Outcome {
     let file = format!("{STAGING}/cluster.hcl");
     let mut written = "artifact_overrides = {}".to_owned();
     let tree = overridden(&written)?;
     for (overrides, sentence) in [
         (
-            "{ iso_file_id = \"resources:iso/x.iso\" }",
-            "sets a custom image without its versions",
-        ),
-        (
-            "{ installer_image = \"example.test/x:y\" }",
-            "sets a custom image without its versions",
+            "{ installer_image = \"example.test:5000/x:latest\" }",
+            "does not start with a Talos version",
         ),
         (
             "{ talos_version = \"v1.12.0\" }",

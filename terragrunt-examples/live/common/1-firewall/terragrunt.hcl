@@ -44,4 +44,8 @@ inputs = {
   admin_networks = local.proxmox.admin_networks
   node_networks  = try(coalesce(local.proxmox.node_networks, local.default_networks), [])
   enabled        = local.proxmox.firewall_enabled
+
+  # A proxmox.hcl without these settings keeps its rules.
+  management_networks = try(coalesce(local.proxmox.management_networks, local.default_networks), null)
+  bgp_networks        = try(local.proxmox.bgp_networks, [])
 }

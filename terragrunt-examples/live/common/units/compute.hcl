@@ -55,9 +55,9 @@ generate "provider" {
   contents  = local.proxmox.provider
 }
 
-# Ordering only: a VM does not start without its bridge.
+# Ordering only: a VM needs its bridge and its security group.
 dependencies {
-  paths = ["../../../common/0-sdn-setup"]
+  paths = concat(["../../../common/0-sdn-setup"], local.cluster.firewall ? ["../../../common/1-firewall"] : [])
 }
 
 dependency "registry" {
@@ -85,7 +85,8 @@ inputs = {
   proxmox_nodes   = local.cluster.proxmox_nodes
   storage_default = local.cluster.storage_default
   network         = local.cluster.network
-  node_overrides  = local.cluster.node_overrides
+  node_overrides  = { for node, override in local.cluster.node_overrides : node => { for key, value in merge({}, override) : key => value if key != "config_patches" } }
+  security_group  = local.cluster.firewall ? "talos-${local.cluster.cluster_id}" : null
   gua_prefix      = lookup(local.prefixes, tostring(local.cluster.cluster_id), null)
 
   # Each VM boots the file on its own Proxmox node. On shared storage, all nodes use the same file.
@@ -93,9 +94,9 @@ inputs = {
     for node in local.cluster.proxmox_nodes : node => local.uses_shared_iso ? lookup(dependency.registry.outputs.talos_image_file_ids, node, null) : local.overrides.iso_file_id
   }
 
-  # A cluster that overrides an image must set both versions. The module rejects an override without them.
-  talos_version      = local.overrides.talos_version != null ? local.overrides.talos_version : local.uses_shared_iso ? dependency.registry.outputs.talos_version : null
-  kubernetes_version = local.overrides.kubernetes_version != null ? local.overrides.kubernetes_version : local.uses_shared_iso ? dependency.registry.outputs.kubernetes_version : null
+  # The module prefers the version in the tag of a custom installer.
+  talos_version      = coalesce(local.overrides.talos_version, local.uses_shared_iso ? dependency.registry.outputs.talos_version : local.versions.talos_version)
+  kubernetes_version = coalesce(local.overrides.kubernetes_version, local.uses_shared_iso ? dependency.registry.outputs.kubernetes_version : local.versions.kubernetes_version)
 
   artifact_overrides = local.given
   # Use the version that was built, which may differ from the current versions.hcl.

@@ -46,6 +46,25 @@ run "without_sdn_there_is_one_interface" {
   }
 }
 
+run "a_security_group_filters_every_interface" {
+  command = plan
+  variables {
+    security_group = "talos-101"
+  }
+  assert {
+    condition     = alltrue(flatten([for vm in proxmox_virtual_environment_vm.node : vm.network_device[*].firewall]))
+    error_message = "Proxmox filters only interfaces with this flag"
+  }
+  assert {
+    condition     = proxmox_virtual_environment_firewall_rules.node["solwk02"].rule[0].security_group == "talos-101"
+    error_message = "each VM must have the group"
+  }
+  assert {
+    condition     = alltrue([for options in proxmox_virtual_environment_firewall_options.node : options.enabled && options.ndp])
+    error_message = "the VM's firewall must be enabled, and admit neighbour discovery"
+  }
+}
+
 run "six_machines_with_addresses_of_the_plan" {
   assert {
     condition     = keys(output.nodes) == ["solcp01", "solcp02", "solcp03", "solwk01", "solwk02", "solwk03"]
@@ -107,6 +126,14 @@ run "another_storage_and_network_move_no_machine_that_runs" {
     }
   }
   expect_failures = [check.machines_that_run]
+}
+
+run "a_security_group_reconnects_no_machine_that_runs" {
+  command = plan
+  variables {
+    security_group = "talos-101"
+  }
+  expect_failures = [check.interfaces_are_filtered]
 }
 
 run "another_list_of_proxmox_nodes_moves_no_machine_that_runs" {
