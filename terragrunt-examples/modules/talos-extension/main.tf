@@ -31,6 +31,12 @@ variable "engine" {
   }
 }
 
+variable "architecture" {
+  description = "Architecture of the Talos nodes: amd64 or arm64. If null, the engine builds for this machine."
+  type        = string
+  default     = null
+}
+
 locals {
   context = "${path.module}/context"
   files   = sort(fileset(local.context, "**"))
@@ -45,13 +51,14 @@ resource "terraform_data" "extension" {
   triggers_replace = [local.reference]
 
   provisioner "local-exec" {
-    command = "\"$ENGINE\" build --build-arg VERSION=\"$VERSION\" --build-arg FRR_IMAGE=\"$FRR_IMAGE\" --tag \"$REFERENCE\" \"$CONTEXT\" && \"$ENGINE\" push \"$REFERENCE\""
+    command = "\"$ENGINE\" build $${ARCHITECTURE:+--platform \"linux/$ARCHITECTURE\"} --build-arg VERSION=\"$VERSION\" --build-arg FRR_IMAGE=\"$FRR_IMAGE\" --tag \"$REFERENCE\" \"$CONTEXT\" && \"$ENGINE\" push \"$REFERENCE\""
     environment = {
-      ENGINE    = var.engine
-      VERSION   = trimprefix(var.extension_version, "v")
-      FRR_IMAGE = var.frr_image
-      REFERENCE = local.reference
-      CONTEXT   = abspath(local.context)
+      ARCHITECTURE = var.architecture == null ? "" : var.architecture
+      ENGINE       = var.engine
+      VERSION      = trimprefix(var.extension_version, "v")
+      FRR_IMAGE    = var.frr_image
+      REFERENCE    = local.reference
+      CONTEXT      = abspath(local.context)
     }
   }
 }

@@ -216,7 +216,7 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     let build = reported[0].strip_suffix("/context").ok_or("a context")?;
     assert!(
         build.starts_with(&format!(
-            "build --build-arg VERSION=1.0.18 --build-arg FRR_IMAGE=quay.io/frrouting/frr:10.4.1 \
+            "build --platform linux/amd64 --build-arg VERSION=1.0.18 --build-arg FRR_IMAGE=quay.io/frrouting/frr:10.4.1 \
              --tag {extension} /"
         )),
         "{build}"

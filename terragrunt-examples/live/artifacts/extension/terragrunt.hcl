@@ -5,6 +5,7 @@ include "root" {
 
 locals {
   live      = dirname(find_in_parent_folders("root.hcl"))
+  versions  = read_terragrunt_config("${local.live}/common/versions.hcl").locals
   schematic = read_terragrunt_config("${local.live}/common/install-schematic.hcl").locals
 }
 
@@ -20,5 +21,6 @@ terraform {
 inputs = {
   repository        = local.schematic.extension_repository
   extension_version = local.schematic.extension_version
+  architecture      = local.versions.talos_architecture
   engine            = get_env("TG_CONTAINER_ENGINE", "docker")
 }
