@@ -1,5 +1,5 @@
 # The only place where versions are set. A change builds new artifacts alongside the old ones. A cluster changes only when
-# you upgrade and apply it.
+# you apply it.
 locals {
   talos_version      = "v1.13.9"
   kubernetes_version = "1.35.4"

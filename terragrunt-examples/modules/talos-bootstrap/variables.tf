@@ -47,3 +47,87 @@ variable "reboot_node" {
     error_message = "reboot_node must be one of ${join(", ", keys(var.nodes))}."
   }
 }
+
+variable "talos_version" {
+  description = "Talos version that the nodes should run, such as v1.13.9. Required for rolling_upgrades."
+  type        = string
+  default     = null
+}
+
+variable "health_checks" {
+  description = "Whether an apply waits for the etcd member of each new control plane. Requires talosctl, jq and variables_file."
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
+variable "rolling_upgrades" {
+  description = "Whether an apply upgrades, configures and reboots the nodes one at a time, with a health check between them. Requires talosctl, jq, variables_file and observation."
+  type        = bool
+  default     = false
+  nullable    = false
+  validation {
+    condition     = !var.rolling_upgrades || can(regex("^v[0-9]+\\.[0-9]+\\.[0-9]+", var.talos_version))
+    error_message = "rolling_upgrades requires a talos_version, such as v1.13.9."
+  }
+}
+
+variable "health_timeout_seconds" {
+  description = "How long to wait for a node to become healthy."
+  type        = number
+  default     = 900
+  nullable    = false
+  validation {
+    condition     = can(regex("^[0-9]+$", var.health_timeout_seconds))
+    error_message = "health_timeout_seconds must be a whole number."
+  }
+}
+
+variable "settle_seconds" {
+  description = "How long a changed node must stay healthy before the next one is changed. Pods restart some time after a change."
+  type        = number
+  default     = 30
+  nullable    = false
+  validation {
+    condition     = can(regex("^[0-9]+$", var.settle_seconds))
+    error_message = "settle_seconds must be a whole number."
+  }
+}
+
+variable "variables_file" {
+  description = "Path of a private JSON file with nodes, machine_configurations and client_configuration, from which the scripts read them."
+  type        = string
+  default     = null
+  validation {
+    condition     = var.variables_file != null || !(var.health_checks || var.rolling_upgrades)
+    error_message = "health_checks and rolling_upgrades require variables_file."
+  }
+}
+
+variable "observation" {
+  description = "What scripts/observe.sh found in the state and on the nodes."
+  type = object({
+    failure          = optional(string, "")
+    is_bootstrapped  = optional(bool)
+    first_attributes = optional(map(list(string)), {})
+    was_applied      = optional(map(bool), {})
+    rollout          = optional(object({ has_failed = bool, number = number }), { has_failed = false, number = 0 })
+    nodes            = optional(map(object({ problem = string, talos_version = string, change = string, is_voter = bool, awaits_reboot = bool })), {})
+  })
+  default  = {}
+  nullable = false
+}
+
+variable "applied_configurations" {
+  description = "The machine configuration that scripts/observe.sh found in the state for each node. With it, a change of etcd's addresses is refused."
+  type        = map(string)
+  default     = {}
+  sensitive   = true
+}
+
+variable "running_configurations" {
+  description = "The machine configuration that scripts/observe.sh found on each node."
+  type        = map(string)
+  default     = {}
+  sensitive   = true
+}

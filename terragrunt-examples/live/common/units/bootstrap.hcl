@@ -11,6 +11,12 @@ locals {
   cluster = merge(local.clusters.defaults, try(local.clusters.clusters[local.name], local.own))
   refusal = lookup(local.clusters.refusal_of, local.name, "")
 
+  variables_file = "nodes.auto.tfvars.json"
+
+  # Only a plan or an apply contacts the nodes.
+  contacts_nodes = contains(["plan", "apply"], get_terraform_command()) && !local.clusters.destroys
+  depth          = !local.contacts_nodes ? "state" : local.cluster.rolling_upgrades ? "changes" : local.cluster.health_checks ? "health" : "state"
+
   # The mocks use the real node names, so that a plan is accurate before the VMs exist.
   mock_nodes = merge(
     { for i in range(local.cluster.controlplanes) : format("%scp%02d", local.cluster.cluster_name, i + 1) => { role = "controlplane", address = "mock-address" } },
@@ -37,6 +43,28 @@ terraform {
     execute  = ["sh", "-c", "echo \"$0\" >&2; exit 1", local.refusal]
     if       = local.refusal != ""
   }
+
+  before_hook "private_variables" {
+    commands = local.clusters.private.commands
+    execute  = local.clusters.private.execute
+  }
+
+  before_hook "observe" {
+    commands = get_terraform_commands_that_need_vars()
+    execute  = concat(["sh", "scripts/observe.sh", local.variables_file, local.depth], get_terraform_cli_args())
+  }
+}
+
+# Terragrunt passes each input in an environment variable, which Linux limits to 128 KiB, and which is no place for secrets.
+generate "nodes" {
+  path              = local.variables_file
+  if_exists         = "overwrite"
+  disable_signature = true
+  contents = jsonencode({
+    nodes                  = dependency.config.outputs.nodes
+    machine_configurations = dependency.config.outputs.machine_configurations
+    client_configuration   = dependency.config.outputs.client_configuration
+  })
 }
 
 dependency "config" {
@@ -44,6 +72,7 @@ dependency "config" {
 
   mock_outputs = {
     nodes                  = local.mock_nodes
+    talos_version          = local.versions.talos_version
     machine_configurations = { for name, node in local.mock_nodes : name => "version: v1alpha1\nmachine:\n  type: ${node.role}\ncluster: {}\n" }
     client_configuration   = { ca_certificate = "mock-ca", client_certificate = "mock-certificate", client_key = "mock-key" }
   }
@@ -59,11 +88,12 @@ dependency "compute" {
 }
 
 inputs = {
-  cluster_name           = local.cluster.cluster_name
-  cilium_version         = local.versions.cilium_version
-  ipv6                   = try(local.cluster.network.ipv6, true)
-  nodes                  = dependency.config.outputs.nodes
-  machine_ids            = dependency.compute.outputs.machine_ids
-  machine_configurations = dependency.config.outputs.machine_configurations
-  client_configuration   = dependency.config.outputs.client_configuration
+  cluster_name     = local.cluster.cluster_name
+  cilium_version   = local.versions.cilium_version
+  ipv6             = try(local.cluster.network.ipv6, true)
+  machine_ids      = dependency.compute.outputs.machine_ids
+  talos_version    = dependency.config.outputs.talos_version
+  health_checks    = local.cluster.health_checks
+  rolling_upgrades = local.cluster.rolling_upgrades
+  variables_file   = local.variables_file
 }

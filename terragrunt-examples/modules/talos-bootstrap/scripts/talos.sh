@@ -1,0 +1,93 @@
+# Calls and checks that the other scripts share. VARIABLES_FILE is the module's variables_file.
+umask 077
+work=$(mktemp -d) || exit 1
+trap 'rm -rf "$work"' EXIT
+trap 'exit 1' HUP INT TERM
+
+missing_tool() { for tool in jq talosctl; do command -v $tool >/dev/null || { echo "$tool is not on the PATH" && return; }; done; }
+fail() { echo "$*" >&2 && exit 1; }
+
+# Secrets pass only through files, never through arguments or the environment.
+load() {
+  tool=$(missing_tool)
+  [ -z "$tool" ] || fail "$tool, so the nodes cannot be checked. Install it, and apply again."
+  jq '{context: "cluster", contexts: {cluster: {
+    endpoints: [.nodes[] | select(.role == "controlplane").address],
+    ca: .client_configuration.ca_certificate, crt: .client_configuration.client_certificate, key: .client_configuration.client_key
+  }}}' "$VARIABLES_FILE" >"$work/talosconfig" || exit 1
+  jq -r '.nodes | to_entries[] | "\(.key) \(.value.role) \(.value.address)"' "$VARIABLES_FILE" >"$work/nodes"
+}
+
+nodes() { awk '{print $1}' "$work/nodes"; }
+controlplanes() { awk '$2 == "controlplane" {print $1}' "$work/nodes"; }
+address() { awk -v name="$1" '$1 == name {print $3}' "$work/nodes"; }
+is_controlplane() { controlplanes | grep -qxF "$1"; }
+
+# talos NODE ARGUMENTS... addresses one node directly. talosctl has no timeout, and etcd never answers without quorum.
+talos() (
+  address=$(address "$1")
+  shift
+  talosctl --talosconfig "$work/talosconfig" --endpoints "$address" --nodes "$address" "$@" </dev/null &
+  call=$!
+  (sleep 15 && kill $call) </dev/null >/dev/null 2>&1 &
+  wait $call
+  code=$?
+  kill $! 2>/dev/null
+  exit $code
+)
+
+# send NODE FLAGS... sends the node its configuration, and prints the answer up to the diff, which holds secrets.
+send() (
+  name=$1
+  shift
+  jq -j --arg name "$name" '.machine_configurations[$name]' "$VARIABLES_FILE" >"$work/$name.yaml" || exit 1
+  answer=$(talos "$name" apply-config --file "$work/$name.yaml" "$@" 2>&1)
+  code=$?
+  printf '%s\n' "$answer" | awk '/^(diff:|--- a)/ {exit} !/^WARNING/'
+  exit $code
+)
+
+# Prints what the node's configuration would do to it: none, no-reboot, reboot, or why Talos rejects it. Unlike other dry
+# runs, that of mode try does not cancel the rollback of an operator's own try.
+change() {
+  answer=$(send "$1" --mode try --dry-run)
+  case $?:$answer in
+  0:*"No changes."*) echo none ;;
+  0:*) echo no-reboot ;;
+  *"can't be applied in immediate mode"*) echo reboot ;;
+  *) echo "rejected: $answer" | tr -s '\n\t ' ' ' ;;
+  esac
+}
+
+version() { talos "$1" version 2>/dev/null | awk '/^Server:/ {server = 1} server && $1 == "Tag:" {print $2}'; }
+
+# Only a voter of a cluster with quorum answers this request.
+is_voter() { talos "$1" etcd alarm list >"$work/$1.alarms" 2>/dev/null; }
+
+# Prints why the node is unhealthy, if it is. Talos' own conditions cover its services, static pods and the Node's readiness.
+problem() {
+  if ! status=$(talos "$1" get machinestatus -o json 2>/dev/null); then
+    echo "$1 is unreachable, or not configured"
+  elif is_controlplane "$1" && ! is_voter "$1"; then
+    echo "$1 has no etcd member that votes in a quorum"
+  elif [ -s "$work/$1.alarms" ]; then
+    echo "$1 reports an etcd alarm"
+  else
+    printf '%s' "$status" | jq -r --arg name "$1" '.spec | select(.stage != "running" or (.status.ready | not))
+      | "\($name) is not ready: \([(.stage | select(. != "running")), .status.unmetConditions[]?.reason] | join(", "))"'
+  fi
+}
+
+# await SECONDS CHECK... waits until the check has printed nothing for that long. After TIMEOUT_SECONDS, it fails and leaves
+# the last complaint in $complaint.
+await() {
+  quiet=$1 since='' deadline=$(($(date +%s) + TIMEOUT_SECONDS))
+  shift
+  while :; do
+    complaint=$("$@") now=$(date +%s)
+    if [ -n "$complaint" ]; then since=''; else since=${since:-$now}; fi
+    [ -n "$since" ] && [ $((now - since)) -ge "$quiet" ] && return
+    [ -z "$since" ] && [ "$now" -ge $deadline ] && return 1
+    sleep 2
+  done
+}
