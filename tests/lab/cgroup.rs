@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 const MOUNT: &str = "/sys/fs/cgroup";
-const OURS: &str = "etcd-lab";
+pub(crate) const OURS: &str = "etcd-lab";
 
 /// A control group could not be created or removed.
 #[derive(Debug, thiserror::Error)]

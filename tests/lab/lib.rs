@@ -55,6 +55,7 @@ pub mod soak;
 pub mod spec;
 pub mod stage;
 pub mod suite;
+pub mod talos;
 pub mod tier;
 pub mod times;
 pub mod upstream;

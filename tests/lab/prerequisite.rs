@@ -38,6 +38,8 @@ const BUILDS: [Prerequisite; 1] = [("cc", "build-essential")];
 const RELEASES: [Prerequisite; 3] = [("gpg", "gnupg"), ("unzip", "unzip"), ("zip", "zip")];
 /// For the commands in the examples and their guides.
 const EXAMPLES: [Prerequisite; 2] = [("jq", "jq"), ("zstd", "zstd")];
+/// For the root file system of a Talos node.
+const TALOS: [Prerequisite; 3] = [("busybox", "busybox"), ("jq", "jq"), ("runc", "runc")];
 const SCRIPTS: [Prerequisite; 1] = [("shellcheck", "shellcheck")];
 /// Packages for the tests that need no host, some of which start their own SSH server. The base
 /// root has them, so they are not installed on this machine.
@@ -114,6 +116,11 @@ pub fn for_examples(home: &Home) -> Result<(), Error> {
     install_noted(home, &EXAMPLES)
 }
 
+/// Checks that Talos nodes can be created.
+pub(crate) fn for_talos(home: &Home) -> Result<(), Error> {
+    install_noted(home, &TALOS)
+}
+
 /// Installs what a test run with hosts needs on this machine, in one run of apt.
 pub(crate) fn for_tests(home: &Home) -> Result<(), Error> {
     install(home, &[&HOSTS[..], &EXAMPLES].concat())
@@ -121,7 +128,9 @@ pub(crate) fn for_tests(home: &Home) -> Result<(), Error> {
 
 /// Checks that a binary is there. An SSH server is never installed on this machine, where its package would start it.
 pub(crate) fn for_tool(home: &Home, name: &str) -> Result<(), Error> {
-    let mut tools = RELEASES.iter().chain(&EXAMPLES).chain(&SCRIPTS);
+    let mut tools = [&RELEASES[..], &EXAMPLES, &SCRIPTS, &TALOS]
+        .into_iter()
+        .flatten();
     match tools.find(|(file, _)| *file == name) {
         Some(tool) => install(home, &[*tool]),
         None if is_there(name) => Ok(()),

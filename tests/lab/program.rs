@@ -164,6 +164,21 @@ impl Program {
         Ok(path.is_file().then_some(path))
     }
 
+    /// The directory of a Go module that this one requires.
+    pub(crate) fn sources(&self, module: &str) -> Result<PathBuf, Error> {
+        let go = |arguments: &[&str]| {
+            command::output(command(arguments).arg(module).current_dir(&self.module))
+        };
+        let directory = go(&["go", "mod", "download"])
+            .and_then(|_| go(&["go", "list", "-m", "-f", "{{.Dir}}"]));
+        directory
+            .map(|path| path.trim().into())
+            .map_err(|source| Error::Build {
+                package: module.to_owned(),
+                source,
+            })
+    }
+
     /// Downloads the upstream release if necessary, and returns whether this version is installed.
     fn download(&self, home: &Home) -> Result<bool, Error> {
         let directory = self.directory(home)?;
