@@ -13,6 +13,8 @@ use lab::{
     bucket::{self, Bucket},
     command::copy_environment,
     provider::{Cli, Provider},
+    release::Earlier,
+    talos::Site,
 };
 use proxmox_server::{ROOT_TOKEN, Server, Spec};
 use serde_json::{Value as Json, json};
@@ -27,6 +29,8 @@ pub(crate) struct Tree {
     provider: Provider,
     directory: tempfile::TempDir,
     environment: Vec<(String, String)>,
+    /// Talos nodes, in whose network the commands run.
+    pub(crate) site: Option<Site>,
 }
 
 impl Tree {
@@ -46,6 +50,7 @@ impl Tree {
             provider,
             directory,
             environment: Vec::new(),
+            site: None,
         };
         // The lab's factory and registry have the images of these versions.
         for (current, tested) in [
@@ -64,6 +69,17 @@ impl Tree {
             "PROXMOX_VE_API_TOKEN",
             "terraform@pve!live=00000000-0000-0000-0000-000000000000",
         );
+        Ok(tree)
+    }
+
+    /// The units and modules of a release.
+    pub(crate) fn of_release(release: &str) -> Result<Self, Box<dyn Error>> {
+        let (tree, directory) = (Self::new()?, tempfile::tempdir()?);
+        let sources = directory.path().join("sources");
+        Earlier::check_out(release, &sources)?;
+        let examples = sources.join("terragrunt-examples");
+        replace(&tree.live(""), &examples.join("live"))?;
+        replace(&tree.module(""), &examples.join("modules"))?;
         Ok(tree)
     }
 
@@ -136,7 +152,7 @@ impl Tree {
     ) -> Result<Run, Box<dyn Error>> {
         let mut command = self.command(Cli::Terragrunt, &self.live(directory))?;
         command.args(["--non-interactive", "--no-color", "--log-format", "bare"]);
-        run(command.args(arguments))
+        self.run(command.args(arguments))
     }
 
     /// Runs shell commands below `live`, as a user would.
@@ -153,7 +169,7 @@ impl Tree {
             .env("TF_CLI_ARGS", "-no-color")
             .env("TG_NON_INTERACTIVE", "true")
             .stdin(Stdio::null());
-        run(&mut shell)
+        self.run(&mut shell)
     }
 
     /// Runs `run --all`, with arguments for OpenTofu.
@@ -173,7 +189,15 @@ impl Tree {
 
     /// Runs OpenTofu itself.
     pub(crate) fn tofu(&self, directory: &Path, arguments: &[&str]) -> Result<Run, Box<dyn Error>> {
-        run(self.command(Cli::Tofu, directory)?.args(arguments))
+        self.run(self.command(Cli::Tofu, directory)?.args(arguments))
+    }
+
+    fn run(&self, command: &mut Command) -> Result<Run, Box<dyn Error>> {
+        let output = match &self.site {
+            Some(site) => site.enter(command).output(),
+            None => command.output(),
+        };
+        Ok(output?.into())
     }
 
     fn command(&self, cli: Cli, directory: &Path) -> Result<Command, Box<dyn Error>> {
@@ -249,12 +273,21 @@ impl Tree {
 
     /// Fakes the state of the shared artifacts for a Talos version.
     pub(crate) fn pretend_artifacts_of(&self, version: &str) -> Result<(), Box<dyn Error>> {
+        self.pretend_versions(version, "1.31.4")
+    }
+
+    /// Fakes the state of the shared artifacts for a Talos and a Kubernetes version.
+    pub(crate) fn pretend_versions(
+        &self,
+        version: &str,
+        kubernetes: &str,
+    ) -> Result<(), Box<dyn Error>> {
         let installer = SHARED_INSTALLER.replace("v1.11.5", version);
         self.pretend(
             "artifacts/images",
             &json!({
                 "installer_image": installer, "talos_image_id": "2c80398a",
-                "talos_version": version, "kubernetes_version": "1.31.4",
+                "talos_version": version, "kubernetes_version": kubernetes,
             }),
         )?;
         let iso = SHARED_ISO.replace("v1.11.5", version);
@@ -263,7 +296,7 @@ impl Tree {
             &json!({
                 "talos_image_file_ids": {"pve01": iso, "pve02": iso, "pve03": iso},
                 "talos_image_file_name": format!("talos-{version}.iso"), "talos_image_id": "2c80398a",
-                "talos_version": version, "kubernetes_version": "1.31.4",
+                "talos_version": version, "kubernetes_version": kubernetes,
             }),
         )
     }
@@ -274,8 +307,10 @@ pub(crate) const SHARED_ISO: &str = "resources:iso/talos-v1.11.5.iso";
 /// The outputs of the faked installer.
 pub(crate) const SHARED_INSTALLER: &str = "factory.test/nocloud-installer/2c80398a:v1.11.5";
 
-fn run(command: &mut Command) -> Result<Run, Box<dyn Error>> {
-    Ok(command.output()?.into())
+/// Replaces a directory with a copy of another.
+pub(crate) fn replace(directory: &Path, with: &Path) -> Result<(), Box<dyn Error>> {
+    fs::remove_dir_all(directory)?;
+    copy(with, directory)
 }
 
 /// Copies a directory recursively, without the files that runs leave in a checkout.

@@ -71,7 +71,9 @@ fn cluster_values_derive_from_the_cluster_number() -> Outcome {
             .map(|i| format!("{name}cp0{i}"))
             .chain((1..=3).map(|i| format!("{name}wk0{i}")))
             .collect();
-        let machines = bootstrap["nodes"].as_object().ok_or("nodes by name")?;
+        let machines = bootstrap["machine_ids"]
+            .as_object()
+            .ok_or("nodes by name")?;
         assert!(machines.keys().eq(&names), "{machines:?}");
         let text = fs::read_to_string(tree.live(&cluster).join("cluster.hcl"))?;
         let hostnames = NODES

@@ -1,7 +1,6 @@
 //! Slow or resource-intensive scenarios. `cargo lab soak` runs them.
 
 mod artifacts;
-mod bgp;
 mod clusters;
 mod credentials;
 mod guide;

@@ -1,27 +1,9 @@
 //! The tree of each earlier release works unchanged with the current modules and provider.
 
-use std::{error::Error, fs, path::Path};
-
-use lab::{release::Earlier, repository};
+use lab::repository;
 use tests::Outcome;
 
-use crate::tree::{Tree, copy};
-
-fn replace(directory: &Path, with: &Path) -> Outcome {
-    fs::remove_dir_all(directory)?;
-    copy(with, directory)
-}
-
-/// The units and modules of a release.
-fn tree_of(release: &str) -> Result<Tree, Box<dyn Error>> {
-    let (tree, directory) = (Tree::new()?, tempfile::tempdir()?);
-    let sources = directory.path().join("sources");
-    Earlier::check_out(release, &sources)?;
-    let examples = sources.join("terragrunt-examples");
-    replace(&tree.live(""), &examples.join("live"))?;
-    replace(&tree.module(""), &examples.join("modules"))?;
-    Ok(tree)
-}
+use crate::tree::{Tree, replace};
 
 fn upgrade_modules(tree: &Tree) -> Outcome {
     let current = repository::root().join("terragrunt-examples/modules");
@@ -32,7 +14,7 @@ macro_rules! plans {
     ($($name:ident: $release:literal,)*) => {$(
         #[test]
         fn $name() -> Outcome {
-            let tree = tree_of($release)?;
+            let tree = Tree::of_release($release)?;
             upgrade_modules(&tree)?;
             let plan = tree.all("", &["plan", "-no-color"])?;
             plan.expect_ok();
@@ -56,7 +38,7 @@ plans! {
 #[test]
 fn the_networks_firewall_and_machine_configurations_of_0_3_0_do_not_change() -> Outcome {
     const CONFIG: &str = "clusters/cluster-103/config";
-    let mut tree = tree_of("0.3.0")?;
+    let mut tree = Tree::of_release("0.3.0")?;
     let _proxmox = tree.start_proxmox()?;
     tree.edit(
         "common/proxmox.hcl",

@@ -1,13 +1,12 @@
-//! Control plane machines and their protection are never removed without explicit confirmation.
+//! Control plane machines, their secrets and their firewall rules are never removed without explicit confirmation.
 
 use std::fs;
 
 use serde_json::json;
 use tests::Outcome;
 
+use super::{APPLY, BOOTSTRAP, CLUSTER, COMPUTE, CONFIG, PLAN, expect_refusal};
 use crate::tree::Tree;
-
-const UNIT: &str = "clusters/cluster-102/compute";
 
 /// Fakes a state in which the unit created these.
 fn pretend(tree: &Tree, unit: &str, kind: &str, name: &str, keys: &[&str]) -> Outcome {
@@ -39,12 +38,12 @@ fn a_plan_that_removes_control_planes_is_refused() -> Outcome {
     let machines = ["lunacp01", "lunacp02", "lunacp03", "lunawk01"];
     pretend(
         &tree,
-        UNIT,
+        COMPUTE,
         "proxmox_virtual_environment_vm",
         "node",
         &machines,
     )?;
-    let before = fs::read(tree.state(UNIT))?;
+    let before = fs::read(tree.state(COMPUTE))?;
     for (from, to, refusal) in [
         (
             "controlplanes = 3",
@@ -59,17 +58,55 @@ fn a_plan_that_removes_control_planes_is_refused() -> Outcome {
     ] {
         tree.edit(cluster, from, to)?;
         for arguments in [&["plan"][..], &["apply", "-auto-approve"]] {
-            let run = tree.terragrunt(UNIT, arguments)?;
+            let run = tree.terragrunt(COMPUTE, arguments)?;
             assert_ne!(run.code, 0, "{run}");
             run.expect_output(refusal);
-            assert_eq!(fs::read(tree.state(UNIT))?, before);
+            assert_eq!(fs::read(tree.state(COMPUTE))?, before);
         }
         tree.edit(cluster, to, from)?;
     }
-    let destroy = tree.terragrunt(UNIT, &["destroy", "-auto-approve"])?;
-    assert_ne!(destroy.code, 0, "{destroy}");
-    destroy.expect_output("set TALOS_PROTECTED=false");
-    assert_eq!(fs::read(tree.state(UNIT))?, before);
+    Ok(())
+}
+
+#[test]
+fn every_form_of_destroy_is_refused_in_every_unit() -> Outcome {
+    let mut tree = Tree::new()?;
+    tree.pretend_artifacts()?;
+    tree.terragrunt(CONFIG, APPLY)?.expect_ok();
+    // A new override must not show as a change.
+    assert_eq!(tree.terragrunt(CONFIG, PLAN)?.code, 0);
+    pretend(
+        &tree,
+        COMPUTE,
+        "proxmox_virtual_environment_vm",
+        "node",
+        &["lunacp01"],
+    )?;
+    let units = [COMPUTE, CONFIG, BOOTSTRAP];
+    let refusal = "set TALOS_PROTECTED=false";
+
+    // An empty bootstrap lets the destroy continue to the secrets.
+    let secrets = fs::read(tree.state(CONFIG))?;
+    expect_refusal(&tree.all(CLUSTER, &["destroy"])?, refusal);
+    let replace = ["plan", "-no-color", "-replace=talos_machine_secrets.this"];
+    expect_refusal(&tree.terragrunt(CONFIG, &replace)?, "TALOS_PROTECTED=false");
+
+    fs::copy(tree.state(CONFIG), tree.state(BOOTSTRAP))?;
+    for unit in units {
+        for command in [
+            "terragrunt destroy -auto-approve",
+            "terragrunt apply -destroy -auto-approve",
+            "TALOS_PROTECTED=True terragrunt plan -destroy -out=saved",
+            "TF_CLI_ARGS_plan=--destroy=true terragrunt plan -out=saved",
+        ] {
+            expect_refusal(&tree.shell(unit, command)?, refusal);
+        }
+    }
+    assert_eq!(fs::read(tree.state(CONFIG))?, secrets);
+
+    tree.set("TALOS_PROTECTED", "false");
+    let destroy = tree.terragrunt(CONFIG, &["destroy", "-auto-approve", "-no-color"])?;
+    destroy.expect_output("Resources: 2 destroyed");
     Ok(())
 }
 

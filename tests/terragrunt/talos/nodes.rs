@@ -1,0 +1,55 @@
+//! Three control planes and a worker of real Talos, from their first configuration to an upgrade.
+
+use tests::{Outcome, cluster::until};
+
+use super::{
+    BOOTSTRAP, add,
+    cluster::{Cluster, WORKER},
+    expect_refusal,
+};
+use crate::tree::Tree;
+
+#[test]
+fn a_cluster_is_created_checked_and_upgraded_one_node_at_a_time() -> Outcome {
+    let cluster = Cluster::boot(Tree::new()?, 3)?;
+    let tree = &cluster.tree;
+    cluster.apply()?.expect_ok();
+    assert_eq!(cluster.voters()?, 3);
+    let nightly = || tree.shell(BOOTSTRAP, "sh ../../../nightly.sh");
+    until("all nodes are ready", || {
+        nightly().is_ok_and(|night| night.is_ok())
+    })?;
+
+    // Without rolling_upgrades, a new version is only reported.
+    tree.pretend_versions("v1.11.6", "1.31.4")?;
+    cluster.apply()?.expect_ok();
+    cluster.site().stop(WORKER)?;
+    let night = nightly()?;
+    assert_eq!(night.code, 2, "{night}");
+    night.expect_output(": lunacp03 runs Talos v1.11.5, not v1.11.6. See: (cd");
+    night.expect_output(": lunawk01 is unreachable, or not configured. See: (cd");
+    cluster.site().start(WORKER)?;
+
+    add(tree, "rolling_upgrades = true")?;
+    for (talos, kubernetes, refusal) in [
+        ("v1.13.0", "1.31.4", "v1.13.0 skips a minor version"),
+        ("v1.11.4", "1.31.4", "v1.11.4 is a downgrade"),
+        ("v1.11.5", "1.33.0", "v1.33.0 skips a minor version"),
+    ] {
+        tree.pretend_versions(talos, kubernetes)?;
+        expect_refusal(&cluster.plan()?, refusal);
+    }
+
+    tree.pretend_versions("v1.11.6", "1.31.5")?;
+    let plan = cluster.plan()?;
+    for name in ["lunacp01", "lunacp02", "lunacp03", "lunawk01"] {
+        plan.expect_output(&format!(
+            "{name}: install factory.test/nocloud-installer/2c80398a:v1.11.6 and reboot; apply the configuration; \
+             Kubernetes v1.31.4 to v1.31.5, Talos v1.11.5 to v1.11.6"
+        ));
+    }
+    cluster.apply()?.expect_ok();
+    assert_eq!(cluster.reboots()?, [11, 12, 13, WORKER]);
+    assert_eq!(cluster.voters()?, 3);
+    cluster.expect_settled()
+}

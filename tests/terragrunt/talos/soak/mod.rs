@@ -1,0 +1,5 @@
+//! Slow scenarios of a Talos cluster. `cargo lab soak` runs them.
+
+mod bgp;
+mod interruptions;
+mod rollout;
