@@ -25,7 +25,17 @@ run "nobody_is_locked_out" {
   variables {
     cluster_ids    = [101]
     admin_networks = []
-    enabled        = true
+    enabled        = false
   }
   expect_failures = [var.admin_networks]
+}
+
+run "a_firewall_without_management_networks_warns" {
+  command = plan
+  variables {
+    cluster_ids    = [101]
+    admin_networks = ["10.0.0.0/24"]
+    enabled        = true
+  }
+  expect_failures = [check.management]
 }
